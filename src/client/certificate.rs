@@ -14,11 +14,14 @@ pub(super) struct CertificateProblem {
     pub(super) remedy: String,
 }
 
-/// The certificate's problem, if that is why a connection to `host` failed.
+/// Returns the certificate problem that caused a connection to `host` to fail, or `None` if the cause was something
+/// else.
 pub(super) fn diagnose(error: &(dyn Error + 'static), host: &str) -> Option<CertificateProblem> {
     let mut causes = std::iter::successors(Some(error), |error| (*error).source());
-    let rustls::Error::InvalidCertificate(wrong) = causes.find_map(tls_error)? else { return None };
-    Some(explain(wrong, host))
+    let rustls::Error::InvalidCertificate(certificate_error) = causes.find_map(tls_error)? else {
+        return None;
+    };
+    Some(explain(certificate_error, host))
 }
 
 /// Whether the server responded to the TLS handshake with something else, such as plain HTTP.
@@ -30,23 +33,23 @@ pub(super) fn is_not_tls(error: &(dyn Error + 'static)) -> bool {
     )
 }
 
-/// Finds the TLS error, which I/O errors contain without naming it as their source.
+/// Finds the TLS error in `error`. I/O errors wrap it without exposing it as their `source`.
 fn tls_error<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e rustls::Error> {
-    let within = || tls_error(error.downcast_ref::<io::Error>()?.get_ref()?);
-    error.downcast_ref().or_else(within)
+    let nested = || tls_error(error.downcast_ref::<io::Error>()?.get_ref()?);
+    error.downcast_ref().or_else(nested)
 }
 
-fn explain(wrong: &CertificateError, host: &str) -> CertificateProblem {
+fn explain(certificate_error: &CertificateError, host: &str) -> CertificateProblem {
     let kind = if host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok() { "IP" } else { "DNS" };
-    let named = format!("`-addext subjectAltName={kind}:{}`", host.trim_matches(['[', ']']));
+    let san_option = format!("`-addext subjectAltName={kind}:{}`", host.trim_matches(['[', ']']));
     let trust = TRUST_CERTIFICATE_HINT;
-    let day = |seconds: u64| {
+    let format_time = |seconds: u64| {
         let millis = i64::try_from(seconds).unwrap_or(i64::MAX).saturating_mul(1000);
         Timestamp::from_millis(millis).to_iso()
     };
     let renew = || "install a new certificate on the server and send it SIGHUP to reload".to_owned();
     let clock = || "wait until it becomes valid, or fix this machine's clock".to_owned();
-    let (reason, cure) = match wrong {
+    let (reason, remedy) = match certificate_error {
         CertificateError::UnknownIssuer | CertificateError::BadSignature => (
             "the certificate is self-signed or issued by an unknown CA".to_owned(),
             format!(
@@ -55,36 +58,36 @@ fn explain(wrong: &CertificateError, host: &str) -> CertificateProblem {
             ),
         ),
         CertificateError::NotValidForNameContext { presented, .. } => {
-            // `DnsName("example.org")`
+            // Each name is formatted like `DnsName("example.org")`.
             let names: Vec<&str> =
                 presented.iter().map(|name| name.split('"').nth(1).unwrap_or(name)).collect();
             let names = if names.is_empty() { "no hostnames".to_owned() } else { names.join(", ") };
             (
                 format!("the certificate is valid for {names}, not {host}"),
-                format!("use a hostname listed in the certificate, or issue a new one with {named}"),
+                format!("use a hostname listed in the certificate, or issue a new one with {san_option}"),
             )
         }
         CertificateError::NotValidForName => (
             format!("the certificate is not valid for {host}"),
-            format!("use a hostname listed in the certificate, or issue a new one with {named}"),
+            format!("use a hostname listed in the certificate, or issue a new one with {san_option}"),
         ),
         CertificateError::ExpiredContext { not_after, .. } => {
-            (format!("the certificate expired at {}", day(not_after.as_secs())), renew())
+            (format!("the certificate expired at {}", format_time(not_after.as_secs())), renew())
         }
         CertificateError::Expired => ("the certificate has expired".to_owned(), renew()),
         CertificateError::NotValidYetContext { not_before, .. } => {
-            (format!("the certificate is not valid until {}", day(not_before.as_secs())), clock())
+            (format!("the certificate is not valid until {}", format_time(not_before.as_secs())), clock())
         }
         CertificateError::NotValidYet => ("the certificate is not valid yet".to_owned(), clock()),
         CertificateError::Revoked => ("the certificate has been revoked".to_owned(), renew()),
-        // The default of `openssl req -x509`.
+        // `openssl req -x509` creates a CA certificate by default.
         CertificateError::Other(other)
             if other.0.downcast_ref() == Some(&webpki::Error::CaUsedAsEndEntity) =>
         {
             (
                 "a self-signed CA certificate cannot be used as a server certificate".to_owned(),
                 format!(
-                    "issue a new one with `-addext basicConstraints=critical,CA:FALSE` and {named}, then \
+                    "issue a new one with `-addext basicConstraints=critical,CA:FALSE` and {san_option}, then \
                      {trust}"
                 ),
             )
@@ -94,7 +97,7 @@ fn explain(wrong: &CertificateError, host: &str) -> CertificateProblem {
             "inspect it with `openssl s_client -connect HOST:PORT`".to_owned(),
         ),
     };
-    CertificateProblem { reason, remedy: cure }
+    CertificateProblem { reason, remedy }
 }
 
 #[cfg(test)]
@@ -107,23 +110,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_has_words_and_a_cure() {
+    fn each_certificate_error_has_reason_and_remedy() {
         let second = |n| UnixTime::since_unix_epoch(Duration::from_secs(n));
         let expected = ServerName::try_from("a.example").unwrap();
-        let check = |wrong: CertificateError, reason: &str, cure: &str| {
-            let error = io::Error::other(io::Error::other(rustls::Error::InvalidCertificate(wrong)));
+        let check = |certificate_error: CertificateError, reason: &str, remedy: &str| {
+            let error =
+                io::Error::other(io::Error::other(rustls::Error::InvalidCertificate(certificate_error)));
             let found = diagnose(&error, "a.example");
-            let found = found.map(|it| (it.reason.contains(reason), it.remedy.contains(cure)));
+            let found =
+                found.map(|problem| (problem.reason.contains(reason), problem.remedy.contains(remedy)));
             assert_eq!(found, Some((true, true)), "{error}");
         };
         check(CertificateError::UnknownIssuer, "self-signed", TRUST_CERTIFICATE_HINT);
         check(CertificateError::BadSignature, "self-signed", TRUST_CERTIFICATE_HINT);
-        for (presented, said) in [
+        for (presented, reason) in [
             (vec!["DnsName(\"b.example\")".to_owned()], "is valid for b.example, not a.example"),
             (Vec::new(), "no hostnames"),
         ] {
-            let wrong = CertificateError::NotValidForNameContext { expected: expected.clone(), presented };
-            check(wrong, said, "subjectAltName=DNS:a.example");
+            let certificate_error =
+                CertificateError::NotValidForNameContext { expected: expected.clone(), presented };
+            check(certificate_error, reason, "subjectAltName=DNS:a.example");
         }
         let expired = CertificateError::ExpiredContext { time: second(90_000), not_after: second(86_400) };
         check(expired, "expired at 1970-01-02", "SIGHUP");
@@ -134,9 +140,9 @@ mod tests {
     }
 
     #[test]
-    fn an_address_is_named_as_one() {
-        let named = |host: &str| explain(&CertificateError::NotValidForName, host).remedy;
-        assert!(named("127.0.0.1").contains("IP:127.0.0.1`"), "{}", named("127.0.0.1"));
-        assert!(named("[::1]").contains("IP:::1`"), "{}", named("[::1]"));
+    fn remedy_for_ip_host_suggests_ip_subject_alt_name() {
+        let remedy_for = |host: &str| explain(&CertificateError::NotValidForName, host).remedy;
+        assert!(remedy_for("127.0.0.1").contains("IP:127.0.0.1`"), "{}", remedy_for("127.0.0.1"));
+        assert!(remedy_for("[::1]").contains("IP:::1`"), "{}", remedy_for("[::1]"));
     }
 }

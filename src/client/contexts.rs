@@ -1,4 +1,5 @@
-//! The user's contexts, which describe servers: one TOML file, readable by its owner only.
+//! The user's contexts, each of which describes a server. They are stored in one TOML file that only its owner can
+//! read.
 //!
 //! ```toml
 //! current = "default"
@@ -7,11 +8,11 @@
 //! url = ["https://pd-1.example.com", "https://pd-2.example.com"]
 //! token_command = "pass show pd"
 //! routing_key = "0123456789abcdef0123456789abcdef"
-//! read_only = true   # the terminal changes nothing there
-//! accent = "red"     # the terminal shows its name on this colour
+//! read_only = true   # disables actions in the terminal UI
+//! accent = "red"     # background color of the context's name in the terminal UI
 //! ```
 //!
-//! `[tui]` in the same file belongs to the terminal UI.
+//! The `[tui]` section of the same file belongs to the terminal UI.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -46,7 +47,7 @@ pub enum Error {
     NoToken { name: String, reason: String },
 }
 
-/// A server, as described in the file.
+/// A server and its credentials, as described in the contexts file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Context {
     pub name: String,
@@ -54,32 +55,33 @@ pub struct Context {
     pub urls: Vec<Url>,
     pub token: Option<TokenSource>,
     pub routing_key: Option<Secret>,
-    /// The user's e-mail address for PagerDuty's `From` header.
+    /// The user's email address for PagerDuty's `From` header.
     pub from: Option<String>,
-    /// Overrides the guess from the URL.
+    /// Overrides the server kind that is inferred from the URL.
     pub server: Option<ServerKind>,
     /// Whether the terminal UI disables actions.
     pub read_only: bool,
-    /// The colour of the context's name in the terminal UI.
+    /// The color of the context's name in the terminal UI.
     pub accent: Option<String>,
 }
 
 impl Context {
-    /// Reads the token's file or runs its command, which may prompt the user.
+    /// Resolves the context to a target. This may read the token file, or run the token command, which may prompt
+    /// the user.
     ///
     /// # Errors
-    /// [`Error::NoToken`].
+    /// Returns [`Error::NoToken`] if the token cannot be obtained.
     pub fn resolve(&self) -> Result<Target, Error> {
         self.resolve_for(Prompting::Allowed)
     }
 
-    /// As [`Self::resolve`], but `waits` says whether the token's command may prompt.
-    pub fn resolve_for(&self, waits: Prompting) -> Result<Target, Error> {
+    /// Like [`Self::resolve`], but `prompting` controls whether the token command may prompt.
+    pub fn resolve_for(&self, prompting: Prompting) -> Result<Target, Error> {
         let no_token = |reason| Error::NoToken { name: self.name.clone(), reason };
         Ok(Target {
             context: Some(self.name.clone()),
             urls: self.urls.clone(),
-            token: self.token.as_ref().map(|source| source.read(waits)).transpose().map_err(no_token)?,
+            token: self.token.as_ref().map(|source| source.read(prompting)).transpose().map_err(no_token)?,
             routing_key: self.routing_key.clone(),
             from: self.from.clone(),
             server: self.server,
@@ -96,10 +98,10 @@ pub struct Contexts {
 }
 
 impl Contexts {
-    /// Reads the file at `path`; a missing file has no contexts.
+    /// Reads the file at `path`. A missing file is treated as empty.
     ///
     /// # Errors
-    /// The file cannot be read, or all mistakes in it.
+    /// Returns an error if the file cannot be read or is invalid. The error lists every mistake in the file.
     pub fn load(path: &Path) -> Result<Self, Error> {
         let text = match encoding::read_file(path) {
             Ok(text) => text,
@@ -123,14 +125,14 @@ impl Contexts {
         self.exposed
     }
 
-    /// The name of the default context.
+    /// Returns the name of the current context, which is used by default.
     pub fn current(&self) -> Option<&str> {
-        // A single context is the default.
+        // If there is only one context, it is the default.
         let only = || self.contexts.keys().next().filter(|_| self.contexts.len() == 1);
         self.current.as_ref().or_else(only).map(String::as_str)
     }
 
-    /// Sorted by name.
+    /// Returns all contexts, sorted by name.
     pub fn all(&self) -> impl Iterator<Item = &Context> {
         self.contexts.values()
     }
@@ -142,10 +144,12 @@ impl Contexts {
         })
     }
 
-    /// Adds `context` and writes the file. The first context becomes the current one, and a single one stays it.
+    /// Adds `context` and writes the file. The first context added becomes the current one, and remains current
+    /// when a second is added.
     ///
     /// # Errors
-    /// [`Error::Exists`] unless `replace`; [`Error::Unwritable`].
+    /// Returns [`Error::Exists`] if the name is taken and `replace` is false, or [`Error::Unwritable`] if the file
+    /// cannot be written.
     pub fn add(&mut self, context: Context, replace: bool) -> Result<(), Error> {
         if self.contexts.contains_key(&context.name) && !replace {
             return Err(Error::Exists(context.name));
@@ -172,7 +176,8 @@ impl Contexts {
     /// Sets the current context and writes the file.
     ///
     /// # Errors
-    /// [`Error::Unknown`], [`Error::Unwritable`].
+    /// Returns [`Error::Unknown`] if there is no such context, or [`Error::Unwritable`] if the file cannot be
+    /// written.
     pub fn set_current(&mut self, name: &str) -> Result<(), Error> {
         self.get(name)?;
         self.edit(|document| document["current"] = value(name))?;
@@ -180,57 +185,59 @@ impl Contexts {
         Ok(())
     }
 
-    /// Removes a context and writes the file. If it was the current one, no context is current then.
+    /// Removes a context and writes the file. If it was the current context, the `is_current` setting is cleared.
     ///
     /// # Errors
-    /// [`Error::Unknown`], [`Error::Unwritable`].
+    /// Returns [`Error::Unknown`] if there is no such context, or [`Error::Unwritable`] if the file cannot be
+    /// written.
     pub fn remove(&mut self, name: &str) -> Result<(), Error> {
         self.get(name)?;
-        let current = self.current.as_deref() == Some(name);
+        let is_current = self.current.as_deref() == Some(name);
         self.edit(|document| {
             if let Some(contexts) = document.get_mut("contexts").and_then(Item::as_table_like_mut) {
                 contexts.remove(name);
             }
-            if current {
+            if is_current {
                 document.remove("current");
             }
         })?;
         self.contexts.remove(name);
-        self.current = self.current.take().filter(|_| !current);
+        self.current = self.current.take().filter(|_| !is_current);
         Ok(())
     }
 
     /// Renames a context and writes the file.
     ///
     /// # Errors
-    /// [`Error::Unknown`], [`Error::Exists`], [`Error::Unwritable`].
-    pub fn rename(&mut self, name: &str, new: &str) -> Result<(), Error> {
-        let context = Context { name: new.to_owned(), ..self.get(name)?.clone() };
-        if self.contexts.contains_key(new) {
-            return Err(Error::Exists(new.to_owned()));
+    /// Returns [`Error::Unknown`] if there is no such context, [`Error::Exists`] if the new name is taken, or
+    /// [`Error::Unwritable`] if the file cannot be written.
+    pub fn rename(&mut self, name: &str, new_name: &str) -> Result<(), Error> {
+        let context = Context { name: new_name.to_owned(), ..self.get(name)?.clone() };
+        if self.contexts.contains_key(new_name) {
+            return Err(Error::Exists(new_name.to_owned()));
         }
-        let current = self.current.as_deref() == Some(name);
+        let is_current = self.current.as_deref() == Some(name);
         self.edit(|document| {
-            // Move the table as it is, to keep its comments.
+            // Move the existing table, to preserve its comments.
             let contexts = document.get_mut("contexts").and_then(Item::as_table_like_mut);
             if let Some(contexts) = contexts
                 && let Some(table) = contexts.remove(name)
             {
-                contexts.insert(new, table);
+                contexts.insert(new_name, table);
             }
-            if current {
-                document["current"] = value(new);
+            if is_current {
+                document["current"] = value(new_name);
             }
         })?;
         self.contexts.remove(name);
-        self.contexts.insert(new.to_owned(), context);
-        if current {
-            self.current = Some(new.to_owned());
+        self.contexts.insert(new_name.to_owned(), context);
+        if is_current {
+            self.current = Some(new_name.to_owned());
         }
         Ok(())
     }
 
-    /// Edits the file as it is on disk, to keep comments and order.
+    /// Applies `change` to the file's current contents, preserving comments and ordering.
     fn edit(&self, change: impl FnOnce(&mut DocumentMut)) -> Result<(), Error> {
         let unwritable = |reason| Error::Unwritable { path: self.path.clone(), reason };
         let text = match encoding::read_file(&self.path) {
@@ -241,8 +248,8 @@ impl Contexts {
         let mut document: DocumentMut = text.parse().map_err(|error| unwritable(io::Error::other(error)))?;
         change(&mut document);
         let name = self.path.file_name().unwrap_or_default().to_string_lossy();
-        let new = format!("{name}.{}.new", std::process::id());
-        private_file::replace(&self.path, &new, document.to_string().as_bytes()).map_err(unwritable)
+        let temp_name = format!("{name}.{}.new", std::process::id());
+        private_file::replace(&self.path, &temp_name, document.to_string().as_bytes()).map_err(unwritable)
     }
 }
 
@@ -285,27 +292,29 @@ fn parse_context(name: &str, section: &mut Section<'_, '_>) -> Option<Context> {
         let message = "only one of `token`, `token_file` and `token_command` can be set";
         section.report_key("token", message, "keep only one of them");
     }
-    let (name, urls, token) = (name.to_owned(), urls?, sources.pop());
+    let name = name.to_owned();
+    let urls = urls?;
+    let token = sources.pop();
     Some(Context { name, urls, token, routing_key, from, server, read_only, accent })
 }
 
-/// The names of colours that every terminal has.
+/// The names of the colors that every terminal supports.
 const COLORS: [&str; 7] = ["red", "green", "yellow", "blue", "magenta", "cyan", "white"];
 
 fn parse_accent(text: &str) -> Result<String, String> {
     let digits = text.strip_prefix('#').unwrap_or_default();
-    let exact = digits.len() == 6 && digits.chars().all(|c| c.is_ascii_hexdigit());
-    if exact || COLORS.contains(&text) {
+    let is_hex = digits.len() == 6 && digits.chars().all(|c| c.is_ascii_hexdigit());
+    if is_hex || COLORS.contains(&text) {
         Ok(text.to_owned())
     } else {
         Err(format!("expected {}, or a color such as \"#ff8800\"", COLORS.join(", ")))
     }
 }
 
-/// Parses the e-mail address for `From`.
+/// Parses the email address for the `From` header.
 ///
 /// # Errors
-/// What is wrong, and what is expected.
+/// Returns a message that says what is wrong and what was expected.
 pub fn from(text: &str) -> Result<String, String> {
     address::email(text).map_err(|invalid| {
         format!("{}: expected a user's email address, such as \"ann@example.com\"", invalid.why)
@@ -315,7 +324,7 @@ pub fn from(text: &str) -> Result<String, String> {
 /// Parses the URL of a server.
 ///
 /// # Errors
-/// What is wrong, and what is expected.
+/// Returns a message that says what is wrong and what was expected.
 pub fn url(text: &str) -> Result<Url, String> {
     let expected = || "expected a server URL, such as \"https://pd.example.com\"".to_owned();
     let url = address::url(text).map_err(|invalid| format!("{}: {}", invalid.why, expected()))?;
@@ -326,10 +335,10 @@ pub fn url(text: &str) -> Result<Url, String> {
 
 fn to_table(context: &Context) -> Table {
     let mut table = Table::new();
-    let shown = |url: &Url| url.as_str().trim_end_matches('/').to_owned();
+    let display = |url: &Url| url.as_str().trim_end_matches('/').to_owned();
     table["url"] = match context.urls.as_slice() {
-        [one] => value(shown(one)),
-        several => value(several.iter().map(shown).collect::<Array>()),
+        [one] => value(display(one)),
+        several => value(several.iter().map(display).collect::<Array>()),
     };
     match &context.token {
         Some(TokenSource::Inline(secret)) => table["token"] = value(secret.reveal()),

@@ -1,4 +1,4 @@
-//! Errors of requests to the server.
+//! Errors from requests to the server.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use super::names::shorten;
 
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
-    /// No endpoint answered. It is unknown whether the request arrived.
+    /// No endpoint responded. The request may or may not have arrived.
     #[error("cannot reach {url}: {reason}")]
     Unreachable {
         /// The endpoint that was tried last.
@@ -29,14 +29,14 @@ pub enum Error {
         url: String,
         status: u16,
         message: String,
-        /// The pause that the server requests before a retry.
+        /// How long the server asked the client to wait before retrying.
         retry_after: Option<Duration>,
     },
     /// 401, 402 or 403.
     #[error("{}{message}", if *is_denied { "" } else { "the server rejected the token: " })]
     Auth {
         message: String,
-        /// The token is valid, but lacks the permission.
+        /// Whether the token is valid but lacks the required permission.
         is_denied: bool,
     },
     /// 404.
@@ -45,31 +45,31 @@ pub enum Error {
         message: String,
         /// The requested path, without the query.
         path: String,
-        /// The server has no such endpoint, as opposed to no such object.
+        /// Whether the endpoint itself does not exist, as opposed to the requested object.
         is_unknown_path: bool,
     },
     /// Several resources match a name.
     #[error("`{name}` is ambiguous ({} matches){}", candidates.len(), format_candidates(candidates))]
     Ambiguous {
         name: String,
-        /// The id and the title of each.
+        /// The ID and title of each match.
         candidates: Vec<String>,
     },
-    /// PagerDuty was asked for something that only `pd` has.
+    /// The request uses a `pd` extension, but the server is PagerDuty.
     #[error("{path} is a pd extension that this server does not support")]
     PdOnly { path: String },
-    /// Any other status that is not a success. Only the reasons are displayed, without the generic title that the API
-    /// puts before them, such as "Invalid Input Provided".
+    /// Any other unsuccessful status. Only the specific errors are displayed, without the generic title that the
+    /// API puts before them, such as "Invalid Input Provided".
     #[error("{}", if errors.is_empty() { message.clone() } else { errors.join("; ") })]
     Rejected {
         status: u16,
         /// PagerDuty's error code.
         code: Option<u64>,
         message: String,
-        /// The single mistakes; may be empty.
+        /// The individual validation errors, if any.
         errors: Vec<String>,
     },
-    /// The response does not follow the API.
+    /// The response does not conform to the API.
     #[error("unexpected response from {url}: {reason}")]
     InvalidResponse { url: String, reason: String },
     /// The HTTP client cannot be created.
@@ -78,12 +78,12 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the server is unavailable for now, so that a later retry may help.
+    /// Whether the server is temporarily unavailable, so that a later retry may succeed.
     pub fn is_unavailable(&self) -> bool {
         matches!(self, Self::Unreachable { .. } | Self::Untrusted { .. } | Self::Unavailable { .. })
     }
 
-    /// The pause that the server requests before a retry.
+    /// Returns how long the server asked the client to wait before retrying, or zero if it did not ask.
     pub fn requested_pause(&self) -> Duration {
         match self {
             Self::Unavailable { retry_after, .. } => retry_after.unwrap_or_default(),
@@ -91,7 +91,7 @@ impl Error {
         }
     }
 
-    /// The error of a response whose status is not a success.
+    /// Builds the error for an unsuccessful response.
     pub(crate) fn from_response(
         (url, path): (&str, &str),
         status: u16,
@@ -123,7 +123,8 @@ fn format_candidates(candidates: &[String]) -> String {
     shown.iter().map(|line| format!("\n  {line}")).collect()
 }
 
-/// The text of an error (of the REST API, of the Events API, or the first line of the body), and the single mistakes.
+/// Extracts the message and the individual errors from an error response. Understands the REST API and Events API
+/// formats, and falls back to the first line of the body.
 fn describe(error: &Value, status: u16, body: &[u8]) -> (String, Vec<String>) {
     let errors = error["errors"].as_array().into_iter().flatten();
     let errors: Vec<String> = errors.filter_map(Value::as_str).map(str::to_owned).collect();
@@ -137,7 +138,7 @@ fn describe(error: &Value, status: u16, body: &[u8]) -> (String, Vec<String>) {
     (message, errors)
 }
 
-/// The first line of a body, or the name of the status if the body is empty or a web page.
+/// Returns the first line of the body, or the status's reason phrase if the body is empty or HTML.
 fn first_line(status: u16, body: &[u8]) -> String {
     let text = String::from_utf8_lossy(body);
     let line = text.lines().next().unwrap_or_default().trim();
@@ -154,7 +155,7 @@ mod tests {
     use super::Error;
 
     #[test]
-    fn says_what_the_server_said() {
+    fn error_displays_message_from_response_body() {
         for (status, body, expected) in [
             (
                 401,

@@ -1,4 +1,4 @@
-//! Sends events of PagerDuty's Events API v2.
+//! Sends events in PagerDuty's Events API v2 format.
 
 use pd_base::kind::EVENTS_V2;
 use pd_wire::rest::reference::Linked;
@@ -12,22 +12,23 @@ use super::names::{self, NameMatch};
 use super::request::Request;
 use super::typed::Typed;
 
-/// The field of an event that names its service, until the service's routing key is looked up.
+/// The event field that holds the service's name until its routing key has been looked up.
 pub const SERVICE_FIELD: &str = "service";
 
-/// The routing key of a service. Users who may not see it get the masked key, which the server accepts in tests of
-/// events.
+/// Looks up a service's routing key. Users who are not allowed to see it get the masked key, which the server
+/// accepts when testing events.
 ///
 /// # Errors
-/// None or several services match; the service has no integration; the server's errors.
+/// Returns an error if `name` does not match exactly one service, if the service has no integration, or if the
+/// request fails.
 pub async fn routing_key(client: &Client, name: &str) -> Result<String, Error> {
     Ok(find_service(client, name).await?.1)
 }
 
-/// Whether the service with this name drops its events.
+/// Whether the named service is disabled, and therefore drops its events.
 ///
 /// # Errors
-/// As for [`routing_key`].
+/// Returns an error if the service lookup fails, as described for [`routing_key`].
 pub async fn is_disabled(client: &Client, name: &str) -> Result<bool, Error> {
     Ok(named_service(client, name).await?.status == "disabled")
 }
@@ -47,15 +48,16 @@ async fn named_service(client: &Client, name: &str) -> Result<Typed<Service>, Er
             return Err(Error::Ambiguous { name: name.to_owned(), candidates });
         }
         NameMatch::NoMatch => {
-            let meant = names::suggest(name, services.iter().map(|service| service.name.as_str()));
-            let meant = meant.map(|meant| format!("; did you mean `{meant}`?")).unwrap_or_default();
-            return Err(not_found(format!("service `{name}` not found{meant}")));
+            let suggestion = names::suggest(name, services.iter().map(|service| service.name.as_str()));
+            let suggestion =
+                suggestion.map(|suggestion| format!("; did you mean `{suggestion}`?")).unwrap_or_default();
+            return Err(not_found(format!("service `{name}` not found{suggestion}")));
         }
     };
     Ok(service.clone())
 }
 
-/// The id and the routing key of a service.
+/// Returns a service's ID and routing key.
 async fn find_service(client: &Client, name: &str) -> Result<(String, String), Error> {
     let service = named_service(client, name).await?;
     let integrations = service.integrations.iter().filter_map(Linked::object);
@@ -67,13 +69,14 @@ async fn find_service(client: &Client, name: &str) -> Result<(String, String), E
     Ok((service.head.id.clone(), integration.integration_key.clone()))
 }
 
-/// Sends an event of PagerDuty's Events API v2. Returns when the server has stored it durably.
+/// Sends an Events API v2 event, and returns once the server has stored it durably.
 ///
-/// The event is sent repeatedly while the server is unavailable, so it must have a dedup key. `id` must be the same
-/// whenever this event is sent: after a lost response, the problem may be over when the event arrives again.
+/// The event is retried while the server is unavailable, so it must have a dedup key. `id` must be the same every
+/// time this event is sent. Otherwise, a retry after a lost response could trigger an alert for a problem that is
+/// already over.
 ///
 /// # Errors
-/// As the server answered.
+/// Returns an error if the request fails or the server rejects the event.
 pub async fn enqueue(client: &Client, id: &str, event: &Value) -> Result<Value, Error> {
     if let Some(key) = event["heartbeat"].as_str() {
         return ping(client, key, event).await;
@@ -85,7 +88,7 @@ pub async fn enqueue(client: &Client, id: &str, event: &Value) -> Result<Value, 
         if key.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
             event["routing_key"] = key.into();
         } else {
-            // The key is masked, so address the service by id.
+            // The key is masked, so address the service by ID.
             service_without_key = Some(service);
         }
     }
@@ -96,14 +99,14 @@ pub async fn enqueue(client: &Client, id: &str, event: &Value) -> Result<Value, 
     let request = Request { repeatable: true, event_id: Some(id.to_owned()), ..Request::from(&call) };
     let response = client.send(&request).await?;
     if response.status != 202 {
-        // Only 202 means that the event is stored; any other status may come from a proxy.
+        // Only 202 means that the event was stored. Any other success status may have come from a proxy.
         let reason = format!("expected status 202, got {}", response.status);
         return Err(Error::InvalidResponse { url: response.url, reason });
     }
     response.json()
 }
 
-/// Sends a heartbeat's ping, which is spooled with the fields `heartbeat`, `path`, `at` and `detail`.
+/// Sends a heartbeat ping, which is spooled as an event with the fields `heartbeat`, `path`, `at` and `detail`.
 async fn ping(client: &Client, key: &str, event: &Value) -> Result<Value, Error> {
     let signal = event["path"].as_str().unwrap_or("success");
     let mut call = endpoints::PING_HEARTBEAT.send_to((key, signal), Some(event["detail"].clone()));

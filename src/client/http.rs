@@ -1,4 +1,4 @@
-//! Sends requests to the first endpoint that answers, and retries them while that is safe.
+//! Sends requests to the first endpoint that responds, and retries them when that is safe.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,27 +20,27 @@ use super::response::{BodyError, connection_error, read_body, retry_after, root_
 use super::response_cache::SavedResponses;
 use super::target::{ServerKind, Target};
 
-/// Timeout of a connection to one endpoint.
+/// Timeout for connecting to one endpoint.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Maximum of the first pause between attempts.
+/// Maximum delay before the first retry.
 const FIRST_PAUSE_MAX: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Timeouts {
-    /// Of one attempt.
+    /// Timeout for a single attempt.
     pub attempt: Duration,
-    /// Of all attempts together; none begins later.
+    /// Time limit for all attempts combined. No attempt starts after it has passed.
     pub total: Duration,
 }
 
 /// A successful response.
 #[derive(Clone, Debug)]
 pub struct Response {
-    /// 200 to 299.
+    /// The HTTP status, from 200 to 299.
     pub status: u16,
     pub body: Vec<u8>,
-    /// The endpoint that answered.
+    /// The endpoint that responded.
     pub url: String,
 }
 
@@ -48,15 +48,15 @@ impl Response {
     /// Parses the body.
     ///
     /// # Errors
-    /// [`Error::InvalidResponse`].
+    /// Returns [`Error::InvalidResponse`] if the body is not valid JSON for `T`.
     pub fn json<T: DeserializeOwned>(&self) -> Result<T, Error> {
         serde_json::from_slice(&self.body).map_err(|error| self.invalid(error.to_string()))
     }
 
-    /// The field `name` of the body.
+    /// Returns the body's top-level field `name`.
     ///
     /// # Errors
-    /// [`Error::InvalidResponse`] if it is missing.
+    /// Returns [`Error::InvalidResponse`] if the field is missing.
     pub fn field(&self, name: &str) -> Result<Value, Error> {
         let missing = || self.invalid(format!("missing field `{name}`"));
         self.json::<Value>()?.get_mut(name).map(Value::take).ok_or_else(missing)
@@ -80,33 +80,34 @@ pub struct Client {
     warnings: Arc<ResponseWarnings>,
 }
 
-/// What the headers of any response have reported.
+/// Warnings collected from the headers of all responses so far.
 #[derive(Debug, Default)]
 pub struct ResponseWarnings {
-    /// The server could not check its database for newer data.
+    /// Set if the server could not check its database for newer data.
     pub saw_stale: AtomicBool,
-    /// An event went to the server's outage buffer.
+    /// Set if an event was written to the server's outage buffer.
     pub saw_buffered: AtomicBool,
 }
 
 impl Client {
-    /// Sends nothing yet.
+    /// Creates a client without connecting to the server.
     ///
     /// # Errors
-    /// [`Error::Setup`], for example when no root certificates are found and an endpoint needs them.
+    /// Returns [`Error::Setup`] if the HTTP client cannot be built, for example because an endpoint needs root
+    /// certificates and none are found.
     pub fn new(
         target: Target,
-        patience: Timeouts,
+        timeouts: Timeouts,
         clock: SharedClock,
         ids: SharedIds,
     ) -> Result<Self, Error> {
         let mut builder = reqwest::Client::builder()
-            .connect_timeout(CONNECT_TIMEOUT.min(patience.attempt))
-            // A redirect could lead the token elsewhere.
+            .connect_timeout(CONNECT_TIMEOUT.min(timeouts.attempt))
+            // Following a redirect could leak the token to another host.
             .redirect(reqwest::redirect::Policy::none())
             .retry(reqwest::retry::never());
         if target.urls.iter().all(|url| url.scheme() == "http") {
-            // Plain HTTP must work on a machine without root certificates, and need not read them.
+            // Plain HTTP must work on a machine without root certificates, so do not load them.
             let bare = rustls::ClientConfig::builder()
                 .with_root_certificates(rustls::RootCertStore::empty())
                 .with_no_client_auth();
@@ -116,7 +117,7 @@ impl Client {
         Ok(Self {
             http,
             target,
-            timeouts: patience,
+            timeouts,
             clock,
             ids,
             saved: None,
@@ -133,21 +134,22 @@ impl Client {
         Self { warnings, ..self }
     }
 
-    pub fn with_timeouts(&self, patience: Timeouts) -> Self {
-        Self { timeouts: patience, ..self.clone() }
+    pub fn with_timeouts(&self, timeouts: Timeouts) -> Self {
+        Self { timeouts, ..self.clone() }
     }
 
-    /// For a client that only reads: it asks for nothing that is saved, and saves what it gets.
+    /// Serves requests from `saved` when possible, and saves every new response to it. Use this only for a client
+    /// that makes no changes.
     pub fn with_saved(self, saved: Arc<SavedResponses>) -> Self {
         Self { saved: Some(saved), ..self }
     }
 
-    /// Grafana OnCall checks a service account's token with the Grafana at this URL.
+    /// Sets the URL of the Grafana instance that Grafana OnCall uses to validate a service account token.
     pub fn with_grafana_url(self, url: Option<&Url>) -> Self {
         Self { grafana_url: url.cloned(), ..self }
     }
 
-    /// A new key for a command or an event: 32 hexadecimal digits.
+    /// Generates a key of 32 hexadecimal digits for a command or an event.
     pub fn fresh_key(&self) -> String {
         self.ids.uuid(self.clock.now()).simple().to_string()
     }
@@ -164,10 +166,10 @@ impl Client {
         &self.clock
     }
 
-    /// Sends the request, and repeats it while that is safe and the timeouts allow it.
+    /// Sends the request, retrying as long as that is safe and the timeouts allow.
     ///
     /// # Errors
-    /// That of the last attempt.
+    /// Returns the error from the last attempt.
     pub async fn send(&self, request: &Request) -> Result<Response, Error> {
         if self.target.is_pagerduty() && request.is_extension {
             let path = request.path.split('?').next().unwrap_or_default().to_owned();
@@ -179,12 +181,12 @@ impl Client {
         let started = self.clock.monotonic();
         let mut backoff = Backoff::new(FIRST_PAUSE_MAX, PAUSE_MAX);
         loop {
-            let left = self.timeouts.total.saturating_sub(self.clock.monotonic() - started);
-            // A single attempt may use its whole timeout.
+            let remaining = self.timeouts.total.saturating_sub(self.clock.monotonic() - started);
+            // With a total timeout of zero, there is only one attempt, and it gets the full attempt timeout.
             let limit = if self.timeouts.total.is_zero() {
                 self.timeouts.attempt
             } else {
-                self.timeouts.attempt.min(left.max(FIRST_PAUSE_MAX))
+                self.timeouts.attempt.min(remaining.max(FIRST_PAUSE_MAX))
             };
             let error = match self.send_to_any(request, limit).await {
                 Ok(response) => {
@@ -207,28 +209,28 @@ impl Client {
     async fn send_to_any(&self, request: &Request, limit: Duration) -> Result<Response, Failure> {
         let mut last = None;
         for base in &self.target.urls {
-            // A command may have to wait for a failover, so the last server gets the full timeout. Events have no token, and
-            // are spooled instead.
+            // A command may have to wait for a failover, so the last server gets the full timeout. Events, which
+            // carry no token, are spooled instead of waiting.
             let is_last = self.target.urls.last() == Some(base);
             let limit = if is_last && request.with_token { self.timeouts.attempt } else { limit };
             match self.send_to(base, request, limit).await {
                 Err(failure) if failure.retry => last = Some(failure),
-                done => return done,
+                result => return result,
             }
         }
         Err(last.expect("a target has at least one URL"))
     }
 
-    /// Opens a response of server-sent events at the first endpoint that answers; tries each once.
+    /// Opens a server-sent event stream at the first endpoint that responds, trying each endpoint once.
     ///
     /// # Errors
-    /// That of the last endpoint.
+    /// Returns the error from the last endpoint that was tried.
     pub(super) async fn connect(&self, path: &str, last_event_id: Option<&str>) -> Result<Connection, Error> {
         let mut last = None;
         for base in &self.target.urls {
             match self.connect_to(base, path, last_event_id).await {
                 Err(error) if error.is_unavailable() => last = Some(error),
-                done => return done,
+                result => return result,
             }
         }
         Err(last.expect("a target has at least one URL"))
@@ -245,10 +247,10 @@ impl Client {
             call = call.header("Last-Event-ID", id);
         }
         let url = base.as_str().trim_end_matches('/').to_owned();
-        let late = || Error::Unreachable { url: url.clone(), reason: "timed out".to_owned() };
-        // The response has no end, so the timeout applies only to its beginning.
-        let begun = within(&*self.clock, self.timeouts.attempt, call.send()).await.ok_or_else(late)?;
-        let response = begun.map_err(|error| connection_error(base, &error))?;
+        let timed_out = || Error::Unreachable { url: url.clone(), reason: "timed out".to_owned() };
+        // The response never ends, so the timeout applies only to its headers.
+        let sent = within(&*self.clock, self.timeouts.attempt, call.send()).await.ok_or_else(timed_out)?;
+        let response = sent.map_err(|error| connection_error(base, &error))?;
         if response.status().is_success() {
             let kind = response.headers().get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
             if kind.is_some_and(|kind| kind.starts_with("text/event-stream")) {
@@ -257,8 +259,10 @@ impl Client {
             let reason = "expected an event stream".to_owned();
             return Err(Error::InvalidResponse { url, reason });
         }
-        let (status, retry_after) = (response.status().as_u16(), retry_after(&response));
-        let body = within(&*self.clock, self.timeouts.attempt, read_body(response)).await.ok_or_else(late)?;
+        let status = response.status().as_u16();
+        let retry_after = retry_after(&response);
+        let body =
+            within(&*self.clock, self.timeouts.attempt, read_body(response)).await.ok_or_else(timed_out)?;
         Err(Error::from_response((&url, path), status, retry_after, &body.unwrap_or_default()))
     }
 
@@ -307,7 +311,7 @@ impl Client {
             call = call.query(&request.query);
         }
         if self.target.is_pagerduty() {
-            // PagerDuty requires the user's address with a token of the account.
+            // PagerDuty requires the user's email address when an account-level token is used.
             let from = self.target.from.as_ref().filter(|_| request.with_token);
             if let Some(from) = from.filter(|_| request.method != Method::GET) {
                 call = call.header(FROM, from);
@@ -326,9 +330,9 @@ impl Client {
         if let Some(body) = &request.body {
             call = call.json(body);
         }
-        let shown = base.as_str().trim_end_matches('/').to_owned();
+        let base_url = base.as_str().trim_end_matches('/').to_owned();
         let unreachable = |error: &reqwest::Error| Failure {
-            // Without a connection, nothing was sent.
+            // If the connection failed, nothing was sent, so a retry is always safe.
             retry: self.is_safe_to_retry(request) || error.is_connect(),
             error: connection_error(base, error),
         };
@@ -346,39 +350,40 @@ impl Client {
             BodyError::TooLarge => Failure {
                 retry: false,
                 error: Error::InvalidResponse {
-                    url: shown.clone(),
+                    url: base_url.clone(),
                     reason: "the body exceeds 64 MiB".to_owned(),
                 },
             },
         })?;
         if status.is_success() {
-            return Ok(Response { status: status.as_u16(), body, url: shown });
+            return Ok(Response { status: status.as_u16(), body, url: base_url });
         }
-        let error = Error::from_response((&shown, &request.path), status.as_u16(), retry_after, &body);
+        let error = Error::from_response((&base_url, &request.path), status.as_u16(), retry_after, &body);
         Err(Failure { retry: self.is_safe_to_retry(request) && error.is_unavailable(), error })
     }
 
-    /// Whether a second attempt has no further effect. PagerDuty ignores idempotency keys.
+    /// Whether the request is safe to retry. An idempotency key is not enough for PagerDuty, which ignores it.
     fn is_safe_to_retry(&self, request: &Request) -> bool {
-        let by_key = request.key.is_some() && !matches!(request.method, Method::PUT | Method::DELETE);
-        request.repeatable && !(by_key && self.target.is_pagerduty())
+        let relies_on_key = request.key.is_some() && !matches!(request.method, Method::PUT | Method::DELETE);
+        request.repeatable && !(relies_on_key && self.target.is_pagerduty())
     }
 }
 
-/// The `Authorization` header. PagerDuty has two kinds of tokens with different schemes; an API key has 20 characters.
+/// Builds the `Authorization` header value. PagerDuty has two kinds of token, with different schemes. API keys are
+/// recognized by their length of 20 characters.
 fn authorization(token: &str, pagerduty: bool) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "_-+/=".contains(c);
     let is_key = token.len() == 20 && token.chars().all(plain);
     if pagerduty && !is_key { format!("Bearer {token}") } else { format!("Token token={token}") }
 }
 
-/// A failed attempt, and whether to try another.
+/// A failed attempt, and whether to retry.
 struct Failure {
     retry: bool,
     error: Error,
 }
 
-/// A response without an end.
+/// An open streaming response.
 #[derive(Debug)]
 pub(super) struct Connection {
     response: reqwest::Response,
@@ -386,16 +391,16 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// The next bytes, at least one.
+    /// Returns the next chunk, which is never empty.
     ///
     /// # Errors
-    /// The connection has ended.
+    /// Returns an error if the connection was closed or lost.
     pub(super) async fn chunk(&mut self) -> Result<Bytes, Error> {
         let ended = |reason| Error::Unreachable { url: self.url.clone(), reason };
         match self.response.chunk().await {
             Ok(Some(bytes)) => Ok(bytes),
             Ok(None) => Err(ended("the server closed the connection".to_owned())),
-            // The error's text is about HTTP framing and helps nobody.
+            // The underlying error is about HTTP framing and would not help the user.
             Err(_) => Err(ended("the connection was lost".to_owned())),
         }
     }
@@ -410,8 +415,9 @@ mod tests {
     use super::authorization;
 
     #[test]
-    fn a_token_is_shown_as_its_server_wants_it() {
-        let (key, other) = ("y_NbAkKc66ryYTWUXYEu", "pdus+_0XBPWQQ_abcdef-0123456789");
+    fn authorization_scheme_depends_on_token_and_server() {
+        let key = "y_NbAkKc66ryYTWUXYEu";
+        let other = "pdus+_0XBPWQQ_abcdef-0123456789";
         assert_eq!(authorization(key, true), format!("Token token={key}"));
         assert_eq!(authorization(other, true), format!("Bearer {other}"));
         assert_eq!(authorization(other, false), format!("Token token={other}"));

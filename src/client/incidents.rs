@@ -1,4 +1,4 @@
-//! Incidents: found by number, id or dedup key, and changed.
+//! Finds incidents by number, ID or dedup key, and updates them.
 
 use pd_base::time::Timestamp;
 use pd_wire::endpoint::Call;
@@ -15,12 +15,12 @@ use super::typed::Typed;
 /// Maximum number of incidents that one request may change.
 const BULK_MAX: usize = 250;
 
-/// What users name an incident by.
+/// The ways in which a user can refer to an incident.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum IncidentName {
-    /// Without the `#` that may precede it.
+    /// An incident number, without any leading `#`.
     Number(String),
-    /// `Q` and 13 letters or digits.
+    /// An incident ID: `Q` followed by 13 letters or digits.
     Id(String),
     DedupKey(String),
 }
@@ -28,10 +28,11 @@ pub enum IncidentName {
 impl IncidentName {
     pub fn guess(text: &str) -> Self {
         let number = text.strip_prefix('#').unwrap_or(text);
-        let id = text.len() == 14 && text.starts_with('Q') && text.chars().all(|c| c.is_ascii_alphanumeric());
+        let is_id =
+            text.len() == 14 && text.starts_with('Q') && text.chars().all(|c| c.is_ascii_alphanumeric());
         if !number.is_empty() && number.len() < 16 && number.chars().all(|c| c.is_ascii_digit()) {
             Self::Number(number.to_owned())
-        } else if id {
+        } else if is_id {
             Self::Id(text.to_owned())
         } else {
             Self::DedupKey(text.to_owned())
@@ -39,22 +40,23 @@ impl IncidentName {
     }
 }
 
-/// How many of the latest incidents are searched for a number or the beginning of an id.
+/// Number of recent incidents that are searched for a number or an ID prefix.
 const LATEST_MAX: usize = 1_000;
 
 impl Client {
-    /// Finds one incident. If several have the dedup key, this is the open one, or else the latest. A name that is none
-    /// of these may be the beginning of an id, of an open or one of the latest incidents.
+    /// Finds an incident by number, ID or dedup key. If several incidents have the dedup key, returns the open one,
+    /// or else the most recent. A name that matches none of these is tried as an ID prefix among open and recent
+    /// incidents.
     ///
     /// # Errors
-    /// [`Error::NotFound`] if there is none, [`Error::Ambiguous`] if there are several.
+    /// Returns [`Error::NotFound`] if no incident matches, or [`Error::Ambiguous`] if an ID prefix matches several.
     pub async fn find_incident(&self, name: &str) -> Result<Typed<Incident>, Error> {
         let found = match IncidentName::guess(name) {
             IncidentName::Number(text) | IncidentName::Id(text) => self.incident(&text).await,
             IncidentName::DedupKey(key) => by_key(self, &key).await,
         };
         match (found, IncidentName::guess(name)) {
-            // Some senders use numbers, or what looks like an id, as dedup keys.
+            // Some alert sources use dedup keys that look like numbers or IDs.
             (Err(Error::NotFound { .. }), IncidentName::Number(number)) => match by_key(self, name).await {
                 // PagerDuty cannot look up incidents by number.
                 Err(error @ Error::NotFound { .. }) if self.target().is_pagerduty() => {
@@ -70,18 +72,19 @@ impl Client {
         }
     }
 
-    /// The incident with this id or number.
+    /// Fetches the incident with this ID or number.
     ///
     /// # Errors
-    /// As the server answered.
+    /// Returns an error if the request fails.
     pub async fn incident(&self, id: &str) -> Result<Typed<Incident>, Error> {
         self.one(&endpoints::GET_INCIDENT.call_at(id)).await
     }
 
-    /// Changes incidents, and returns their new states in the same order.
+    /// Updates incidents, and returns their new states in the same order.
     ///
     /// # Errors
-    /// As the server answered for the first that it refused; those before it may be changed.
+    /// Returns the server's error for the first update that it rejects. Earlier updates may already have been
+    /// applied.
     pub async fn change_incidents(&self, changes: &[IncidentUpdate]) -> Result<Vec<Typed<Incident>>, Error> {
         let mut changed = Vec::new();
         for incidents in changes.chunks(BULK_MAX) {
@@ -91,10 +94,11 @@ impl Client {
         Ok(changed)
     }
 
-    /// Snoozes incidents by id, and returns their new states; with `if_open` the server skips resolved ones.
+    /// Snoozes incidents by ID, and returns their new states. If `if_open` is set, the server skips resolved
+    /// incidents.
     ///
     /// # Errors
-    /// As [`Self::change_incidents`].
+    /// Fails in the same way as [`Self::change_incidents`].
     pub async fn snooze_incidents(
         &self,
         ids: &[&str],
@@ -104,7 +108,7 @@ impl Client {
     ) -> Result<Vec<Typed<Incident>>, Error> {
         let mut changed = Vec::new();
         if self.target().is_pagerduty() {
-            // PagerDuty snoozes one at a time.
+            // PagerDuty has no bulk snooze endpoint.
             for id in ids {
                 changed.push(
                     self.submit(endpoints::SNOOZE_INCIDENT.send_to(*id, Snooze { duration: seconds }))
@@ -125,7 +129,7 @@ impl Client {
     }
 
     /// # Errors
-    /// As the server answered.
+    /// Returns an error if the request fails.
     pub async fn add_note(&self, id: &str, content: &str) -> Result<Typed<Note>, Error> {
         self.submit(endpoints::CREATE_NOTE.send_to(id, One(NoteCreate { content: content.to_owned() }))).await
     }
@@ -139,7 +143,7 @@ pub fn newest_first() -> Call<Paged<Incident>> {
         .with(param::SORT_INCIDENTS, "incident_number:desc")
 }
 
-/// Whether an id may begin so: `Q` and at least three more.
+/// Whether `name` could be an ID prefix: `Q` followed by at least three more characters.
 fn is_id_prefix(name: &str) -> bool {
     let plain = name.chars().all(|c| c.is_ascii_alphanumeric());
     plain && (4..14).contains(&name.len()) && name.starts_with(['Q', 'q'])
@@ -153,24 +157,24 @@ async fn by_number(client: &Client, number: &str) -> Result<Option<Typed<Inciden
 async fn by_id_prefix(client: &Client, name: &str) -> Result<Option<Typed<Incident>>, Error> {
     let latest = newest_first().with(param::HELD, "all");
     let open = latest.clone().with(param::STATUSES, "triggered").with(param::STATUSES, "acknowledged");
-    let mut fitting: Vec<Typed<Incident>> = Vec::new();
+    let mut matches: Vec<Typed<Incident>> = Vec::new();
     for request in [open, latest] {
         for incident in client.list::<Incident>(&request, LATEST_MAX).await?.items {
             let id = &incident.head.id;
-            let begins = id.get(..name.len()).is_some_and(|begin| begin.eq_ignore_ascii_case(name));
-            if begins && !fitting.iter().any(|other| other.head.id == *id) {
-                fitting.push(incident);
+            let has_prefix = id.get(..name.len()).is_some_and(|prefix| prefix.eq_ignore_ascii_case(name));
+            if has_prefix && !matches.iter().any(|other| other.head.id == *id) {
+                matches.push(incident);
             }
         }
     }
-    if fitting.len() > 1 {
+    if matches.len() > 1 {
         let candidate = |incident: &Typed<Incident>| {
             format!("{} #{} {}", incident.head.id, incident.incident_number, incident.title)
         };
-        let candidates = fitting.iter().map(candidate).collect();
+        let candidates = matches.iter().map(candidate).collect();
         return Err(Error::Ambiguous { name: name.to_owned(), candidates });
     }
-    Ok(fitting.pop())
+    Ok(matches.pop())
 }
 
 async fn by_key(client: &Client, key: &str) -> Result<Typed<Incident>, Error> {
@@ -187,7 +191,7 @@ mod tests {
     use super::IncidentName;
 
     #[test]
-    fn guesses_what_a_name_is() {
+    fn name_is_classified_as_number_id_or_dedup_key() {
         let check =
             |text: &str, expected: IncidentName| assert_eq!(IncidentName::guess(text), expected, "{text}");
         check("12", IncidentName::Number("12".into()));
@@ -202,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn guesses_what_an_id_may_begin_with() {
+    fn id_prefixes_are_recognized() {
         for (text, expected) in [
             ("Q1A2", true),
             ("q1a2b3", true),

@@ -1,14 +1,14 @@
-//! The client of the REST API, and what it does while the server is unreachable.
+//! The REST API client, including its fallbacks for when the server is unreachable.
 //!
-//! It knows the server only by the types of `wire`, and prints nothing.
+//! It depends on the server only through the `wire` types, and prints nothing.
 //!
 //! - [`contexts`]: the user's servers, with their tokens.
 //! - [`Client`]: requests, with timeouts, bounded retries and typed errors.
-//! - [`Typed`]: what a response says, as a type of `wire` and as JSON.
+//! - [`Typed`]: a response body, both as a `wire` type and as JSON.
 //! - [`events`], [`incidents`]: the most frequent requests.
 //! - [`names`]: finds resources by name.
 //! - [`stream`]: live changes.
-//! - [`times`]: times in the server's texts.
+//! - [`times`]: reformats the timestamps in server messages.
 //! - [`token`]: reads tokens.
 //! - [`spool`]: events kept on disk while the server is unreachable.
 

@@ -1,4 +1,4 @@
-//! Finds objects by name, with one rule for all kinds, and shortens lists of names. Pure.
+//! Finds objects by name, using the same rules for every kind of object, and shortens lists of names. Does no I/O.
 
 use std::borrow::{Borrow, Cow};
 
@@ -8,31 +8,38 @@ use pd_wire::rest::reference::AnyObject;
 use pd_wire::tolerant;
 use serde_json::Value;
 
-/// A lowercase word is an ID prefix only if it has this many letters.
+/// Minimum length for an all-lowercase word to be treated as an ID prefix.
 const ID_PREFIX_LETTERS_MIN: usize = 4;
 
 #[derive(Clone, PartialEq, Debug)]
 pub enum NameMatch<'v, T> {
-    /// One match of a complete name.
+    /// Exactly one object matches the whole name.
     Exact(&'v T),
-    /// One match of a part of a name.
+    /// Exactly one object matches part of the name.
     Partial(&'v T),
     /// Several equally good matches.
     Ambiguous(Vec<&'v T>),
     NoMatch,
 }
 
-/// Finds what `name` means. The first rule that fits anything decides: an id, name, label or e-mail address as it is
-/// written; the same in any letter case; a user's first name or mailbox; the beginning of one of them; a part of a name.
-pub fn find<'v, T: Borrow<Value>>(found: &'v [T], name: &str) -> NameMatch<'v, T> {
+/// Finds the object that `name` refers to. These rules are tried in order, and the first one that matches anything
+/// wins:
+///
+/// 1. An ID, name, label or email address, matched exactly.
+/// 2. One of those, ignoring case.
+/// 3. A user's first name, or the local part of their email address.
+/// 4. A prefix of an ID, name, label or email address.
+/// 5. A substring of a name.
+pub fn find<'v, T: Borrow<Value>>(candidates: &'v [T], name: &str) -> NameMatch<'v, T> {
     let typed = collapse_spaces(&email_address(name));
     let folded = typed.to_lowercase();
     if typed.is_empty() {
         return NameMatch::NoMatch;
     }
-    let exact = |it: &AnyObject| identifiers(it).any(|name| collapse_spaces(name) == typed);
-    let whole = |it: &AnyObject| identifiers(it).any(|name| collapse_spaces(name).to_lowercase() == folded);
-    // So that `dan` means Dan Smith even if there is a Dana.
+    let exact = |object: &AnyObject| identifiers(object).any(|name| collapse_spaces(name) == typed);
+    let ignoring_case =
+        |object: &AnyObject| identifiers(object).any(|name| collapse_spaces(name).to_lowercase() == folded);
+    // This rule makes `dan` match Dan Smith even if there is also a Dana.
     let first_name = |object: &AnyObject| {
         let Some(email) = &object.email else { return false };
         let first_name = object.display_name().and_then(|name| name.split_whitespace().next());
@@ -41,49 +48,60 @@ pub fn find<'v, T: Borrow<Value>>(found: &'v [T], name: &str) -> NameMatch<'v, T
     // Every ID starts with P, so a word such as `pd` or `pg` would often match an unrelated object by chance.
     let is_short_word =
         typed.len() < ID_PREFIX_LETTERS_MIN && typed.chars().all(|letter| letter.is_ascii_lowercase());
-    let begins = |object: &AnyObject| {
+    let prefix = |object: &AnyObject| {
         identifiers(object)
             .filter(|name| !is_short_word || *name != object.head.id)
             .any(|name| collapse_spaces(name).to_lowercase().starts_with(&folded))
     };
-    let part = |it: &AnyObject| {
-        it.display_name().is_some_and(|name| collapse_spaces(name).to_lowercase().contains(&folded))
+    let substring = |object: &AnyObject| {
+        object.display_name().is_some_and(|name| collapse_spaces(name).to_lowercase().contains(&folded))
     };
-    let fits: [&dyn Fn(&AnyObject) -> bool; 5] = [&exact, &whole, &first_name, &begins, &part];
+    let rules: [&dyn Fn(&AnyObject) -> bool; 5] = [&exact, &ignoring_case, &first_name, &prefix, &substring];
     let objects: Vec<AnyObject> =
-        found.iter().map(|item| tolerant::read(T::borrow(item)).unwrap_or_default()).collect();
-    for (n, fits) in fits.into_iter().enumerate() {
+        candidates.iter().map(|item| tolerant::read(T::borrow(item)).unwrap_or_default()).collect();
+    for (n, rule) in rules.into_iter().enumerate() {
         let is_whole = n < 2;
-        let mut fitting: Vec<&T> =
-            found.iter().zip(&objects).filter(|(_, object)| fits(object)).map(|(item, _)| item).collect();
-        // The user of a server's first start has a person's login name, and is rarely who is meant by it.
-        let is_first_user = |it: &AnyObject| {
-            it.email.as_ref().is_some_and(|email| email.to_lowercase() == format!("{folded}@localhost"))
+        let mut matches: Vec<&T> = candidates
+            .iter()
+            .zip(&objects)
+            .filter(|(_, object)| rule(object))
+            .map(|(item, _)| item)
+            .collect();
+        // The user created on a server's first start is named after someone's OS login, and is rarely the one
+        // intended. Include other users with that name, so that the match is ambiguous.
+        let is_first_user = |object: &AnyObject| {
+            object.email.as_ref().is_some_and(|email| email.to_lowercase() == format!("{folded}@localhost"))
         };
-        if is_whole && objects.iter().any(|it| fits(it) && is_first_user(it)) {
-            let has_mailbox = |it: &AnyObject| {
-                it.email.as_ref().is_some_and(|email| email.to_lowercase().starts_with(&format!("{folded}@")))
+        if is_whole && objects.iter().any(|object| rule(object) && is_first_user(object)) {
+            let has_mailbox = |object: &AnyObject| {
+                object
+                    .email
+                    .as_ref()
+                    .is_some_and(|email| email.to_lowercase().starts_with(&format!("{folded}@")))
             };
-            let has_first_name = |it: &AnyObject| {
-                it.display_name().is_some_and(|name| name.to_lowercase().starts_with(&format!("{folded} ")))
+            let has_first_name = |object: &AnyObject| {
+                object
+                    .display_name()
+                    .is_some_and(|name| name.to_lowercase().starts_with(&format!("{folded} ")))
             };
-            let namesakes = found
+            let namesakes = candidates
                 .iter()
                 .zip(&objects)
-                .filter(|(_, it)| !fits(it) && (has_mailbox(it) || has_first_name(it)));
-            fitting.extend(namesakes.map(|(item, _)| item));
+                .filter(|(_, object)| !rule(object) && (has_mailbox(object) || has_first_name(object)));
+            matches.extend(namesakes.map(|(item, _)| item));
         }
-        match (fitting.len(), is_whole) {
+        match (matches.len(), is_whole) {
             (0, _) => {}
-            (1, true) => return NameMatch::Exact(fitting.remove(0)),
-            (1, false) => return NameMatch::Partial(fitting.remove(0)),
-            (_, _) => return NameMatch::Ambiguous(fitting),
+            (1, true) => return NameMatch::Exact(matches.remove(0)),
+            (1, false) => return NameMatch::Partial(matches.remove(0)),
+            (_, _) => return NameMatch::Ambiguous(matches),
         }
     }
     NameMatch::NoMatch
 }
 
-/// The name that was probably meant by one that matches nothing. People often type just one word of a name.
+/// Suggests a name for input that matched nothing. Individual words are also compared, because people often type
+/// just one word of a name.
 pub fn suggest<'n>(typed: &str, names: impl IntoIterator<Item = &'n str>) -> Option<&'n str> {
     let names: Vec<&str> = names.into_iter().collect();
     let has_near_word = |name: &&str| {
@@ -93,7 +111,8 @@ pub fn suggest<'n>(typed: &str, names: impl IntoIterator<Item = &'n str>) -> Opt
     nearest(typed, names.iter().copied()).or_else(|| names.iter().copied().find(has_near_word))
 }
 
-/// The first `max` texts, and `and 3 more` if there are others; `more` may say of what.
+/// Returns the first `max` texts, followed by a line such as `and 3 more` if any were left out. `more` is the text
+/// after the count.
 pub fn shorten(texts: impl IntoIterator<Item = String>, max: usize, more: &str) -> Vec<String> {
     let mut texts: Vec<String> = texts.into_iter().collect();
     if let Some(others @ 1..) = texts.len().checked_sub(max) {
@@ -107,13 +126,14 @@ fn identifiers(object: &AnyObject) -> impl Iterator<Item = &str> {
     [object.display_name(), Some(object.head.id.as_str()), object.email.as_deref()].into_iter().flatten()
 }
 
-/// The address in `Ann Lee <ann@example.org>`, as mail programs copy it; else the name itself.
+/// Extracts the address from `Ann Lee <ann@example.org>`, the form that email clients copy. Any other name is
+/// returned unchanged.
 fn email_address(name: &str) -> Cow<'_, str> {
     let found = Some(name).filter(|name| name.contains('@')).and_then(|name| email(name).ok());
     found.map_or(Cow::Borrowed(name), Cow::Owned)
 }
 
-/// Replaces white space by single spaces: copied names may contain other kinds.
+/// Collapses whitespace into single spaces, because pasted names may contain other kinds.
 fn collapse_spaces(name: &str) -> String {
     name.split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -125,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn exact_beats_letter_case_beats_beginnings_beats_parts() {
+    fn prefers_exact_then_case_insensitive_then_prefix_then_substring() {
         let found = [
             json!({"id": "P000001", "name": "database", "email": null}),
             json!({"id": "P000002", "name": "Database backup"}),
@@ -138,13 +158,13 @@ mod tests {
             json!({"id": "PX00009", "name": "Joanne", "email": "jo@example.org"}),
         ];
         let check = |name: &str, expected: &[&str], whole: bool| {
-            let (came, is_whole) = match super::find(&found, name) {
+            let (matches, is_whole) = match super::find(&found, name) {
                 NameMatch::Exact(one) => (vec![one], true),
                 NameMatch::Partial(one) => (vec![one], false),
                 NameMatch::Ambiguous(several) => (several, false),
                 NameMatch::NoMatch => (vec![], false),
             };
-            let ids: Vec<_> = came.iter().filter_map(|it| it["id"].as_str()).collect();
+            let ids: Vec<_> = matches.iter().filter_map(|object| object["id"].as_str()).collect();
             assert_eq!((ids.as_slice(), is_whole), (expected, whole), "{name}");
         };
         check("P000001", &["P000001"], true);

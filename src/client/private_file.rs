@@ -1,4 +1,4 @@
-//! Files that only their owner may read, and that are never half written.
+//! Files that only their owner can read, and that are written atomically.
 
 use std::fs::DirBuilder;
 use std::io;
@@ -7,13 +7,13 @@ use std::path::Path;
 
 use pd_base::disk;
 
-/// Replaces a file atomically and durably. The content is first written to a file called `new` beside it.
-pub(super) fn replace(path: &Path, new: &str, content: &[u8]) -> io::Result<()> {
-    let folder = disk::parent_dir(path);
-    create_dir(folder)?;
-    disk::replace_via(&folder.join(new), path, content)
+/// Replaces a file atomically and durably. The content is first written to `temp_name` in the same directory.
+pub(super) fn replace(path: &Path, temp_name: &str, content: &[u8]) -> io::Result<()> {
+    let dir = disk::parent_dir(path);
+    create_dir(dir)?;
+    disk::replace_via(&dir.join(temp_name), path, content)
 }
 
-pub(super) fn create_dir(folder: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(folder)
+pub(super) fn create_dir(dir: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(dir)
 }

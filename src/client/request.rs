@@ -1,4 +1,4 @@
-//! A request, before it is sent.
+//! Describes a request to be sent.
 
 use http::Method;
 use pd_wire::endpoint::Call;
@@ -8,28 +8,29 @@ use serde_json::{Map, Value};
 #[derive(Clone, Debug)]
 pub struct Request {
     pub method: Method,
-    /// Begins with a slash; may have a query.
+    /// The path, which starts with a slash and may include a query string.
     pub path: String,
-    /// Further query parameters.
+    /// Additional query parameters.
     pub query: Vec<(String, String)>,
-    /// JSON.
+    /// The JSON body, if any.
     pub body: Option<Value>,
-    /// Whether the request may be sent twice without a further effect.
+    /// Whether the request is idempotent, and can therefore be retried.
     pub repeatable: bool,
-    /// Idempotency key, which makes a command repeatable: the server executes it once.
+    /// The idempotency key. It makes a command safe to retry, because the server executes it only once.
     pub key: Option<String>,
-    /// The same in all attempts to send an event: `pd` accepts it once, other servers ignore the id.
+    /// An ID that stays the same across all attempts to send an event, so that `pd` accepts the event only once.
+    /// Other servers ignore it.
     pub event_id: Option<String>,
-    /// Whether to send the token; events need none.
+    /// Whether to send the API token. Events do not need one.
     pub with_token: bool,
     /// Whether only `pd` has the endpoint.
     pub is_extension: bool,
-    /// Query parameters that only `pd` understands; they are not sent to PagerDuty.
+    /// Query parameters that only `pd` understands. They are not sent to PagerDuty.
     pub pd_query: Vec<(String, String)>,
 }
 
 impl Request {
-    /// A GET request, which is repeatable.
+    /// Creates a GET request, which is safe to retry.
     pub fn get(path: impl Into<String>) -> Self {
         Self {
             method: Method::GET,
@@ -45,7 +46,7 @@ impl Request {
         }
     }
 
-    /// A command, which is sent once unless it gets a key.
+    /// Creates a command, which is not retried unless it is given an idempotency key.
     pub fn command(method: Method, path: impl Into<String>, body: Value) -> Self {
         Self { method, body: Some(body), repeatable: false, ..Self::get(path) }
     }
@@ -56,13 +57,13 @@ impl Request {
         self
     }
 
-    /// Adds a query parameter that is not sent to PagerDuty, which does not know it.
+    /// Adds a query parameter that only `pd` supports. It is not sent to PagerDuty.
     pub fn with_pd_only(mut self, name: &str, value: impl Into<String>) -> Self {
         self.pd_query.push((name.to_owned(), value.into()));
         self
     }
 
-    /// Adds an idempotency key, which makes the request repeatable.
+    /// Adds an idempotency key, which makes the request safe to retry.
     pub fn with_key(mut self, key: String) -> Self {
         self.key = Some(key);
         self.repeatable = true;

@@ -1,4 +1,4 @@
-//! Reads responses, and says why there is none.
+//! Reads responses, and explains connection failures.
 
 use std::time::Duration;
 
@@ -12,14 +12,14 @@ use super::error::Error;
 /// Maximum size of a response, in bytes.
 const RESPONSE_MAX: usize = 64 << 20;
 
-/// The pause that the server requests.
+/// Returns how long the server asked the client to wait before retrying.
 pub(super) fn retry_after(response: &reqwest::Response) -> Option<Duration> {
     let seconds = |name: &str| response.headers().get(name)?.to_str().ok()?.trim().parse().ok();
-    // With 429, PagerDuty, Grafana OnCall and Opsgenie have headers of their own.
-    let asked_too_often = response.status() == StatusCode::TOO_MANY_REQUESTS;
+    // PagerDuty, Grafana OnCall and Opsgenie use nonstandard headers on a 429.
+    let is_rate_limited = response.status() == StatusCode::TOO_MANY_REQUESTS;
     seconds(RETRY_AFTER.as_str())
         .or_else(|| {
-            seconds("ratelimit-reset").or(seconds("x-ratelimit-period-in-sec")).filter(|_| asked_too_often)
+            seconds("ratelimit-reset").or(seconds("x-ratelimit-period-in-sec")).filter(|_| is_rate_limited)
         })
         .map(Duration::from_secs)
 }
@@ -41,7 +41,7 @@ pub(super) async fn read_body(mut response: reqwest::Response) -> Result<Vec<u8>
     Ok(body)
 }
 
-/// The error of a request that got no response.
+/// Builds the error for a request that got no response.
 pub(super) fn connection_error(base: &Url, error: &reqwest::Error) -> Error {
     let url = base.as_str().trim_end_matches('/').to_owned();
     if error.is_timeout() {
@@ -52,14 +52,12 @@ pub(super) fn connection_error(base: &Url, error: &reqwest::Error) -> Error {
         return Error::Untrusted { url, reason: "the server does not use TLS".to_owned(), remedy };
     }
     match certificate::diagnose(error, base.host_str().unwrap_or_default()) {
-        Some(certificate::CertificateProblem { reason, remedy: cure }) => {
-            Error::Untrusted { url, reason, remedy: cure }
-        }
+        Some(certificate::CertificateProblem { reason, remedy }) => Error::Untrusted { url, reason, remedy },
         None => Error::Unreachable { url, reason: root_cause(error) },
     }
 }
 
-/// The cause at the bottom of a chain, without the system's error number.
+/// Returns the message of the innermost error in the chain, without the OS error number.
 pub(super) fn root_cause(error: &dyn std::error::Error) -> String {
     let mut cause = error;
     while let Some(deeper) = cause.source() {

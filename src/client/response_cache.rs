@@ -1,4 +1,5 @@
-//! The responses that an import has got so far, in a private file, so that an interrupted one goes on where it was.
+//! Caches the responses that an import has received in a private file, so that an interrupted import can resume
+//! where it stopped.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -14,15 +15,16 @@ use sha2::{Digest as _, Sha256};
 
 use super::{Request, Secret, Target, private_file};
 
-/// Older responses are not used: the account has changed too much since.
+/// Maximum age of the cache. After that, the account may have changed too much.
 const AGE_MAX: Duration = Duration::from_secs(6 * 60 * 60);
 
-/// The file's first line is `began`; each other has a request and its response, as JSON.
+/// The response cache. The first line of its file holds `began`, and each later line holds a request and its
+/// response as JSON.
 #[derive(Debug)]
 pub struct SavedResponses {
-    /// When the first attempt began. Requests contain times, so all attempts count from it.
+    /// When the first attempt began. Requests contain timestamps, so every attempt derives them from this time.
     pub began: Timestamp,
-    /// Number of responses from earlier attempts.
+    /// Number of responses saved by earlier attempts.
     pub found: usize,
     path: PathBuf,
     file: File,
@@ -31,12 +33,12 @@ pub struct SavedResponses {
 
 impl SavedResponses {
     /// # Errors
-    /// The folder cannot be written.
-    pub fn open(folder: &Path, source: &Target, now: Timestamp) -> io::Result<Self> {
-        private_file::create_dir(folder)?;
+    /// Returns an error if the directory is not writable.
+    pub fn open(dir: &Path, source: &Target, now: Timestamp) -> io::Result<Self> {
+        private_file::create_dir(dir)?;
         let account =
             format!("{} {}", source.display_urls(), source.token.as_ref().map_or("", Secret::reveal));
-        let path = folder.join(data_encoding::HEXLOWER.encode(&Sha256::digest(account)[..12]));
+        let path = dir.join(data_encoding::HEXLOWER.encode(&Sha256::digest(account)[..12]));
         let mut file = OpenOptions::new().append(true).create(true).mode(0o600).open(&path)?;
         let bytes = fs::read(&path)?;
         let mut lines = bytes.split(|byte| *byte == b'\n');
@@ -44,7 +46,7 @@ impl SavedResponses {
             .next()
             .and_then(|line| Timestamp::parse(&String::from_utf8_lossy(line)))
             .filter(|at| now.since(*at) < AGE_MAX);
-        // A line that was cut off is asked for again.
+        // A truncated line is ignored, so its request is sent again.
         let earlier: BTreeMap<_, _> = lines
             .filter(|_| began.is_some())
             .filter_map(|line| serde_json::from_slice::<(String, String)>(line).ok())
@@ -67,20 +69,20 @@ impl SavedResponses {
     }
 
     pub(super) fn add(&self, request: &Request, body: &[u8]) {
-        // What is not saved is asked for again, so a full disk need not end the import.
+        // An unsaved response is simply requested again, so a full disk does not need to abort the import.
         let _ = (&self.file).write_all(
             format!("\n{}", serde_json::json!([key(request), String::from_utf8_lossy(body)])).as_bytes(),
         );
     }
 
     /// # Errors
-    /// The file stays, with contact data in it.
+    /// Returns an error if the file, which contains contact details, could not be deleted.
     pub fn remove(&self) -> io::Result<()> {
         fs::remove_file(&self.path)
     }
 }
 
-/// Names an answer in the file, so the spelling never changes.
+/// Returns the cache key for a request. Keys are stored in the file, so their format must never change.
 fn key(request: &Request) -> String {
     let pair = |(name, value): &(String, String)| format!("({}, {})", quoted(name), quoted(value));
     format!("{} [{}]", request.path, request.query.iter().map(pair).collect::<Vec<_>>().join(", "))
@@ -91,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_of_answers_never_change() {
+    fn cache_key_format_is_stable() {
         let mut request = Request::get("/users");
         assert_eq!(key(&request), "/users []");
         request.query = vec![("include[]".into(), "teams".into()), ("offset".into(), "100".into())];

@@ -1,4 +1,4 @@
-//! Live changes of the server: the events of `GET /stream`.
+//! Live updates from the server, read from the `GET /stream` event stream.
 
 mod change;
 pub mod decode;
@@ -20,7 +20,7 @@ pub(crate) const SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct Event {
-    /// If present, everything up to here was sent.
+    /// The ID to resume from. If present, everything up to this event has been sent.
     pub id: Option<String>,
     pub change: Change,
 }
@@ -31,40 +31,36 @@ pub struct Stream {
     decoder: Decoder,
     decoded: VecDeque<RawEvent>,
     clock: SharedClock,
-    /// When the last bytes arrived; a field, so that a cancelled [`Self::next`] does not restart the timeout.
+    /// When the last bytes arrived. It is a field so that canceling [`Self::next`] does not reset the timeout.
     received_at: Duration,
 }
 
 impl Stream {
-    /// Connects to the first endpoint that answers, without retries; `resume` is the id of the last event seen.
+    /// Connects to the first endpoint that responds, without retries. `resume` is the ID of the last event seen.
     ///
     /// # Errors
-    /// As [`Client::send`]; a server without a stream answers [`Error::NotFound`].
+    /// Fails in the same way as [`Client::send`]. Returns [`Error::NotFound`] if the server does not support
+    /// streaming.
     pub async fn open(client: &Client, resume: Option<&str>) -> Result<Self, Error> {
         let connection = client.connect("/stream", resume).await?;
         let clock = client.clock().clone();
-        let heard_at = clock.monotonic();
-        Ok(Self {
-            connection,
-            decoder: Decoder::default(),
-            decoded: VecDeque::new(),
-            clock,
-            received_at: heard_at,
-        })
+        let received_at = clock.monotonic();
+        Ok(Self { connection, decoder: Decoder::default(), decoded: VecDeque::new(), clock, received_at })
     }
 
-    /// The next event. Cancel safe.
+    /// Returns the next event. This method is cancel safe.
     ///
     /// # Errors
-    /// The connection has ended, sent invalid data, or was silent for `SILENCE_TIMEOUT`. The stream is unusable then.
+    /// Returns an error if the connection closes, delivers invalid data, or is silent for `SILENCE_TIMEOUT`. The
+    /// stream is unusable afterward.
     pub async fn next(&mut self) -> Result<Event, Error> {
         loop {
-            if let Some(sent) = self.decoded.pop_front() {
-                return parse_event(sent).map_err(|reason| self.invalid_response(reason));
+            if let Some(raw) = self.decoded.pop_front() {
+                return parse_event(raw).map_err(|reason| self.invalid_response(reason));
             }
             let silent_for = self.clock.monotonic().saturating_sub(self.received_at);
-            let left = SILENCE_TIMEOUT.saturating_sub(silent_for);
-            let Some(bytes) = within(&*self.clock, left, self.connection.chunk()).await else {
+            let remaining = SILENCE_TIMEOUT.saturating_sub(silent_for);
+            let Some(bytes) = within(&*self.clock, remaining, self.connection.chunk()).await else {
                 let reason = format!("no data received for {} seconds", SILENCE_TIMEOUT.as_secs());
                 return Err(Error::Unreachable { url: self.url(), reason });
             };
@@ -95,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_keeps_its_id_and_an_error_names_it() {
+    fn parsing_keeps_event_id_and_errors_name_the_event() {
         let id = || Some("1-2".to_owned());
         let event =
             |name: &str| parse_event(RawEvent { name: name.to_owned(), data: "{".to_owned(), id: id() });

@@ -1,15 +1,15 @@
-//! A client's server and credentials.
+//! The server that a client connects to, and the credentials that it uses.
 
 use std::fmt;
 
 use url::Url;
 
-/// A text that debug output hides.
+/// A string that is redacted in debug output.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
 impl Secret {
-    /// Trims white space.
+    /// Creates a secret, trimming surrounding whitespace.
     pub fn new(text: &str) -> Self {
         Self(text.trim().to_owned())
     }
@@ -28,15 +28,15 @@ impl fmt::Debug for Secret {
 /// A server, with a user's credentials.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Target {
-    /// The context that this comes from, if any.
+    /// The name of the context that this target came from, if any.
     pub context: Option<String>,
     /// Equivalent endpoints of the server, tried in this order; never empty.
     pub urls: Vec<Url>,
     pub token: Option<Secret>,
     pub routing_key: Option<Secret>,
-    /// The user's e-mail address for PagerDuty's `From` header, needed with tokens of an account.
+    /// The user's email address for PagerDuty's `From` header, which is required with account-level tokens.
     pub from: Option<String>,
-    /// Overrides the guess from the URL.
+    /// Overrides the server kind that is inferred from the URL.
     pub server: Option<ServerKind>,
 }
 
@@ -44,11 +44,11 @@ pub struct Target {
 #[strum(serialize_all = "lowercase")]
 pub enum ServerKind {
     Pd,
-    /// Also a proxy in front of it.
+    /// PagerDuty, or a proxy in front of it.
     PagerDuty,
-    /// Only imports read from it.
+    /// Used only as an import source.
     Opsgenie,
-    /// Only imports read from it.
+    /// Used only as an import source.
     GrafanaOncall,
 }
 
@@ -56,7 +56,7 @@ impl ServerKind {
     /// Parses `pd` or `pagerduty`.
     ///
     /// # Errors
-    /// What is expected.
+    /// Returns a message that lists the accepted values.
     pub fn parse(text: &str) -> Result<Self, String> {
         match text {
             "pd" => Ok(Self::Pd),
@@ -67,14 +67,14 @@ impl ServerKind {
 }
 
 impl Target {
-    /// Whether the server is PagerDuty, which has the same API without `pd`'s additions.
+    /// Whether the server is PagerDuty, which has the same API but not `pd`'s extensions.
     pub fn is_pagerduty(&self) -> bool {
-        let by_name = |url: &Url| {
+        let has_pagerduty_host = |url: &Url| {
             url.host_str().is_some_and(|host| host == "pagerduty.com" || host.ends_with(".pagerduty.com"))
         };
         match self.server {
             Some(server) => server == ServerKind::PagerDuty,
-            None => self.urls.iter().all(by_name),
+            None => self.urls.iter().all(has_pagerduty_host),
         }
     }
 
@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_address_tells_who_answers() {
+    fn pagerduty_is_detected_by_host_unless_overridden() {
         let check = |url: &str, server: Option<ServerKind>, expected: bool| {
             let target = Target {
                 context: None,

@@ -1,19 +1,20 @@
-//! Converts the UTC times in the server's sentences to the reader's time zone.
+//! Converts the UTC timestamps in server messages to the user's time zone.
 
 use pd_base::time::Timestamp;
 
-/// How long `2026-01-05T07:00:00Z` is.
+/// The length of a timestamp such as `2026-01-05T07:00:00Z`.
 const TIME_LENGTH: usize = 20;
 
-/// Replaces each ISO 8601 time in a sentence by what `show` returns.
+/// Replaces each ISO 8601 timestamp in `sentence` with the result of `show`.
 pub fn format_times(sentence: &str, show: impl Fn(Timestamp) -> String) -> String {
-    let (mut shown, mut rest) = (String::with_capacity(sentence.len()), sentence);
+    let mut output = String::with_capacity(sentence.len());
+    let mut rest = sentence;
     while let Some((before, at, after)) = next_time(rest) {
-        shown += before;
-        shown += &show(at);
+        output += before;
+        output += &show(at);
         rest = after;
     }
-    shown + rest
+    output + rest
 }
 
 /// Replaces only the times that the server lists in `mentioned_times`, because timelines also quote what users wrote.
@@ -21,15 +22,16 @@ pub fn format_mentioned(sentence: &str, mentioned: &[String], show: impl Fn(Time
     format_times(sentence, |at| if mentioned.contains(&at.to_iso()) { show(at) } else { at.to_iso() })
 }
 
-/// The first time in a text, with what is before and after it.
+/// Finds the first timestamp in `text`, and returns it with the text before and after it.
 fn next_time(text: &str) -> Option<(&str, Timestamp, &str)> {
     text.match_indices('Z').find_map(|(end, _)| {
         let start = (end + 1).checked_sub(TIME_LENGTH)?;
         let iso = text.get(start..=end)?;
-        let is_exact = iso.as_bytes().iter().zip(b"0000-00-00T00:00:00Z").all(|(is, form)| match form {
-            b'0' => is.is_ascii_digit(),
-            _ => is == form,
-        });
+        let is_exact =
+            iso.as_bytes().iter().zip(b"0000-00-00T00:00:00Z").all(|(byte, pattern)| match pattern {
+                b'0' => byte.is_ascii_digit(),
+                _ => byte == pattern,
+            });
         let at = Timestamp::parse(iso).filter(|_| is_exact)?;
         Some((&text[..start], at, &text[end + 1..]))
     })
@@ -40,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_servers_times_are_shown_and_nobody_elses() {
+    fn only_times_listed_by_server_are_reformatted() {
         let show = |at: Timestamp| format!("<{}>", at.as_millis() / 1000);
         let sentence = "until 2026-01-05T07:00:00Z, because of the window 2026-01-06T07:00:00Z";
         assert_eq!(

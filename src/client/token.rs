@@ -1,4 +1,4 @@
-//! Reads tokens: from the contexts file, another file, or the output of a command.
+//! Reads tokens from the contexts file, a separate file, or a command's output.
 
 use std::io::{IsTerminal as _, Read};
 use std::os::unix::fs::PermissionsExt as _;
@@ -11,30 +11,30 @@ use pd_base::encoding;
 
 use super::target::Secret;
 
-/// Timeout of a command that may prompt: for a passphrase, or a touch of a security key.
+/// Timeout for a command that may prompt for a passphrase or a security key touch.
 const PROMPT_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// How long to wait for the rest of the output after a command has ended.
+/// How long to wait for the remaining output after a command exits.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(1);
-/// Maximum output that is read, in bytes.
+/// Maximum number of output bytes to read.
 const OUTPUT_MAX: u64 = 64 << 10;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum TokenSource {
-    /// In the contexts file.
+    /// The token is stored in the contexts file.
     Inline(Secret),
-    /// The file that contains it.
+    /// The path of a file that contains the token.
     File(PathBuf),
-    /// The shell command that prints it.
+    /// A shell command that prints the token.
     Command(String),
 }
 
-/// Whether a token's command may prompt.
+/// Whether a token command may prompt the user.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Prompting {
-    /// It may: a user waits at a terminal.
+    /// The command may prompt, because a user is waiting at a terminal.
     Allowed,
-    /// It may not: it has no terminal, and this timeout.
+    /// The command runs without a terminal, and must finish within this timeout.
     Forbidden(Duration),
 }
 
@@ -42,14 +42,14 @@ impl TokenSource {
     /// Reads the token, which is never cached.
     ///
     /// # Errors
-    /// Why that failed, as text.
-    pub fn read(&self, waits: Prompting) -> Result<Secret, String> {
+    /// Returns a message that explains why the token could not be read.
+    pub fn read(&self, prompting: Prompting) -> Result<Secret, String> {
         let text = match self {
             Self::Inline(secret) => return Ok(secret.clone()),
             Self::File(path) => {
                 encoding::read_file(path).map_err(|error| format!("{}: {error}", path.display()))?
             }
-            Self::Command(command) => run_command(command, waits)?,
+            Self::Command(command) => run_command(command, prompting)?,
         };
         let token = Secret::new(&text);
         if token.reveal().is_empty() {
@@ -58,7 +58,7 @@ impl TokenSource {
         Ok(token)
     }
 
-    /// The token's file, if other users can read it.
+    /// Returns the token file's path if other users can read it.
     pub fn exposed(&self) -> Option<&Path> {
         match self {
             Self::File(path) if readable_by_others(path) => Some(path),
@@ -67,31 +67,32 @@ impl TokenSource {
     }
 }
 
-/// Whether other users can read the file; `false` for pipes and other special files.
+/// Whether other users can read the file. Always `false` for pipes and other special files.
 pub fn readable_by_others(path: &Path) -> bool {
     std::fs::metadata(path).is_ok_and(|meta| meta.is_file() && meta.permissions().mode() & 0o077 != 0)
 }
 
-fn run_command(command: &str, waits: Prompting) -> Result<String, String> {
-    let (limit, alone) = match waits {
+fn run_command(command: &str, prompting: Prompting) -> Result<String, String> {
+    let (limit, is_unattended) = match prompting {
         Prompting::Allowed => (PROMPT_TIMEOUT, false),
         Prompting::Forbidden(limit) => (limit, true),
     };
-    // On a terminal its messages are shown at once, as they may be prompts; elsewhere they become part of the error.
-    let seen = !alone && std::io::stderr().is_terminal();
-    let failed = |why: String, said: &str| match said.trim() {
-        "" => format!("`{command}` {why}"),
-        said => format!("`{command}` {why}: {said}"),
+    // On a terminal, stderr is passed through, because it may contain prompts. Otherwise, it is captured for the
+    // error message.
+    let inherits_stderr = !is_unattended && std::io::stderr().is_terminal();
+    let failed = |reason: String, stderr_text: &str| match stderr_text.trim() {
+        "" => format!("`{command}` {reason}"),
+        stderr_text => format!("`{command}` {reason}: {stderr_text}"),
     };
     let mut child = Command::new("sh")
         .args(["-c", command])
-        .stdin(if alone { Stdio::null() } else { Stdio::inherit() })
+        .stdin(if is_unattended { Stdio::null() } else { Stdio::inherit() })
         .stdout(Stdio::piped())
-        .stderr(if seen { Stdio::inherit() } else { Stdio::piped() })
+        .stderr(if inherits_stderr { Stdio::inherit() } else { Stdio::piped() })
         .spawn()
         .map_err(|error| failed(format!("could not be started: {error}"), ""))?;
-    let printed = child.stdout.take().map(read_in_thread);
-    let messages = child.stderr.take().map(read_in_thread);
+    let stdout = child.stdout.take().map(read_in_thread);
+    let stderr = child.stderr.take().map(read_in_thread);
     let status = wait_with_timeout(&mut child, limit);
     let text = |stream: Option<Receiver<Vec<u8>>>| {
         stream.and_then(|stream| stream.recv_timeout(OUTPUT_TIMEOUT).ok()).unwrap_or_default()
@@ -99,15 +100,16 @@ fn run_command(command: &str, waits: Prompting) -> Result<String, String> {
     let Some(status) = status else {
         return Err(failed(format!("timed out after {limit:?}"), ""));
     };
-    let said = String::from_utf8_lossy(&text(messages)).into_owned();
-    let status = status.map_err(|error| failed(format!("did not report an exit status: {error}"), &said))?;
+    let stderr_text = String::from_utf8_lossy(&text(stderr)).into_owned();
+    let status =
+        status.map_err(|error| failed(format!("did not report an exit status: {error}"), &stderr_text))?;
     if !status.success() {
-        return Err(failed(format!("failed: {status}"), &said));
+        return Err(failed(format!("failed: {status}"), &stderr_text));
     }
-    String::from_utf8(text(printed)).map_err(|_| failed("printed invalid UTF-8".to_owned(), &said))
+    String::from_utf8(text(stdout)).map_err(|_| failed("printed invalid UTF-8".to_owned(), &stderr_text))
 }
 
-/// Waits for the command to end; `None`: it was killed after `limit`.
+/// Waits for the command to exit. Returns `None` if it was killed for exceeding `limit`.
 fn wait_with_timeout(
     child: &mut Child,
     limit: Duration,
@@ -118,7 +120,7 @@ fn wait_with_timeout(
             Ok(Some(status)) => return Some(Ok(status)),
             Err(error) => return Some(Err(error)),
             Ok(None) if waited >= limit => {
-                // Both fail if it has just ended.
+                // Both calls fail if the command has just exited.
                 let _ = child.kill();
                 let _ = child.wait();
                 return None;
@@ -129,16 +131,16 @@ fn wait_with_timeout(
     }
 }
 
-/// Reads a stream in a thread of its own, so that the command never blocks on a full pipe.
+/// Reads a stream on a separate thread, so that the command never blocks on a full pipe.
 fn read_in_thread(stream: impl Read + Send + 'static) -> Receiver<Vec<u8>> {
-    let (tell, told) = channel();
+    let (sender, receiver) = channel();
     std::thread::spawn(move || {
         let mut bytes = Vec::new();
-        // Output before a read error counts.
+        // Keep whatever was read before an error.
         let _ = stream.take(OUTPUT_MAX).read_to_end(&mut bytes);
-        let _ = tell.send(bytes);
+        let _ = sender.send(bytes);
     });
-    told
+    receiver
 }
 
 #[cfg(test)]
@@ -158,24 +160,24 @@ mod tests {
     }
 
     #[test]
-    fn a_command_that_fails_is_told_with_what_it_said() {
+    fn failed_command_reports_exit_status_and_stderr() {
         assert_eq!(run("echo abc; echo unimportant >&2").unwrap(), "abc");
-        let failed = run("echo 'the vault is locked' >&2; exit 3").unwrap_err();
-        assert!(failed.contains("exit status: 3") && failed.contains("the vault is locked"), "{failed}");
+        let error = run("echo 'the vault is locked' >&2; exit 3").unwrap_err();
+        assert!(error.contains("exit status: 3") && error.contains("the vault is locked"), "{error}");
         assert!(run("true").unwrap_err().contains("empty"));
         assert!(run("printf '\\377'").unwrap_err().contains("invalid UTF-8"));
     }
 
     #[test]
-    fn a_command_that_hangs_is_not_waited_for() {
-        let failed = run_within("sleep 60", Duration::from_millis(300)).unwrap_err();
-        assert!(failed.contains("timed out after 300ms"), "{failed}");
+    fn hanging_command_times_out() {
+        let error = run_within("sleep 60", Duration::from_millis(300)).unwrap_err();
+        assert!(error.contains("timed out after 300ms"), "{error}");
     }
 
     #[test]
-    fn a_file_that_others_can_read_is_noticed() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("token");
+    fn token_file_readable_by_others_is_flagged() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("token");
         fs::write(&path, "abc\n").unwrap();
         for (mode, exposed) in [(0o600, false), (0o640, true), (0o604, true)] {
             fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();

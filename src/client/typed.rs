@@ -1,4 +1,4 @@
-//! Responses as the types of `wire`, each with the JSON that it was read from.
+//! Responses parsed into `wire` types, each paired with the JSON that it was parsed from.
 
 use std::borrow::Borrow;
 use std::collections::BTreeSet;
@@ -15,12 +15,14 @@ use super::error::Error;
 use super::http::{Client, Response};
 use super::request::Request;
 
-/// The API's limit.
+/// The maximum page size that the API allows.
 const PAGE_SIZE: usize = 100;
-/// Maximum number of items of a whole list, which only an error would reach.
+/// Maximum number of items fetched for a full list. This is a safeguard that should be reached only if something is
+/// wrong.
 const ALL_MAX: usize = 10_000;
 
-/// An object of a response. Programs get its JSON, which may have more fields than `T`, or fewer.
+/// An object from a response. Machine-readable output uses the original JSON, which may have more or fewer fields
+/// than `T`.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Typed<T> {
     value: T,
@@ -29,7 +31,7 @@ pub struct Typed<T> {
 
 impl<T> Typed<T> {
     /// # Errors
-    /// As [`tolerant::read`].
+    /// Returns an error if [`tolerant::read`] fails.
     pub fn read(json: Value) -> Result<Self, serde_json::Error>
     where
         T: DeserializeOwned,
@@ -37,15 +39,15 @@ impl<T> Typed<T> {
         Ok(Self { value: tolerant::read(&json)?, json })
     }
 
-    /// As the server sent it.
+    /// Returns the JSON exactly as the server sent it.
     pub fn json(&self) -> &Value {
         &self.json
     }
 
-    /// The objects of its list `E::MANY`, each with its own JSON.
+    /// Parses the embedded list named `E::MANY`, keeping each object's JSON.
     ///
     /// # Errors
-    /// As [`tolerant::read`].
+    /// Returns an error if [`tolerant::read`] fails.
     pub fn embedded<E: Named + DeserializeOwned>(&self) -> Result<Vec<Typed<E>>, serde_json::Error> {
         self.json[E::MANY].as_array().into_iter().flatten().cloned().map(Typed::read).collect()
     }
@@ -84,27 +86,28 @@ impl<T> Serialize for Typed<T> {
     }
 }
 
-/// The first items of a list.
+/// The first items of a paginated list.
 #[derive(Clone, Debug)]
 pub struct Listed<T> {
-    /// In the API's order.
+    /// The items, in the order that the API returned them.
     pub items: Vec<Typed<T>>,
     pub more: bool,
 }
 
 impl Response {
-    /// The whole body.
+    /// Parses the whole body.
     ///
     /// # Errors
-    /// [`Error::InvalidResponse`].
+    /// Returns [`Error::InvalidResponse`] if the body cannot be parsed as `T`.
     pub fn read<T: DeserializeOwned>(&self) -> Result<Typed<T>, Error> {
         Typed::read(self.json()?).map_err(|error| self.invalid(error.to_string()))
     }
 }
 
-/// All of these fail as [`Client::send`] does, and with [`Error::InvalidResponse`] if the response lacks the key.
+/// These methods fail in the same way as [`Client::send`]. They also return [`Error::InvalidResponse`] if the
+/// response lacks the expected key.
 impl Client {
-    /// The whole response.
+    /// Sends a call and returns the raw response.
     pub async fn call<R>(&self, call: &Call<R>) -> Result<Response, Error> {
         self.send(&call.into()).await
     }
@@ -114,12 +117,12 @@ impl Client {
         self.call(&call.with_key(self.fresh_key())).await
     }
 
-    /// As [`Self::execute`], and returns the object of the response.
+    /// Like [`Self::execute`], but returns the object in the response.
     pub async fn submit<T: Named + DeserializeOwned>(&self, call: Call<One<T>>) -> Result<Typed<T>, Error> {
         self.one(&call.with_key(self.fresh_key())).await
     }
 
-    /// The object of a response.
+    /// Sends a call and returns the object in the response.
     pub async fn one<T: Named + DeserializeOwned>(&self, call: &Call<One<T>>) -> Result<Typed<T>, Error> {
         self.one_at(&call.into(), T::ONE).await
     }
@@ -128,7 +131,7 @@ impl Client {
         self.read(self.send(request).await?.field(key)?)
     }
 
-    /// A list without pages.
+    /// Fetches an unpaginated list.
     pub async fn many<T: Named + DeserializeOwned>(
         &self,
         call: &Call<Many<T>>,
@@ -136,7 +139,7 @@ impl Client {
         self.items(&self.call(call).await?)
     }
 
-    /// The items of a single page, such as those that a bulk command changed.
+    /// Returns the items of a single page, such as the objects that a bulk command changed.
     pub async fn page<T: Named + DeserializeOwned>(
         &self,
         call: &Call<Paged<T>>,
@@ -151,7 +154,7 @@ impl Client {
         self.read_each(items)
     }
 
-    /// At most `limit` items of a list with pages.
+    /// Fetches at most `limit` items of a paginated list.
     pub async fn list<T: Named + DeserializeOwned>(
         &self,
         call: &Call<Paged<T>>,
@@ -171,7 +174,8 @@ impl Client {
         let mut offset = 0;
         let offset_max = limit.max(ALL_MAX);
         loop {
-            // After a repeated item, a short page might never get ahead of the new objects.
+            // Once a duplicate has been seen, request full pages, because short ones might never get ahead of newly
+            // created objects.
             let missing = if offset > items.len() { PAGE_SIZE } else { limit - items.len() };
             let page_size = missing.min(PAGE_SIZE).min(offset_max - offset);
             let page =
@@ -185,7 +189,8 @@ impl Client {
             // An empty page would be requested again forever.
             let is_empty = page.is_empty();
             offset += page.len();
-            // An object that is created between two requests pushes the end of one page onto the next.
+            // An object created between two requests pushes the end of one page onto the next, which causes
+            // duplicates.
             page.retain(|item| item["id"].as_str().is_none_or(|id| !seen.contains(id)));
             seen.extend(page.iter().filter_map(|item| item["id"].as_str()).map(str::to_owned));
             items.extend(page);
@@ -197,7 +202,7 @@ impl Client {
         }
     }
 
-    /// All items of a list with pages.
+    /// Fetches all items of a paginated list.
     pub async fn all<T: Named + DeserializeOwned>(
         &self,
         call: &Call<Paged<T>>,

@@ -1,4 +1,5 @@
-//! Puts an imported account together, so that it is valid: names are unique, limits are kept, everybody can be paged.
+//! Assembles an imported account and keeps it valid: names are unique, limits are respected, and every user can be
+//! paged.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,46 +17,47 @@ use crate::routing::PastAlert;
 use crate::shift_comparison::COMPARISON_PERIOD;
 use crate::{ImportedOverride, Shift, SourceId, SourceSchedule, TranslatedAccount};
 
-/// Leaves room for a number in the shortest limit of names.
+/// Maximum length of an imported name. It leaves room for a numeric suffix within the strictest name limit.
 const NAME_CHARS_MAX: usize = 90;
 pub(crate) const TARGETS_MAX: usize = 10;
 pub(crate) const LEVELS_MAX: usize = 20;
-/// So many objects are named for a field that was not read.
+/// Maximum number of objects listed for each unsupported field.
 const UNREAD_NAMES_MAX: usize = 10;
-/// The wait of a last level that has none, in seconds.
+/// Default escalation delay, in seconds, for a last level that has none.
 const DEFAULT_LAST_WAIT: u64 = 30 * 60;
 
 pub(crate) struct Builder {
     pub(crate) now: Timestamp,
     pub(crate) file: Configuration,
-    /// These three by the source's ids.
+    /// User email addresses. This map and the next two are keyed by source ID.
     pub(crate) emails: BTreeMap<String, String>,
     teams: BTreeMap<String, String>,
     schedules: BTreeMap<String, SourceSchedule>,
     pub(crate) overrides: Vec<ImportedOverride>,
-    /// The shifts of all schedules were read until then, at least.
+    /// The shifts of all schedules were read up to at least this time.
     pub(crate) shifts_until: Timestamp,
     pub(crate) alerts: Vec<PastAlert>,
     pub(crate) source_ids: BTreeSet<SourceId>,
     names: BTreeSet<(Kind, String)>,
-    /// In the order in which they came up.
+    /// Individual notes about what was not imported, in the order that they were added.
     notes: Vec<String>,
-    /// By reason: a large account has the same one for thousands of users.
+    /// The names of skipped objects, grouped by reason, because in a large account one reason can apply to
+    /// thousands of users.
     skipped: BTreeMap<String, BTreeSet<String>>,
-    /// Names, by the kind of their objects and the path of the field.
+    /// The names of objects with unread fields, keyed by object kind and field path.
     unread: BTreeMap<(&'static str, String), BTreeSet<String>>,
-    /// For services that page nobody, once there is one.
+    /// The template for services that would otherwise page nobody, created on first use.
     fallback: Option<Service>,
 }
 
-/// Whom an escalation pages, so many seconds after it began.
+/// An escalation step, which pages `targets` `after` seconds into the escalation.
 pub(crate) struct Step {
     pub(crate) after: u64,
     pub(crate) targets: Vec<Target>,
     pub(crate) round_robin: bool,
 }
 
-/// How a user is told, so many seconds after a page.
+/// A notification rule, which notifies a user `after` seconds following a page.
 pub(crate) struct Notification {
     pub(crate) urgency: &'static str,
     pub(crate) after: u64,
@@ -66,7 +68,7 @@ pub(crate) struct Notification {
 impl Builder {
     pub(crate) fn new(now: Timestamp) -> Self {
         let (file, emails, teams, schedules, overrides, alerts) = Default::default();
-        let (names, notes, skipped, unread, spare) = Default::default();
+        let (names, notes, skipped, unread, fallback) = Default::default();
         let shifts_until = now.plus(COMPARISON_PERIOD);
         Self {
             now,
@@ -82,13 +84,15 @@ impl Builder {
             notes,
             skipped,
             unread,
-            fallback: spare,
+            fallback,
         }
     }
 
     pub(crate) fn finish(self) -> TranslatedAccount {
-        let skipped =
-            self.skipped.into_iter().map(|(why, what)| format!("{why}: {}", Vec::from_iter(what).join(", ")));
+        let skipped = self
+            .skipped
+            .into_iter()
+            .map(|(reason, names)| format!("{reason}: {}", Vec::from_iter(names).join(", ")));
         let unread = self.unread.into_iter().map(|((kind, path), names)| {
             let more = names.len().saturating_sub(UNREAD_NAMES_MAX);
             let more = if more > 0 { format!(" and {more} more") } else { String::new() };
@@ -120,27 +124,27 @@ impl Builder {
         }
     }
 
-    /// Says on a line of its own what is not carried over.
+    /// Reports something that was not imported, on a separate line.
     pub(crate) fn note(&mut self, what: &str, why: &str) {
         self.notes.push(format!("{what}: {why}"));
     }
 
-    /// Adds a name to the line that lists all which are not carried over for this reason.
+    /// Reports that `name` was not fully imported. All names with the same reason are listed on one line.
     pub(crate) fn skip(&mut self, name: &str, why: &str) {
         self.skipped.entry(why.to_owned()).or_default().insert(format!("`{name}`"));
     }
 
-    /// Lists what was not read of an object, with one line for each field. `kind` is a plural: `users`.
+    /// Reports the unread fields of an object, one line per field. `kind` is a plural noun, such as `users`.
     pub(crate) fn list_unread(&mut self, kind: &'static str, name: &str, object: &Field) {
         for path in object.unread() {
             self.unread.entry((kind, path)).or_default().insert(format!("`{name}`"));
         }
     }
 
-    /// A free name, from a source that allows empty and long ones.
+    /// Reserves a unique, valid name. The source may allow names that are empty or too long.
     pub(crate) fn unique_name(&mut self, kind: Kind, preferred: &str) -> String {
         let preferred: String = Some(preferred.trim())
-            .filter(|it| !it.is_empty())
+            .filter(|name| !name.is_empty())
             .unwrap_or("unnamed")
             .chars()
             .take(NAME_CHARS_MAX)
@@ -148,7 +152,7 @@ impl Builder {
         self.free_name(kind, &preferred)
     }
 
-    /// Takes the name, or else the first free one of `NAME (2)`, `NAME (3)` and so on.
+    /// Reserves `preferred` or, if it is taken, the first available of `NAME (2)`, `NAME (3)` and so on.
     pub(crate) fn free_name(&mut self, kind: Kind, preferred: &str) -> String {
         let mut names =
             (1..).map(|n| if n == 1 { preferred.trim().to_owned() } else { format!("{preferred} ({n})") });
@@ -171,7 +175,7 @@ impl Builder {
         }
         let mut methods: Vec<ContactMethod> = Vec::new();
         let has = |all: &[ContactMethod], kind: &str, to: &str| {
-            all.iter().any(|it| it.kind == kind && it.address.eq_ignore_ascii_case(to))
+            all.iter().any(|method| method.kind == kind && method.address.eq_ignore_ascii_case(to))
         };
         for (kind, to) in [("email", email.clone())].into_iter().chain(contacts) {
             let is_valid =
@@ -186,22 +190,26 @@ impl Builder {
                 });
             }
         }
-        steps.retain(|it| has(&methods, it.channel, &it.address));
-        if !steps.iter().any(|it| it.urgency == "high" && it.channel != "email") {
+        steps.retain(|step| has(&methods, step.channel, &step.address));
+        if !steps.iter().any(|step| step.urgency == "high" && step.channel != "email") {
             self.skip(
                 &email,
                 "users who are paged only by email (add another contact method with `pd user contact add`)",
             );
         }
         for urgency in ["high", "low"] {
-            if !steps.iter().any(|it| it.urgency == urgency && it.after == 0) {
+            if !steps.iter().any(|step| step.urgency == urgency && step.after == 0) {
                 steps.push(Notification { urgency, after: 0, channel: "email", address: email.clone() });
             }
         }
         let rules: BTreeSet<_> = steps
             .iter()
-            .map(|it| {
-                (it.urgency, it.after.min(DAY), format!("{} {}", it.channel, it.address.to_lowercase()))
+            .map(|step| {
+                (
+                    step.urgency,
+                    step.after.min(DAY),
+                    format!("{} {}", step.channel, step.address.to_lowercase()),
+                )
             })
             .collect();
         let rules = rules.into_iter().map(|(urgency, after, contact_method)| NotificationRule {
@@ -224,9 +232,9 @@ impl Builder {
         });
     }
 
-    pub(crate) fn zone(&mut self, of: &str, zone: &str) -> String {
+    pub(crate) fn zone(&mut self, owner: &str, zone: &str) -> String {
         address::time_zone(zone).unwrap_or_else(|_| {
-            self.skip(of, "unknown time zones (replaced with UTC)");
+            self.skip(owner, "unknown time zones (replaced with UTC)");
             "UTC".to_owned()
         })
     }
@@ -240,7 +248,7 @@ impl Builder {
         self.teams.get(id).map(|name| vec![name.clone()])
     }
 
-    /// `shifts` is who the source says is on call.
+    /// Adds a schedule. `shifts` lists who is on call according to the source.
     pub(crate) fn schedule(
         &mut self,
         id: String,
@@ -256,8 +264,9 @@ impl Builder {
                 Kind::Schedule,
                 &if number == 1 { head.name.clone() } else { format!("{} / {number}", head.name) },
             );
-            part.overrides
-                .retain(|it| it.end > self.now && self.names.contains(&(Kind::User, it.user.clone())));
+            part.overrides.retain(|shift| {
+                shift.end > self.now && self.names.contains(&(Kind::User, shift.user.clone()))
+            });
             self.schedule_part(Schedule { name: name.clone(), ..head.clone() }, part);
             names.push(name);
         }
@@ -272,14 +281,14 @@ impl Builder {
         self.schedules.insert(id, SourceSchedule { names, shifts, caveats });
     }
 
-    /// Adds one of the schedules that a schedule of the source becomes. `head` has a free name.
+    /// Adds one of the schedules that a source schedule is split into. The name in `head` must already be unique.
     pub(crate) fn schedule_part(&mut self, head: Schedule, part: Part) {
         self.overrides
             .extend(part.overrides.into_iter().map(|shift| ImportedOverride::new(&head.name, shift)));
         self.file.schedules.get_or_insert_default().push(Schedule { layers: part.layers, ..head });
     }
 
-    /// Says which schedules one of the source becomes, for the policies that page it.
+    /// Records which schedules a source schedule is split into, so that policies can target them.
     pub(crate) fn name_schedule(&mut self, id: String, names: Vec<String>) {
         self.schedules.insert(id, SourceSchedule { names, shifts: Vec::new(), caveats: Vec::new() });
     }
@@ -288,7 +297,7 @@ impl Builder {
         self.schedules.get(id).map_or(&[], |schedule| &schedule.names)
     }
 
-    /// Says that a rotation has become overrides, which end.
+    /// Reports that a rotation was imported as overrides, which will eventually run out.
     pub(crate) fn skip_rotation(&mut self, schedule: &str, feature: &str) {
         self.skip(
             schedule,
@@ -308,26 +317,26 @@ impl Builder {
         ids.into_iter().filter_map(|id| self.emails.get(id)).map(|email| Target::user(email)).collect()
     }
 
-    /// Adds a policy, and returns a service without a name that pages by it. `None`: it would page nobody.
+    /// Adds a policy, and returns an unnamed service that uses it. Returns `None` if the policy would page nobody.
     pub(crate) fn policy(
         &mut self,
         mut policy: Policy,
         mut steps: Vec<Step>,
         last_wait: u64,
     ) -> Option<Service> {
-        let start = steps.iter().map(|it| it.after).min().unwrap_or_default();
-        if steps.iter().any(|it| it.targets.is_empty()) {
+        let start = steps.iter().map(|step| step.after).min().unwrap_or_default();
+        if steps.iter().any(|step| step.targets.is_empty()) {
             self.skip(&policy.name, "escalation steps whose targets were not imported");
         }
-        steps.retain(|it| !it.targets.is_empty());
-        steps.sort_by_key(|it| it.after);
+        steps.retain(|step| !step.targets.is_empty());
+        steps.sort_by_key(|step| step.after);
         let groups: Vec<_> = steps.chunk_by(|a, b| a.after == b.after).collect();
         for (index, group) in groups.iter().enumerate().take(LEVELS_MAX) {
             let mut seen = BTreeSet::new();
             let mut targets: Vec<_> = group
                 .iter()
-                .flat_map(|it| &it.targets)
-                .filter(|it| seen.insert((&it.user, &it.schedule)))
+                .flat_map(|step| &step.targets)
+                .filter(|target| seen.insert((&target.user, &target.schedule)))
                 .cloned()
                 .collect();
             if targets.len() > TARGETS_MAX || groups.len() > LEVELS_MAX {
@@ -337,7 +346,7 @@ impl Builder {
                 );
                 targets.truncate(TARGETS_MAX);
             }
-            if group.len() > 1 && group.iter().any(|it| it.round_robin) {
+            if group.len() > 1 && group.iter().any(|step| step.round_robin) {
                 self.skip(
                     &policy.name,
                     "round-robin steps that run alongside other steps (pd pages all targets)",
@@ -366,14 +375,13 @@ impl Builder {
         Some(service)
     }
 
-    /// A service without a name that pages the account's owner or an administrator.
+    /// Returns an unnamed service that pages the account's owner or an administrator.
     pub(crate) fn fallback_service(&mut self) -> Service {
         if self.fallback.is_none() {
-            let first =
-                self.file.users.iter().flatten().min_by_key(|it| {
-                    (it.role.as_deref() != Some("owner"), it.role.as_deref() != Some("admin"))
-                });
-            let targets = first.map(|it| Target::user(&it.email)).into_iter().collect();
+            let first = self.file.users.iter().flatten().min_by_key(|user| {
+                (user.role.as_deref() != Some("owner"), user.role.as_deref() != Some("admin"))
+            });
+            let targets = first.map(|user| Target::user(&user.email)).into_iter().collect();
             self.fallback = self.policy(
                 Policy { name: "Not routed".to_owned(), ..Policy::default() },
                 vec![Step { after: 0, targets, round_robin: false }],

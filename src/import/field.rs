@@ -1,8 +1,8 @@
-//! The JSON of a source, which records what was read of it. So what no translation has looked at can be listed, also if
-//! the importer never heard of it.
+//! A JSON value from an import source that tracks which of its parts were read. This lets the importer list every
+//! field that the translation ignored, even fields that it does not know about.
 //!
-//! A value counts as read only if it was of the type that was asked for. A comparison with a text counts only if it is
-//! equal, so a word that no code knows stays unread. As in [`crate::json`], what is missing is empty.
+//! A value counts as read only if it has the requested type. Comparing it with a string counts only if they are
+//! equal, so an unrecognized keyword stays unread. As in [`crate::json`], missing values are treated as empty.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Index;
@@ -14,7 +14,7 @@ use serde_json::Value;
 #[derive(Debug, Default)]
 pub(crate) struct Field {
     content: Content,
-    /// Of a list or an object: whether anything in it was asked for.
+    /// Whether the value was read. For a list or an object, whether any part of it was accessed.
     is_read: AtomicBool,
 }
 
@@ -22,7 +22,7 @@ pub(crate) struct Field {
 enum Content {
     #[default]
     Null,
-    /// A truth value, a number or a text.
+    /// A boolean, number or string.
     Scalar(Value),
     List(Vec<Field>),
     Object(BTreeMap<String, Field>),
@@ -36,9 +36,9 @@ impl From<Value> for Field {
             Value::Null => Content::Null,
             Value::Array(all) => Content::List(all.into_iter().map(Self::from).collect()),
             Value::Object(all) => {
-                Content::Object(all.into_iter().map(|(name, it)| (name, it.into())).collect())
+                Content::Object(all.into_iter().map(|(name, member)| (name, member.into())).collect())
             }
-            plain => Content::Scalar(plain),
+            scalar => Content::Scalar(scalar),
         };
         Self { content, is_read: AtomicBool::new(false) }
     }
@@ -56,7 +56,7 @@ impl Index<&str> for Field {
 
 impl PartialEq<str> for Field {
     fn eq(&self, word: &str) -> bool {
-        self.read(|it| (it == word).then_some(())).is_some()
+        self.read(|value| (value == word).then_some(())).is_some()
     }
 }
 
@@ -67,8 +67,8 @@ impl PartialEq<&str> for Field {
 }
 
 impl PartialEq<bool> for Field {
-    fn eq(&self, truth: &bool) -> bool {
-        self.read(Value::as_bool) == Some(*truth)
+    fn eq(&self, expected: &bool) -> bool {
+        self.read(Value::as_bool) == Some(*expected)
     }
 }
 
@@ -77,50 +77,52 @@ impl Field {
         self.is_read.store(true, Ordering::Relaxed);
     }
 
-    /// Takes a truth value, a number or a text, such as by `Value::as_f64`. It counts as read only if `take` gives something.
-    pub(crate) fn read<'a, T>(&'a self, take: impl FnOnce(&'a Value) -> Option<T>) -> Option<T> {
+    /// Reads a scalar with a function such as `Value::as_f64`. The field counts as read only if `extract` returns
+    /// `Some`.
+    pub(crate) fn read<'a, T>(&'a self, extract: impl FnOnce(&'a Value) -> Option<T>) -> Option<T> {
         let Content::Scalar(value) = &self.content else { return None };
-        take(value).inspect(|_| self.mark())
+        extract(value).inspect(|_| self.mark())
     }
 
     pub(crate) fn as_str(&self) -> Option<&str> {
         self.read(Value::as_str)
     }
 
-    /// What a word means. One that is not in the table stays unread.
-    pub(crate) fn one_of<T: Copy>(&self, meanings: &[(&str, T)]) -> Option<T> {
-        meanings.iter().find(|(word, _)| *self == *word).map(|(_, meaning)| *meaning)
+    /// Looks up this string in `table`. If it is not there, the field stays unread.
+    pub(crate) fn one_of<T: Copy>(&self, table: &[(&str, T)]) -> Option<T> {
+        table.iter().find(|(word, _)| *self == *word).map(|(_, value)| *value)
     }
 
-    /// Reads nothing.
+    /// Whether this is an object. Does not mark anything as read.
     pub(crate) fn is_object(&self) -> bool {
         matches!(self.content, Content::Object(_))
     }
 
-    /// Whether it is null, false, zero or empty, or has only such parts. Reads nothing.
+    /// Whether this is null, false, zero or empty, or contains only such values. Does not mark anything as read.
     pub(crate) fn is_default(&self) -> bool {
         match &self.content {
             Content::Null => true,
-            Content::Scalar(it) => it == false || it == "" || it.as_f64() == Some(0.0),
+            Content::Scalar(value) => value == false || value == "" || value.as_f64() == Some(0.0),
             Content::List(all) => all.iter().all(Self::is_default),
             Content::Object(all) => all.values().all(Self::is_default),
         }
     }
 
-    /// The fields of an object; none if it is none.
+    /// Returns the fields of an object, or nothing if this is not an object.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (&str, &Self)> {
         let all = if let Content::Object(all) = &self.content { Some(all) } else { None };
-        all.inspect(|_| self.mark()).into_iter().flatten().map(|(name, it)| (name.as_str(), it))
+        all.inspect(|_| self.mark()).into_iter().flatten().map(|(name, field)| (name.as_str(), field))
     }
 
-    /// Counts all of it as read: it was listed in other words, or it means nothing here.
+    /// Marks this value and everything in it as read. Use it for data that is reported elsewhere or is irrelevant
+    /// to `pd`.
     pub(crate) fn mark_all_read(&self) {
         self.mark();
         self.children().for_each(Self::mark_all_read);
     }
 
-    /// Dismisses the fields at these paths, which mean nothing here: `color`, `role.id`, or `*.self` at any depth. A path
-    /// goes through lists.
+    /// Marks the fields at these paths as read, because they are irrelevant to `pd`. A path looks like `color` or
+    /// `role.id`, and `*.self` matches at any depth. If a path passes through a list, it applies to every item.
     pub(crate) fn ignore(&self, paths: &[&str]) {
         for path in paths {
             self.ignore_path(path);
@@ -129,10 +131,10 @@ impl Field {
 
     fn ignore_path(&self, path: &str) {
         match (&self.content, path.split_once('.')) {
-            (Content::List(_), _) => items(self).for_each(|it| it.ignore_path(path)),
+            (Content::List(_), _) => items(self).for_each(|item| item.ignore_path(path)),
             (Content::Object(all), Some(("*", name))) => {
                 all.get(name).into_iter().for_each(Self::mark_all_read);
-                all.values().for_each(|it| it.ignore_path(path));
+                all.values().for_each(|field| field.ignore_path(path));
             }
             (Content::Object(_), Some((name, rest))) => self[name].ignore_path(rest),
             (Content::Object(_), None) => self[path].mark_all_read(),
@@ -148,14 +150,15 @@ impl Field {
         }
     }
 
-    /// The paths of what is neither read nor at its default. Of a part of which nothing was read, only its own.
+    /// Returns the paths of all unread fields that have a non-default value. If nothing in a list or an object was
+    /// read, only its own path is returned.
     pub(crate) fn unread(&self) -> BTreeSet<String> {
         let mut paths = BTreeSet::new();
         self.collect_unread("", &mut paths);
         paths
     }
 
-    /// Whether nothing in it is unread. Only then may a rule of the source silence anything here.
+    /// Whether nothing in this value is unread. A source rule may suppress alerts in `pd` only if this is true.
     pub(crate) fn is_understood(&self) -> bool {
         self.unread().is_empty()
     }
@@ -163,17 +166,17 @@ impl Field {
     fn collect_unread(&self, path: &str, paths: &mut BTreeSet<String>) {
         let is_read = self.is_read.load(Ordering::Relaxed);
         match &self.content {
-            Content::List(all) if is_read => all.iter().for_each(|it| it.collect_unread(path, paths)),
+            Content::List(all) if is_read => all.iter().for_each(|item| item.collect_unread(path, paths)),
             Content::Object(all) if is_read || path.is_empty() => {
-                for (name, it) in all {
-                    it.collect_unread(
+                for (name, field) in all {
+                    field.collect_unread(
                         &if path.is_empty() { name.clone() } else { format!("{path}.{name}") },
                         paths,
                     );
                 }
             }
             _ if is_read => {}
-            // Here it is `false` that is no default.
+            // For `enabled`, `false` is a meaningful value, not the default.
             Content::Scalar(_) if path.rsplit('.').next() == Some("enabled") => {
                 _ = paths.insert(path.to_owned())
             }
@@ -184,16 +187,16 @@ impl Field {
 }
 
 pub(crate) fn time(field: &Field) -> Option<Timestamp> {
-    field.read(|it| Timestamp::parse(it.as_str()?))
+    field.read(|value| Timestamp::parse(value.as_str()?))
 }
 
 pub(crate) fn number(field: &Field) -> u64 {
     field.read(Value::as_u64).unwrap_or_default()
 }
 
-/// A text that is not blank, without the spaces around it.
+/// Returns the trimmed string, or `None` if it is blank.
 pub(crate) fn non_blank(field: &Field) -> Option<String> {
-    Some(text(field).trim().to_owned()).filter(|it| !it.is_empty())
+    Some(text(field).trim().to_owned()).filter(|trimmed| !trimmed.is_empty())
 }
 
 pub(crate) fn text(field: &Field) -> &str {
@@ -217,7 +220,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_not_read_is_known() {
+    fn unread_fields_are_tracked() {
         let rule = Field::from(json!({
             "name": "night", "kind": "novel", "how": "random", "delay": "5", "enabled": false, "color": "red",
             "steps": [{"to": "ann", "self": "a", "loud": true}, {"to": "bob", "self": "b", "loud": false}],

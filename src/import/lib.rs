@@ -1,8 +1,10 @@
-//! Reads an account of PagerDuty, Opsgenie or Grafana OnCall, and translates it into a configuration for `pd apply`.
-//! All sources use one builder; `field` records what they read. `shift_comparison` compares who is on call and `routing` whom
-//! alerts reach, both in a `rehearsal`; `terraform` writes the result for Terraform.
+//! Reads a PagerDuty, Opsgenie or Grafana OnCall account, and translates it into a configuration for `pd apply`.
 //!
-//! It knows no server's state, changes nothing, and prints nothing.
+//! All sources share one builder, and `field` tracks which parts of their data were read. `shift_comparison`
+//! compares who is on call and `routing` compares who alerts reach, both using a simulated installation from
+//! `rehearsal`. `terraform` writes the result as Terraform files.
+//!
+//! This crate does not access any server's state, changes nothing, and prints nothing.
 
 pub(crate) mod builder;
 mod field;
@@ -26,22 +28,22 @@ use serde_json::Value;
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct TranslatedAccount {
     pub configuration: Configuration,
-    /// Current and future overrides: configuration files do not hold them.
+    /// Current and future overrides, which cannot be expressed in configuration files.
     pub overrides: Vec<ImportedOverride>,
-    /// What is not imported, and why, in sentences.
+    /// Messages that explain what was not imported, and why.
     pub skipped: Vec<String>,
     pub schedules: Vec<SourceSchedule>,
-    /// The shifts of all `schedules` were read until then, at least.
+    /// The shifts of all `schedules` were read up to at least this time.
     pub shifts_until: Timestamp,
     pub alerts: Vec<routing::PastAlert>,
     pub source_ids: Vec<SourceId>,
 }
 
-/// The ID that an imported object has at the source.
+/// The ID of an imported object in the source system.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct SourceId {
     pub kind: Kind,
-    /// Its name after the import; for a user, the email address.
+    /// The object's name after the import, or the email address for a user.
     pub name: String,
     pub id: String,
 }
@@ -49,11 +51,11 @@ pub struct SourceId {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ImportedOverride {
     pub schedule: String,
-    /// An e-mail address.
+    /// The user's email address.
     pub user: String,
-    /// ISO 8601.
+    /// The start time, in ISO 8601 format.
     pub start: String,
-    /// ISO 8601.
+    /// The end time, in ISO 8601 format.
     pub end: String,
 }
 
@@ -68,13 +70,13 @@ impl ImportedOverride {
     }
 }
 
-/// Who the source says is on call in one of its schedules.
+/// Who is on call in one schedule, according to the source system.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SourceSchedule {
-    /// The schedules that it becomes here; at least one.
+    /// The names of the `pd` schedules that it is translated into. There is at least one.
     pub names: Vec<String>,
     pub shifts: Vec<Shift>,
-    /// What it has that is known to make a difference.
+    /// Features of the schedule that are not imported and are known to cause differences.
     pub caveats: Vec<String>,
 }
 
@@ -82,7 +84,7 @@ pub struct SourceSchedule {
 pub struct Shift {
     pub start: Timestamp,
     pub end: Timestamp,
-    /// An e-mail address, unless the source has none.
+    /// The user's email address, if the source has one.
     pub user: String,
 }
 
@@ -91,9 +93,9 @@ impl Shift {
         Self::parse(json::text(start), json::text(end), user)
     }
 
-    /// `None`: a time is not ISO 8601, or the shift is empty.
+    /// Parses a shift. Returns `None` if a time is not valid ISO 8601 or the shift is empty.
     pub fn parse(start: &str, end: &str, user: &str) -> Option<Self> {
         Some(Self { start: Timestamp::parse(start)?, end: Timestamp::parse(end)?, user: user.to_lowercase() })
-            .filter(|it| it.start < it.end)
+            .filter(|shift| shift.start < shift.end)
     }
 }

@@ -1,5 +1,5 @@
-//! Tries an imported account by the real rules, in an installation in memory. Where its layers disagree with the shifts
-//! that were read, these become overrides.
+//! Simulates an imported account in an in-memory installation, using the real rules. Where the translated layers
+//! disagree with the shifts read from the source, those shifts become overrides.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -17,17 +17,20 @@ use crate::layers::add_shifts;
 use crate::shift_comparison::{COMPARISON_PERIOD, Difference, Rendered, differences};
 use crate::{ImportedOverride, Shift, SourceSchedule, TranslatedAccount};
 
-/// A difference this close to the end of what was read is taken to go on. It is longer than a month, for monthly turns.
+/// A difference this close to the end of the fetched period is assumed to keep recurring. The value is longer than
+/// a month, to cover monthly rotations.
 const RECURS_WITHIN: Duration = Duration::from_secs(35 * DAY);
 
 pub struct Rehearsal {
-    /// With the overrides, and without maintenance windows: past alerts did not come during these.
+    /// The simulated installation. It includes the overrides but not the maintenance windows, because past alerts
+    /// did not arrive during those windows.
     pub(crate) sandbox: Sandbox,
     now: Timestamp,
 }
 
 impl Rehearsal {
-    /// Mends the account's schedules, and lists that. `None`: its configuration is invalid, which is listed, too.
+    /// Simulates the account, fixes any schedules that differ from the source, and reports the fixes in
+    /// `account.skipped`. Returns `None`, and reports the error there, if the configuration is invalid.
     pub fn settle(account: &mut TranslatedAccount, now: Timestamp) -> Option<Self> {
         let settled = Self::new(account, now)
             .and_then(|first| if first.fix_schedules(account) { Self::new(account, now) } else { Ok(first) });
@@ -37,9 +40,14 @@ impl Rehearsal {
     fn new(account: &TranslatedAccount, now: Timestamp) -> Result<Self, String> {
         let configuration = Configuration { maintenance_windows: None, ..account.configuration.clone() };
         let mut sandbox = Sandbox::new(configuration, now)?;
-        for it in &account.overrides {
-            let schedule = sandbox.state.schedules.with_name(&it.schedule).next().map(|schedule| schedule.id);
-            let parts = schedule.zip(sandbox.user(&it.user)).zip(Shift::parse(&it.start, &it.end, &it.user));
+        for imported in &account.overrides {
+            let schedule =
+                sandbox.state.schedules.with_name(&imported.schedule).next().map(|schedule| schedule.id);
+            let parts = schedule.zip(sandbox.user(&imported.user)).zip(Shift::parse(
+                &imported.start,
+                &imported.end,
+                &imported.user,
+            ));
             let Some(((schedule, user), Shift { start, end, .. })) = parts else { continue };
             let entry = Override { id: ObjectId::FIRST.into(), user, start, end, created_at: now };
             sandbox.state.schedules.change(&schedule, |schedule| schedule.overrides.push(entry));
@@ -47,7 +55,7 @@ impl Rehearsal {
         Ok(Self { sandbox, now })
     }
 
-    /// The differences of each of the account's schedules.
+    /// Returns the differences from the source for each of the account's schedules.
     pub fn shifts(&self, account: &TranslatedAccount) -> Vec<Vec<Difference>> {
         let range = self.now..self.now.plus(COMPARISON_PERIOD);
         account.schedules.iter().map(|source| self.differences(source, &range)).collect()
@@ -72,22 +80,25 @@ impl Rehearsal {
         join_by_user(&shifts).into_iter().map(shift).collect()
     }
 
-    /// Returns whether it changed anything.
+    /// Adds overrides wherever the schedules differ from the source. Returns whether anything changed.
     fn fix_schedules(&self, account: &mut TranslatedAccount) -> bool {
-        let (range, mut sources) = (self.now..account.shifts_until, std::mem::take(&mut account.schedules));
-        let (mut patched, mut replaced) = (Vec::new(), Vec::new());
-        // Without any shifts the source may just have failed to give them.
+        let range = self.now..account.shifts_until;
+        let mut sources = std::mem::take(&mut account.schedules);
+        let mut patched = Vec::new();
+        let mut replaced = Vec::new();
+        // Skip schedules with no shifts, because the source may simply have failed to return them.
         for source in sources.iter_mut().filter(|source| !source.shifts.is_empty()) {
             let mut found = self.differences(source, &range);
-            // No override helps where all that is missing is somebody who is no user. Nor is a schedule given up for
-            // paging too much, if the reason is listed.
-            found.retain(|it| {
-                it.in_source.difference(&it.in_pd).any(|user| self.is_user(user))
-                    || (source.caveats.is_empty() && it.in_source.is_subset(&it.in_pd))
+            // An override cannot help if the only missing person is not a `pd` user. Paging extra people is also no
+            // reason to replace a schedule's layers, as long as the cause has been reported.
+            found.retain(|difference| {
+                difference.in_source.difference(&difference.in_pd).any(|user| self.is_user(user))
+                    || (source.caveats.is_empty() && difference.in_source.is_subset(&difference.in_pd))
             });
             let name = format!("`{}`", source.names[0]);
             let recurs = found.last().is_some_and(|last| last.time.end.plus(RECURS_WITHIN) > range.end);
-            let patches: Option<Vec<_>> = found.iter().map(|it| self.patch(source, it)).collect();
+            let patches: Option<Vec<_>> =
+                found.iter().map(|difference| self.patch(source, difference)).collect();
             match patches.filter(|_| !recurs).map(|all| all.concat()) {
                 Some(patches) if patches.is_empty() => {}
                 Some(patches) => {
@@ -117,7 +128,8 @@ impl Rehearsal {
         !(patched.is_empty() && replaced.is_empty())
     }
 
-    /// Overrides for those who are missing, in parts that have nobody else who is needed. `None`: there are too few parts.
+    /// Returns overrides that put the missing users on call, in parts where nobody else is needed at that time.
+    /// Returns `None` if there are not enough parts.
     fn patch(&self, source: &SourceSchedule, difference: &Difference) -> Option<Vec<ImportedOverride>> {
         let mut free = Vec::new();
         for name in &source.names {
@@ -126,7 +138,7 @@ impl Rehearsal {
                 free.push((shifts.is_empty(), name));
             }
         }
-        // Those with a wrong user first.
+        // Use the parts that have the wrong user on call before the empty ones.
         free.sort();
         let mut free = free.into_iter();
         let Range { start, end } = difference.time;
@@ -135,28 +147,32 @@ impl Rehearsal {
             |name, user: &String| ImportedOverride::new(name, Shift { start, end, user: user.clone() });
         let mut patches =
             missing.map(|user| Some(cover(free.next()?.1, user))).collect::<Option<Vec<_>>>()?;
-        // Whoever is still too many gives way to somebody who is on call anyway.
+        // Replace any remaining extra user with someone who is on call anyway.
         for (_, name) in free.filter(|(is_empty, _)| !is_empty) {
             patches.push(cover(name, difference.in_source.iter().find(|user| self.is_user(user))?));
         }
         Some(patches)
     }
 
-    /// Takes the layers away, and makes overrides of all shifts. Later overrides stay.
+    /// Removes the schedule's layers and turns all of its shifts into overrides. Existing overrides after the
+    /// fetched period are kept.
     fn replace_with_overrides(&self, account: &mut TranslatedAccount, source: &mut SourceSchedule) {
         let shifts = source.shifts.iter().filter(|shift| shift.end > self.now && self.is_user(&shift.user));
         let mut parts = Vec::new();
         add_shifts(&mut parts, shifts.cloned().collect());
         let until = account.shifts_until;
-        account.overrides.retain_mut(|it| {
-            if !source.names.contains(&it.schedule) {
+        account.overrides.retain_mut(|imported| {
+            if !source.names.contains(&imported.schedule) {
                 return true;
             }
-            it.start = Timestamp::parse(&it.start).map_or(until, |start| start.max(until)).to_iso();
-            Timestamp::parse(&it.end) > Some(until)
+            imported.start =
+                Timestamp::parse(&imported.start).map_or(until, |start| start.max(until)).to_iso();
+            Timestamp::parse(&imported.end) > Some(until)
         });
         let schedules = account.configuration.schedules.iter_mut().flatten();
-        schedules.filter(|it| source.names.contains(&it.name)).for_each(|it| it.layers.clear());
+        schedules
+            .filter(|schedule| source.names.contains(&schedule.name))
+            .for_each(|schedule| schedule.layers.clear());
         while source.names.len() < parts.len() {
             let name = add_part(account, &source.names[0]);
             source.names.push(name);
@@ -169,13 +185,15 @@ impl Rehearsal {
     }
 }
 
-/// Adds a schedule like the one with this name, which is paged wherever that one is. Returns its name.
+/// Adds a copy of the schedule named `first`, targets it from every level that targets the original, and returns
+/// its name.
 fn add_part(account: &mut TranslatedAccount, first: &str) -> String {
     let schedules = account.configuration.schedules.get_or_insert_default();
-    let is_free = |name: &String| schedules.iter().all(|it| it.name.to_lowercase() != name.to_lowercase());
+    let is_free =
+        |name: &String| schedules.iter().all(|schedule| schedule.name.to_lowercase() != name.to_lowercase());
     let name = (2..).map(|number| format!("{first} / {number}")).find(is_free).unwrap_or_default();
-    let like = schedules.iter().find(|it| it.name == first).cloned().unwrap_or_default();
-    schedules.push(Schedule { name: name.clone(), ..like });
+    let original = schedules.iter().find(|schedule| schedule.name == first).cloned().unwrap_or_default();
+    schedules.push(Schedule { name: name.clone(), ..original });
     for policy in account.configuration.escalation_policies.iter_mut().flatten() {
         for level in &mut policy.levels {
             if level.targets.iter().all(|target| target.schedule.as_deref() != Some(first)) {

@@ -1,5 +1,7 @@
-//! Makes services and event rules of a source's routes. It makes no silence that it is not sure of: suppression, delays and
-//! automatic closing are carried over only where all that could come before them was understood.
+//! Translates a source's routes into services and event rules.
+//!
+//! It never silences an alert when in doubt. Suppression, delays and auto-close are imported only if everything
+//! that could run before them was fully understood.
 
 use pd_base::kind::Kind;
 use pd_domain::event::expression::Condition;
@@ -12,27 +14,28 @@ pub(crate) const RULES_MAX: usize = 200;
 pub(crate) const UNCERTAIN_SUPPRESSION: &str = "suppression, delays and auto-close that follow a skipped rule or step (pd pages \
     immediately for these alerts)";
 
-/// A route of the source. Its service has no name yet; `None`: it pages nobody.
+/// A route in the source. `to` is its service, which is still unnamed, or `None` if the route pages nobody.
 pub(crate) struct Route {
     pub(crate) name: String,
-    /// The error is what conditions here cannot express.
+    /// The translated condition, or a description of the feature that `pd` conditions cannot express.
     pub(crate) condition: Result<String, &'static str>,
     pub(crate) to: Option<Service>,
 }
 
-/// What the source does to an alert before a rule sees it: templates, filters, earlier rules.
+/// Whether everything that the source does to an alert before a rule sees it was translated: templates, filters and
+/// earlier rules.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Preprocessing {
     Understood,
-    /// Some of it is left out, so the rule may get alerts here that it never got there.
+    /// Some of it was skipped, so in `pd` the rule may see alerts that it never saw in the source.
     Incomplete,
 }
 
 impl Builder {
-    /// Adds a service with its routes, of which the first that fits wins. Returns its index.
+    /// Adds a service with its routes, and returns its index. The first matching route wins.
     pub(crate) fn service(
         &mut self,
-        mut before: Preprocessing,
+        mut preprocessing: Preprocessing,
         name: &str,
         default: Option<Service>,
         routes: Vec<Route>,
@@ -40,18 +43,19 @@ impl Builder {
         let name = self.unique_name(Kind::Service, name);
         for route in routes {
             let title = format!("{name} / {}", route.name);
-            let when = route.condition.map(|it| format!("service == {} and ({it})", literal(&name)));
+            let when =
+                route.condition.map(|condition| format!("service == {} and ({condition})", literal(&name)));
             let when = match when.and_then(|when| self.checked_global(when)) {
                 Ok(when) => when,
                 Err(why) => {
                     let then = "their alerts take the next route, or page an admin";
                     self.skip(&title, &format!("routes with {why} ({then})"));
-                    before = Preprocessing::Incomplete;
+                    preprocessing = Preprocessing::Incomplete;
                     continue;
                 }
             };
-            let route = match self.without_unsafe_suppression(before, &title, route.to) {
-                None if before == Preprocessing::Incomplete => continue,
+            let route = match self.without_unsafe_suppression(preprocessing, &title, route.to) {
+                None if preprocessing == Preprocessing::Incomplete => continue,
                 None => None,
                 Some(to) => {
                     let name = self.unique_name(Kind::Service, &title);
@@ -69,8 +73,8 @@ impl Builder {
             };
             self.file.event_rules.get_or_insert_default().push(rule);
         }
-        let default = self.without_unsafe_suppression(before, &name, default);
-        let event_rules = (default.is_none() && before == Preprocessing::Understood)
+        let default = self.without_unsafe_suppression(preprocessing, &name, default);
+        let event_rules = (default.is_none() && preprocessing == Preprocessing::Understood)
             .then(|| vec![Rule { name: "pages nobody".to_owned(), suppress: true, ..Rule::default() }]);
         let service = Service { name, event_rules, ..default.unwrap_or_else(|| self.fallback_service()) };
         let services = self.file.services.get_or_insert_default();
@@ -78,7 +82,7 @@ impl Builder {
         services.len() - 1
     }
 
-    /// The condition, if another global rule can have it.
+    /// Returns the condition if it is valid and there is room for another global rule.
     pub(crate) fn checked_global(&self, when: String) -> Result<String, &'static str> {
         if self.file.event_rules.as_ref().is_some_and(|all| all.len() >= RULES_MAX) {
             return Err("no room left under the global event rule limit");
@@ -86,14 +90,15 @@ impl Builder {
         checked(when)
     }
 
-    /// Takes delays and automatic closing from where a route leads, unless it is sure. Lists these, and a route to nobody.
+    /// Returns a route's service. If the preprocessing is incomplete, this removes the service's delay and
+    /// auto-close and reports them as skipped. It also reports a route that pages nobody.
     fn without_unsafe_suppression(
         &mut self,
-        before: Preprocessing,
+        preprocessing: Preprocessing,
         title: &str,
         to: Option<Service>,
     ) -> Option<Service> {
-        if before == Preprocessing::Understood {
+        if preprocessing == Preprocessing::Understood {
             return to;
         }
         if to.as_ref().is_none_or(|to| to.auto_pause.is_some() || to.auto_resolve_timeout.is_some()) {
@@ -106,7 +111,7 @@ impl Builder {
         &mut self.file.services.get_or_insert_default()[index]
     }
 
-    /// The service, and those to which its routes lead.
+    /// Returns the names of the service and of the services that its routes lead to.
     pub(crate) fn with_routed(&mut self, index: usize) -> Vec<String> {
         let name = self.service_at(index).name.clone();
         let start = format!("service == {} and", literal(&name));
@@ -116,7 +121,7 @@ impl Builder {
     }
 }
 
-/// The condition, if a rule can have it.
+/// Returns the condition if it is valid for a rule.
 pub(crate) fn checked(when: String) -> Result<String, &'static str> {
     if Condition::new(&when).error().is_some() { Err("conditions that are too long") } else { Ok(when) }
 }

@@ -1,4 +1,5 @@
-//! Runs a source's past alerts through the translators and rules of `pd`, and finds those that would reach others.
+//! Replays a source's past alerts through `pd`'s translators and rules, and finds the ones that would reach
+//! different people.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,83 +21,84 @@ use serde_json::Value;
 use crate::json::items;
 use crate::rehearsal::Rehearsal;
 
-/// How far back a source's alerts are read, and how many of the latest.
+/// How far back a source's alerts are read. Only the most recent `ALERTS_MAX` are used.
 pub(crate) const ALERTS_LOOKBACK: Duration = Duration::from_secs(30 * DAY);
 pub(crate) const ALERTS_MAX: usize = 500;
 const TITLE_CHARS_MAX: usize = 80;
 
-/// An alert that the source got, and what became of it there.
+/// An alert that the source received, and who it reached there.
 #[derive(Clone, PartialEq, Debug)]
 pub struct PastAlert {
-    /// The names here of the integration that would get it, and of its service.
+    /// The name of the `pd` service that would receive the alert. `integration` names the integration within it.
     pub service: String,
     pub integration: String,
     pub title: String,
     pub at: Timestamp,
-    /// As its sender would send it: a webhook's body, or an event of Events v2.
+    /// The payload as the alert source would send it: a webhook body or an Events API v2 event.
     pub body: Value,
     pub reached: Reached,
 }
 
-/// Whom an alert reached, as far as the source tells.
+/// Who an alert reached, according to the source.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Reached {
     Nobody,
-    /// By its name here.
+    /// An escalation policy, identified by its name in `pd`.
     Policy {
         name: String,
         urgency: Option<Urgency>,
     },
-    /// Those who were told first, by e-mail address in lower case.
+    /// The lowercase email addresses of the users who were notified first.
     Users(BTreeSet<String>),
 }
 
-/// Alerts of one integration that differ in the same way.
+/// A group of alerts from one integration that are all misrouted in the same way.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Misrouted {
     pub integration: String,
     pub count: usize,
-    /// The title of one of them.
+    /// The title of one of the alerts.
     pub example: String,
     pub in_source: String,
     pub in_pd: String,
 }
 
-/// Those that would reach nobody come first, then the frequent ones.
+/// Finds the alerts that `pd` would route differently. Groups that would reach nobody come first, followed by the
+/// most frequent.
 pub fn misrouted(rehearsal: &Rehearsal, alerts: &[PastAlert]) -> Vec<Misrouted> {
     let sandbox = &rehearsal.sandbox;
     let mut kinds = BTreeMap::new();
     for alert in alerts {
         let mut paging = incidents(sandbox, alert);
-        paging.retain(|it| it.hold.as_ref().is_none_or(|hold| hold.reason != HoldReason::Suppressed));
-        let here = match paging.iter().find(|incident| !matches_source(sandbox, incident, &alert.reached)) {
+        paging.retain(|incident| {
+            incident.hold.as_ref().is_none_or(|hold| hold.reason != HoldReason::Suppressed)
+        });
+        let in_pd = match paging.iter().find(|incident| !matches_source(sandbox, incident, &alert.reached)) {
             Some(incident) => describe(sandbox, incident),
             None if paging.is_empty() && alert.reached != Reached::Nobody => "NOBODY".to_owned(),
             None => continue,
         };
-        let there = match &alert.reached {
+        let in_source = match &alert.reached {
             Reached::Nobody => "nobody".to_owned(),
             Reached::Policy { name, urgency } => policy_text(name, *urgency),
             Reached::Users(users) => Vec::from_iter(users.iter().map(String::as_str)).join(" and "),
         };
-        let key = (!paging.is_empty(), &alert.service, &alert.integration, there.clone(), here.clone());
-        let (integration, example) =
-            (alert.integration.clone(), ellipsis(&alert.title, TITLE_CHARS_MAX).to_string());
-        kinds
-            .entry(key)
-            .or_insert(Misrouted { integration, count: 0, example, in_source: there, in_pd: here })
-            .count += 1;
+        let key = (!paging.is_empty(), &alert.service, &alert.integration, in_source.clone(), in_pd.clone());
+        let integration = alert.integration.clone();
+        let example = ellipsis(&alert.title, TITLE_CHARS_MAX).to_string();
+        kinds.entry(key).or_insert(Misrouted { integration, count: 0, example, in_source, in_pd }).count += 1;
     }
     let mut kinds = Vec::from_iter(kinds);
     kinds.sort_by_key(|((pages, ..), kind)| (*pages, std::cmp::Reverse(kind.count)));
     kinds.into_iter().map(|(_, kind)| kind).collect()
 }
 
-/// What the alert would open: an incident for each of its events.
+/// Returns the incidents that the alert would open, one for each of its events.
 pub(crate) fn incidents(sandbox: &Sandbox, alert: &PastAlert) -> Vec<Arc<Incident>> {
     let service = sandbox.state.services.with_name(&alert.service).next();
-    let found = service
-        .and_then(|service| service.integrations.iter().find(|it| *it.name == *alert.integration.trim()));
+    let found = service.and_then(|service| {
+        service.integrations.iter().find(|integration| *integration.name == *alert.integration.trim())
+    });
     let Some(integration) = found else { return Vec::new() };
     if integration.source_kind() == IntegrationKind::Opsgenie {
         let directory = Directory { state: &sandbox.state, keyring: &sandbox.keyring, now: alert.at };
@@ -115,9 +117,9 @@ pub(crate) fn incidents(sandbox: &Sandbox, alert: &PastAlert) -> Vec<Arc<Inciden
     events.filter_map(|event| sandbox.incident(integration.routing_key, event, None, alert.at)).collect()
 }
 
-fn matches_source(sandbox: &Sandbox, incident: &Incident, there: &Reached) -> bool {
-    match there {
-        // It may have been over before its delay was.
+fn matches_source(sandbox: &Sandbox, incident: &Incident, reached: &Reached) -> bool {
+    match reached {
+        // A held incident counts as a match, because the alert may have resolved before its delay ended.
         Reached::Nobody => incident.hold.is_some(),
         Reached::Policy { name, urgency } => {
             sandbox.state.policies.with_name(name).any(|policy| policy.id == incident.policy)
@@ -130,10 +132,12 @@ fn matches_source(sandbox: &Sandbox, incident: &Incident, there: &Reached) -> bo
     }
 }
 
-/// Everybody whose turn it may be to be paged first: the overrides of that time are not known.
+/// Returns everyone who could have been paged first. All users in a schedule are included, because the overrides in
+/// effect at the time are unknown.
 fn first_users(sandbox: &Sandbox, incident: &Incident) -> BTreeSet<UserId> {
-    let assigned = incident.assignments.iter().map(|it| it.user);
-    let mut users: BTreeSet<_> = assigned.chain(incident.responders.iter().map(|it| it.user)).collect();
+    let assigned = incident.assignments.iter().map(|assignment| assignment.user);
+    let mut users: BTreeSet<_> =
+        assigned.chain(incident.responders.iter().map(|responder| responder.user)).collect();
     let policy = sandbox.state.policies.get(&incident.policy).filter(|_| !incident.escalation.by_hand);
     for target in policy
         .and_then(|policy| policy.rules.first())
@@ -155,7 +159,8 @@ fn first_users(sandbox: &Sandbox, incident: &Incident) -> BTreeSet<UserId> {
 fn describe(sandbox: &Sandbox, incident: &Incident) -> String {
     match sandbox.state.policies.get(&incident.policy).filter(|_| !incident.escalation.by_hand) {
         Some(policy) => policy_text(&policy.name, Some(incident.urgency)),
-        None => Vec::from_iter(incident.assignments.iter().map(|it| sandbox.email(it.user))).join(" and "),
+        None => Vec::from_iter(incident.assignments.iter().map(|assignment| sandbox.email(assignment.user)))
+            .join(" and "),
     }
 }
 

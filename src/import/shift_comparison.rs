@@ -1,4 +1,4 @@
-//! Compares who is on call at the source and here, to the second, and says why they differ. Pure.
+//! Compares who is on call in the source and in `pd`, to the second, and explains any differences. Does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -15,56 +15,57 @@ pub struct Difference {
     pub time: Range<Timestamp>,
     pub in_source: BTreeSet<String>,
     pub in_pd: BTreeSet<String>,
-    /// `None`: no cause is known.
+    /// The cause of the difference, or `None` if it is unknown.
     pub cause: Option<String>,
 }
 
-/// What the schedules here say that one of the source has become.
+/// The rendered shifts of the `pd` schedules that one source schedule was translated into.
 #[derive(Debug, Default)]
 pub struct Rendered {
     pub shifts: Vec<Shift>,
-    /// Those that this import has not brought.
+    /// Overrides that did not come from this import.
     pub other_overrides: Vec<Shift>,
 }
 
 pub fn differences(
     source: &SourceSchedule,
-    here: &Rendered,
+    rendered: &Rendered,
     range: &Range<Timestamp>,
     is_user: impl Fn(&str) -> bool,
 ) -> Vec<Difference> {
-    // At each instant, the users who come on call (1) or go off (-1), on either side.
+    // For each instant, the users who go on call (1) or off call (-1), on each side.
     let mut edges: BTreeMap<Timestamp, Vec<(usize, &str, i32)>> = BTreeMap::new();
-    for (side, shifts) in [&source.shifts, &here.shifts].into_iter().enumerate() {
-        for it in shifts.iter().filter(|it| it.start < range.end && it.end > range.start) {
-            edges.entry(it.start.max(range.start)).or_default().push((side, &it.user, 1));
-            edges.entry(it.end.min(range.end)).or_default().push((side, &it.user, -1));
+    for (side, shifts) in [&source.shifts, &rendered.shifts].into_iter().enumerate() {
+        for shift in shifts.iter().filter(|shift| shift.start < range.end && shift.end > range.start) {
+            edges.entry(shift.start.max(range.start)).or_default().push((side, &shift.user, 1));
+            edges.entry(shift.end.min(range.end)).or_default().push((side, &shift.user, -1));
         }
     }
-    let (mut on_call, mut found) = ([BTreeMap::new(), BTreeMap::new()], Vec::<Difference>::new());
+    let mut on_call = [BTreeMap::new(), BTreeMap::new()];
+    let mut found = Vec::<Difference>::new();
     for ((start, changes), end) in edges.iter().zip(edges.keys().skip(1)) {
         for (side, user, change) in changes {
             *on_call[*side].entry(*user).or_insert(0) += change;
         }
-        let [there, here] = on_call.each_ref().map(|all| {
+        let [in_source, in_pd] = on_call.each_ref().map(|all| {
             all.iter()
                 .filter(|(_, count)| **count > 0)
                 .map(|(user, _)| (*user).to_owned())
                 .collect::<BTreeSet<_>>()
         });
         match found.last_mut() {
-            _ if there == here => {}
-            Some(last) if last.time.end == *start && last.in_source == there && last.in_pd == here => {
+            _ if in_source == in_pd => {}
+            Some(last) if last.time.end == *start && last.in_source == in_source && last.in_pd == in_pd => {
                 last.time.end = *end
             }
-            _ => found.push(Difference { time: *start..*end, in_source: there, in_pd: here, cause: None }),
+            _ => found.push(Difference { time: *start..*end, in_source, in_pd, cause: None }),
         }
     }
-    for it in &mut found {
-        let covers = |cover: &Shift| cover.start < it.time.end && it.time.start < cover.end;
-        it.cause = if let Some(missing) = it.in_source.iter().find(|user| !is_user(user)) {
+    for difference in &mut found {
+        let covers = |cover: &Shift| cover.start < difference.time.end && difference.time.start < cover.end;
+        difference.cause = if let Some(missing) = difference.in_source.iter().find(|user| !is_user(user)) {
             Some(format!("{missing} is not a pd user"))
-        } else if here.other_overrides.iter().any(covers) {
+        } else if rendered.other_overrides.iter().any(covers) {
             Some("an override exists only in pd".to_owned())
         } else {
             (!source.caveats.is_empty()).then(|| format!("not imported: {}", source.caveats.join("; ")))
@@ -88,22 +89,29 @@ mod tests {
     }
 
     #[test]
-    fn only_who_is_on_call_counts_and_no_cause_is_made_up() {
+    fn differences_ignore_shift_boundaries_and_report_only_known_causes() {
         let source = SourceSchedule {
             names: Vec::new(),
             shifts: shifts(&[(-5, 10, "ann"), (10, 20, "gone"), (20, 30, "bob"), (30, 50, "ann")]),
             caveats: Vec::new(),
         };
-        let here = Rendered {
+        let rendered = Rendered {
             shifts: shifts(&[(0, 4, "ann"), (2, 10, "ann"), (20, 39, "ann")]),
             other_overrides: shifts(&[(20, 30, "ann")]),
         };
-        let found = differences(&source, &here, &(Timestamp::EPOCH..Timestamp::from_millis(40)), |user| {
-            user != "gone"
-        });
+        let found =
+            differences(&source, &rendered, &(Timestamp::EPOCH..Timestamp::from_millis(40)), |user| {
+                user != "gone"
+            });
         let found: Vec<_> = found
             .iter()
-            .map(|it| (it.time.start.as_millis(), it.time.end.as_millis(), it.cause.as_deref()))
+            .map(|difference| {
+                (
+                    difference.time.start.as_millis(),
+                    difference.time.end.as_millis(),
+                    difference.cause.as_deref(),
+                )
+            })
             .collect();
         assert_eq!(
             found,

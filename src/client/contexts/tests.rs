@@ -17,9 +17,9 @@ fn context(name: &str, url: &str) -> Context {
 }
 
 #[test]
-fn what_is_added_is_read_again_and_comments_stay() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("pd/config.toml");
+fn added_contexts_persist_and_comments_are_preserved() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("pd/config.toml");
     let mut contexts = Contexts::load(&path).unwrap();
     assert_eq!(contexts.current(), None);
     contexts.add(context("default", "http://127.0.0.1:7433"), false).unwrap();
@@ -27,12 +27,12 @@ fn what_is_added_is_read_again_and_comments_stay() {
     contexts.add(context("prod", "https://pd.example.com"), false).unwrap();
     contexts.set_current("prod").unwrap();
 
-    let again = Contexts::load(&path).unwrap();
-    assert_eq!(again, contexts);
-    assert_eq!(again.current(), Some("prod"));
+    let reloaded = Contexts::load(&path).unwrap();
+    assert_eq!(reloaded, contexts);
+    assert_eq!(reloaded.current(), Some("prod"));
     assert!(fs::read_to_string(&path).unwrap().starts_with("# mine\n"));
     assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
-    assert!(!again.is_exposed());
+    assert!(!reloaded.is_exposed());
     assert!(matches!(contexts.add(context("prod", "http://other"), false), Err(Error::Exists(_))));
     contexts.add(context("prod", "http://other"), true).unwrap();
     assert_eq!(Contexts::load(&path).unwrap().get("prod").unwrap().urls[0].as_str(), "http://other/");
@@ -40,9 +40,9 @@ fn what_is_added_is_read_again_and_comments_stay() {
 }
 
 #[test]
-fn a_context_is_renamed_and_removed_with_everything_else_left_as_it_is() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("config.toml");
+fn rename_and_remove_preserve_rest_of_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("config.toml");
     let text = "# mine\ncurrent = \"a\"\n\n[contexts.a]\n# the old one\nurl = \"http://a\"\n\n[contexts.b]\nurl = \"http://b\"\n";
     fs::write(&path, text).unwrap();
     let mut contexts = Contexts::load(&path).unwrap();
@@ -60,18 +60,18 @@ fn a_context_is_renamed_and_removed_with_everything_else_left_as_it_is() {
 }
 
 #[test]
-fn a_token_that_others_can_read_is_noticed() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("config.toml");
+fn inline_token_readable_by_others_is_flagged() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("config.toml");
     Contexts::load(&path).unwrap().add(context("a", "http://a"), false).unwrap();
     fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
     assert!(Contexts::load(&path).unwrap().is_exposed());
 }
 
 #[test]
-fn tokens_come_from_files_and_commands() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("token");
+fn tokens_are_read_from_files_and_commands() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("token");
     fs::write(&file, "from-file\n").unwrap();
     for (source, expected) in [
         (TokenSource::File(file), Some("from-file")),
@@ -87,7 +87,7 @@ fn tokens_come_from_files_and_commands() {
 }
 
 #[test]
-fn mistakes_are_named() {
+fn invalid_file_errors_include_location_and_hint() {
     for (text, expected) in [
         ("current = \"a\"", "f:1:1: context `a` not found\n  contexts: "),
         (

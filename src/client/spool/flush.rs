@@ -9,43 +9,45 @@ use crate::{Client, events};
 pub struct FlushResult {
     /// Number of events that the server has accepted.
     pub sent: usize,
-    /// Rejected events and unreadable files: the dedup key or file name, and the reason.
+    /// The dedup key and reason for each rejected event, and the file name and reason for each unreadable file.
     pub rejected: Vec<(String, String)>,
     /// Number of events that are too old to be sent automatically.
     pub stale: usize,
     /// Number of events for other servers.
     pub other_servers: usize,
-    /// Number of events that still wait for this server.
+    /// Number of events that are still queued for this server.
     pub remaining: usize,
-    /// Why the rest was not sent.
+    /// The error that prevented the remaining events from being sent.
     pub error: Option<crate::Error>,
     /// Whether another process is sending events.
     pub busy: bool,
 }
 
 impl FlushResult {
-    /// Whether a new event can be sent without overtaking another one.
+    /// Whether a new event can be sent without overtaking a spooled one.
     pub fn can_send(&self) -> bool {
         self.error.is_none() && !self.busy
     }
 }
 
-/// Sends the events for the client's server, oldest first, until it is unavailable. Accepted events are removed.
+/// Sends the spooled events for the client's server, oldest first, and stops if the server is unavailable. Accepted
+/// events are removed from the spool.
 ///
 /// # Errors
-/// The spool cannot be read or changed. Events that were sent before may be sent again, which has no effect.
+/// Returns an error if the spool cannot be read or modified. Events that were already sent may then be sent again,
+/// which is harmless.
 pub async fn flush(
     spool: &Spool,
     client: &Client,
-    stale_too: bool,
-    patience: Duration,
+    include_stale: bool,
+    lock_timeout: Duration,
 ) -> Result<FlushResult, Error> {
-    let mut done = FlushResult::default();
+    let mut result = FlushResult::default();
     if spool.waiting()?.is_empty() {
-        return Ok(done);
+        return Ok(result);
     }
-    let Some(_lock) = spool.lock_sending(patience, &**client.clock()).await? else {
-        return Ok(FlushResult { busy: true, ..done });
+    let Some(_lock) = spool.lock_sending(lock_timeout, &**client.clock()).await? else {
+        return Ok(FlushResult { busy: true, ..result });
     };
     let urls: Vec<_> = client.target().urls.iter().map(ToString::to_string).collect();
     for file in spool.list()? {
@@ -53,21 +55,21 @@ pub async fn flush(
             Ok(entry) => entry,
             Err(reason) => {
                 spool.reject(&file.id, None, &reason)?;
-                done.rejected.push((file.id, reason));
+                result.rejected.push((file.id, reason));
                 continue;
             }
         };
         if !entry.is_for(&urls) {
-            done.other_servers += 1;
-        } else if entry.is_stale(client.clock().now()) && !stale_too {
-            done.stale += 1;
-        } else if done.error.is_some() {
-            done.remaining += 1;
+            result.other_servers += 1;
+        } else if entry.is_stale(client.clock().now()) && !include_stale {
+            result.stale += 1;
+        } else if result.error.is_some() {
+            result.remaining += 1;
         } else {
-            send(spool, client, &file.id, &entry, &mut done).await?;
+            send(spool, client, &file.id, &entry, &mut result).await?;
         }
     }
-    Ok(done)
+    Ok(result)
 }
 
 async fn send(
@@ -75,33 +77,33 @@ async fn send(
     client: &Client,
     id: &str,
     entry: &Entry,
-    done: &mut FlushResult,
+    result: &mut FlushResult,
 ) -> Result<(), Error> {
-    // The second part of the name is the event's own id.
+    // The second part of the file's ID is the event ID.
     let event_id = id.split_once('-').map_or(id, |(_, id)| id);
     match events::enqueue(client, event_id, &entry.event).await {
         Ok(_) => {
             spool.remove(id)?;
-            done.sent += 1;
+            result.sent += 1;
         }
-        // Neither is about the event: a retry may help, or another server answered.
-        Err(error @ (crate::Error::InvalidResponse { .. } | crate::Error::Setup(_))) => stop(done, error),
-        Err(error) if error.is_unavailable() => stop(done, error),
-        // Looking up its service needs a token; a command that has one sends it.
+        // These errors are not the event's fault: a retry may help, or the wrong server responded.
+        Err(error @ (crate::Error::InvalidResponse { .. } | crate::Error::Setup(_))) => stop(result, error),
+        Err(error) if error.is_unavailable() => stop(result, error),
+        // Looking up the event's service requires a token, so leave it for a later command that has one.
         Err(crate::Error::Auth { .. }) if entry.event.get(events::SERVICE_FIELD).is_some() => {
-            done.remaining += 1
+            result.remaining += 1
         }
         Err(error) => {
             let reason = error.to_string();
             spool.reject(id, Some(entry), &reason)?;
             let key = entry.event["dedup_key"].as_str().unwrap_or(id).to_owned();
-            done.rejected.push((key, reason));
+            result.rejected.push((key, reason));
         }
     }
     Ok(())
 }
 
-fn stop(done: &mut FlushResult, error: crate::Error) {
-    done.remaining += 1;
-    done.error = Some(error);
+fn stop(result: &mut FlushResult, error: crate::Error) {
+    result.remaining += 1;
+    result.error = Some(error);
 }

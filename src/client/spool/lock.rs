@@ -1,4 +1,4 @@
-//! A lock between processes, which the system releases even if its holder crashes.
+//! An inter-process lock, which the OS releases even if its holder crashes.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _};
@@ -14,14 +14,15 @@ use super::Error;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Held until it is dropped.
+/// A file lock that is held until this value is dropped.
 #[derive(Debug)]
 pub struct Lock {
     file: File,
 }
 
 impl Drop for Lock {
-    /// Closing is not enough: a child that another thread is starting shares the file for a moment, and with it the lock.
+    /// Unlocks explicitly. Closing the file is not enough, because a child process being spawned by another thread
+    /// briefly shares the file, and with it the lock.
     fn drop(&mut self) {
         let _ = flock(&self.file, FlockOperation::Unlock);
     }
@@ -34,18 +35,20 @@ impl Lock {
     /// Locks the file at `path`, which is created if it is missing.
     ///
     /// # Errors
-    /// [`Error::Busy`] if another process holds the lock for longer than `patience`; [`Error::Disk`].
-    pub async fn wait(path: &Path, patience: Duration, clock: &dyn Clock) -> Result<Self, Error> {
-        let disk = |reason: io::Error| Error::Disk { path: path.to_path_buf(), reason };
-        let file = OpenOptions::new().write(true).create(true).truncate(false).open(path).map_err(disk)?;
+    /// Returns [`Error::Busy`] if another process still holds the lock after `timeout`, or [`Error::Disk`] on an
+    /// I/O error.
+    pub async fn wait(path: &Path, timeout: Duration, clock: &dyn Clock) -> Result<Self, Error> {
+        let disk_error = |reason: io::Error| Error::Disk { path: path.to_path_buf(), reason };
+        let file =
+            OpenOptions::new().write(true).create(true).truncate(false).open(path).map_err(disk_error)?;
         let started = clock.monotonic();
         loop {
             match flock(&file, FlockOperation::NonBlockingLockExclusive) {
                 Ok(()) => return Ok(Self { file }),
                 Err(Errno::WOULDBLOCK | Errno::INTR) => {}
-                Err(error) => return Err(disk(error.into())),
+                Err(error) => return Err(disk_error(error.into())),
             }
-            if clock.monotonic() - started >= patience {
+            if clock.monotonic() - started >= timeout {
                 return Err(Error::Busy);
             }
             clock.sleep(POLL_INTERVAL).await;
@@ -58,12 +61,12 @@ impl Lock {
         self.file.write_all_at(text, 0)
     }
 
-    /// The text of the lock's holder; `None`: nobody holds it.
+    /// Returns the text written by the lock's holder, or `None` if the lock is not held.
     pub(super) fn read_held(path: &Path) -> Option<Vec<u8>> {
         let file = File::open(path).ok()?;
-        // Shared, so that readers do not block each other.
+        // Take a shared lock, so that readers do not block each other.
         if !matches!(flock(&file, FlockOperation::NonBlockingLockShared), Err(Errno::WOULDBLOCK)) {
-            // As when a lock is dropped.
+            // Unlock explicitly, for the same reason as in `drop`.
             let _ = flock(&file, FlockOperation::Unlock);
             return None;
         }

@@ -1,8 +1,8 @@
-//! Events that the server could not accept yet, kept on disk in order.
+//! An on-disk queue of events that the server could not accept yet.
 //!
-//! Each event is a file, and names sort in order of arrival. A file is written beside, synced and renamed, so that no
-//! event is ever half written. It is deleted only after the server has answered 202, or when the user drops it.
-//! Rejected events are moved aside with the reason.
+//! Each event is a file, and the file names sort in arrival order. A file is written under a temporary name, synced
+//! and then renamed, so that no event is ever partially written. It is deleted only after the server has responded
+//! with 202, or when the user drops it. Rejected events are moved to a separate directory, along with the reason.
 
 mod flush;
 mod lock;
@@ -27,7 +27,7 @@ use super::private_file;
 
 /// Maximum number of events in the spool, including rejected ones.
 pub(crate) const EVENTS_MAX: usize = 10_000;
-/// Older events are sent only on request: a page about yesterday may do harm.
+/// Events older than this are sent only on request, because paging about yesterday's problem may do harm.
 pub(crate) const STALE_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -46,14 +46,14 @@ pub enum Error {
 pub struct Entry {
     /// Version of the file format.
     pub format: u32,
-    /// The context that it was sent with, if any.
+    /// The context that the event was sent with, if any.
     pub context: Option<String>,
-    /// The endpoints of its server.
+    /// The endpoints of the event's server.
     pub urls: Vec<String>,
     pub spooled_at: Timestamp,
-    /// As it is sent: Events API v2, with its dedup key and original time.
+    /// The event as it will be sent, in Events API v2 format, with its dedup key and original timestamp.
     pub event: Value,
-    /// Why the server rejected it, if it did.
+    /// The reason that the server rejected the event, if it did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejected: Option<String>,
 }
@@ -61,12 +61,12 @@ pub struct Entry {
 impl Entry {
     pub const FORMAT: u32 = 1;
 
-    /// Whether it is too old to be sent automatically.
+    /// Whether the event is too old to be sent automatically.
     pub fn is_stale(&self, now: Timestamp) -> bool {
         now.since(self.spooled_at) > STALE_AFTER
     }
 
-    /// Whether its server has one of these endpoints.
+    /// Whether the event is for a server that has one of these endpoints.
     pub fn is_for(&self, urls: &[String]) -> bool {
         self.urls.iter().any(|url| urls.contains(url))
     }
@@ -74,7 +74,7 @@ impl Entry {
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct SpooledEvent {
-    /// The file's name without `.json`: names sort in order of arrival.
+    /// The file name without `.json`. IDs sort in arrival order.
     pub id: String,
     /// The event, or why the file cannot be read.
     pub entry: Result<Entry, String>,
@@ -86,17 +86,17 @@ pub struct Spool {
 }
 
 impl Spool {
-    /// `folder` need not exist.
-    pub fn at(folder: PathBuf) -> Self {
-        Self { dir: folder }
+    /// Returns the spool in `dir`, which does not need to exist yet.
+    pub fn at(dir: PathBuf) -> Self {
+        Self { dir }
     }
 
-    /// Appends an event durably and returns its file's id. `name` is the event's own id: it becomes part of the file's id,
-    /// and is sent along whenever the event is sent.
+    /// Appends an event durably and returns its file's ID. `event_id` becomes part of the file's ID, and
+    /// accompanies every attempt to send the event.
     ///
     /// # Errors
-    /// [`Error`]; the event is not stored then.
-    pub async fn add(&self, entry: &Entry, name: &str, clock: &dyn Clock) -> Result<String, Error> {
+    /// Returns an [`Error`] if the spool is full, locked or unwritable, in which case the event is not stored.
+    pub async fn add(&self, entry: &Entry, event_id: &str, clock: &dyn Clock) -> Result<String, Error> {
         self.create_dir()?;
         let _lock = Lock::wait(&self.dir.join("add.lock"), LOCK_TIMEOUT, clock).await?;
         let names = self.ids(&self.dir)?;
@@ -104,35 +104,35 @@ impl Spool {
             return Err(Error::Full);
         }
         let last = names.last().and_then(|name| name.split('-').next()?.parse::<u64>().ok()).unwrap_or(0);
-        let id = format!("{:016}-{name}", last + 1);
+        let id = format!("{:016}-{event_id}", last + 1);
         self.write(&self.dir, &id, entry)?;
         Ok(id)
     }
 
-    /// Ids of the waiting events, in order; does not read the files.
+    /// Returns the IDs of the queued events in order, without reading the files.
     pub fn waiting(&self) -> Result<Vec<String>, Error> {
         self.ids(&self.dir)
     }
 
-    /// The waiting events, in order.
+    /// Returns the queued events, in order.
     pub fn list(&self) -> Result<Vec<SpooledEvent>, Error> {
         Ok(self.waiting()?.into_iter().map(|id| self.read(&self.dir, id)).collect())
     }
 
-    /// The rejected events, in order.
+    /// Returns the rejected events, in order.
     pub fn rejected(&self) -> Result<Vec<SpooledEvent>, Error> {
-        let folder = self.rejected_dir();
-        Ok(self.ids(&folder)?.into_iter().map(|id| self.read(&folder, id)).collect())
+        let dir = self.rejected_dir();
+        Ok(self.ids(&dir)?.into_iter().map(|id| self.read(&dir, id)).collect())
     }
 
-    /// Deletes an event, waiting or rejected. `false`: there is none with this id.
+    /// Deletes a queued or rejected event. Returns `false` if there is no event with this ID.
     pub fn remove(&self, id: &str) -> Result<bool, Error> {
         let mut found = false;
-        for folder in [&self.dir, &self.rejected_dir()] {
-            let path = folder.join(format!("{id}.json"));
+        for dir in [&self.dir, &self.rejected_dir()] {
+            let path = dir.join(format!("{id}.json"));
             match fs::remove_file(&path) {
                 Ok(()) => {
-                    sync_dir(folder)?;
+                    sync_dir(dir)?;
                     found = true;
                 }
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -142,41 +142,41 @@ impl Spool {
         Ok(found)
     }
 
-    /// Takes the lock for sending events; `None`: another process holds it for longer than `patience`.
-    pub async fn lock_sending(&self, patience: Duration, clock: &dyn Clock) -> Result<Option<Lock>, Error> {
+    /// Acquires the lock for sending events. Returns `None` if another process still holds it after `timeout`.
+    pub async fn lock_sending(&self, timeout: Duration, clock: &dyn Clock) -> Result<Option<Lock>, Error> {
         self.create_dir()?;
-        match Lock::wait(&self.dir.join("send.lock"), patience, clock).await {
+        match Lock::wait(&self.dir.join("send.lock"), timeout, clock).await {
             Ok(lock) => Ok(Some(lock)),
             Err(Error::Busy) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    /// Moves an event to the rejected ones. It is first written there with the reason; after a crash in between it is in
-    /// both places, and the next flush completes the move.
+    /// Moves an event to the rejected directory. It is written there first, with the reason, and then deleted from
+    /// the queue. A crash in between leaves it in both places, and the next flush completes the move.
     fn reject(&self, id: &str, entry: Option<&Entry>, reason: &str) -> Result<(), Error> {
-        let folder = self.rejected_dir();
-        create_private_dir(&folder)?;
+        let dir = self.rejected_dir();
+        create_private_dir(&dir)?;
         match entry {
             Some(entry) => {
-                self.write(&folder, id, &Entry { rejected: Some(reason.to_owned()), ..entry.clone() })?;
+                self.write(&dir, id, &Entry { rejected: Some(reason.to_owned()), ..entry.clone() })?;
                 let path = self.dir.join(format!("{id}.json"));
                 fs::remove_file(&path).map_err(|reason| Error::Disk { path, reason })?;
             }
-            // An unreadable file is kept as it is.
+            // An unreadable file is moved unchanged.
             None => {
                 let path = self.dir.join(format!("{id}.json"));
-                fs::rename(&path, folder.join(format!("{id}.json")))
+                fs::rename(&path, dir.join(format!("{id}.json")))
                     .map_err(|reason| Error::Disk { path, reason })?;
-                sync_dir(&folder)?;
+                sync_dir(&dir)?;
             }
         }
         sync_dir(&self.dir)
     }
 
-    fn read(&self, folder: &Path, id: String) -> SpooledEvent {
+    fn read(&self, dir: &Path, id: String) -> SpooledEvent {
         let read = || -> Result<Entry, String> {
-            let text = fs::read(folder.join(format!("{id}.json"))).map_err(|error| error.to_string())?;
+            let text = fs::read(dir.join(format!("{id}.json"))).map_err(|error| error.to_string())?;
             let entry: Entry = serde_json::from_slice(&text).map_err(|error| error.to_string())?;
             if entry.format != Entry::FORMAT {
                 return Err(format!(
@@ -191,25 +191,25 @@ impl Spool {
         SpooledEvent { id, entry }
     }
 
-    fn write(&self, folder: &Path, id: &str, entry: &Entry) -> Result<(), Error> {
-        let path = folder.join(format!("{id}.json"));
+    fn write(&self, dir: &Path, id: &str, entry: &Entry) -> Result<(), Error> {
+        let path = dir.join(format!("{id}.json"));
         let write = || -> io::Result<()> {
-            // The fixed name overwrites what a crash has left.
+            // Using a fixed temporary name overwrites any file left behind by a crash.
             private_file::replace(&path, "new.tmp", &serde_json::to_vec(entry)?)
         };
         write().map_err(|reason| Error::Disk { path: path.clone(), reason })
     }
 
-    fn ids(&self, folder: &Path) -> Result<Vec<String>, Error> {
-        let disk = |reason| Error::Disk { path: folder.to_path_buf(), reason };
-        let files = match fs::read_dir(folder) {
+    fn ids(&self, dir: &Path) -> Result<Vec<String>, Error> {
+        let disk_error = |reason| Error::Disk { path: dir.to_path_buf(), reason };
+        let files = match fs::read_dir(dir) {
             Ok(files) => files,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-            Err(error) => return Err(disk(error)),
+            Err(error) => return Err(disk_error(error)),
         };
         let mut names = Vec::new();
         for file in files {
-            let name = file.map_err(disk)?.file_name();
+            let name = file.map_err(disk_error)?.file_name();
             if let Some(id) = name.to_str().and_then(|name| name.strip_suffix(".json")) {
                 names.push(id.to_owned());
             }
@@ -227,12 +227,12 @@ impl Spool {
     }
 }
 
-fn create_private_dir(folder: &Path) -> Result<(), Error> {
-    private_file::create_dir(folder).map_err(|reason| Error::Disk { path: folder.to_path_buf(), reason })
+fn create_private_dir(dir: &Path) -> Result<(), Error> {
+    private_file::create_dir(dir).map_err(|reason| Error::Disk { path: dir.to_path_buf(), reason })
 }
 
-fn sync_dir(folder: &Path) -> Result<(), Error> {
-    pd_base::disk::sync_dir(folder).map_err(|reason| Error::Disk { path: folder.to_path_buf(), reason })
+fn sync_dir(dir: &Path) -> Result<(), Error> {
+    pd_base::disk::sync_dir(dir).map_err(|reason| Error::Disk { path: dir.to_path_buf(), reason })
 }
 
 #[cfg(test)]
@@ -255,9 +255,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn keeps_order_and_content() {
-        let folder = tempfile::tempdir().unwrap();
-        let spool = Spool::at(folder.path().join("spool"));
+    async fn spool_preserves_event_order_and_content() {
+        let dir = tempfile::tempdir().unwrap();
+        let spool = Spool::at(dir.path().join("spool"));
         let clock = SystemClock::new();
         assert_eq!(spool.list().unwrap(), []);
         // The second part of a name is random and must not affect the order.
@@ -281,9 +281,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_refused_moves_aside_with_its_reason() {
-        let folder = tempfile::tempdir().unwrap();
-        let spool = Spool::at(folder.path().to_path_buf());
+    async fn rejected_event_is_moved_aside_with_reason() {
+        let dir = tempfile::tempdir().unwrap();
+        let spool = Spool::at(dir.path().to_path_buf());
         let id = spool.add(&entry(1), "a", &SystemClock::new()).await.unwrap();
         spool.reject(&id, Some(&entry(1)), "no such key").unwrap();
         assert_eq!(spool.waiting().unwrap(), Vec::<String>::new());
@@ -294,23 +294,24 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn is_bounded() {
-        let folder = tempfile::tempdir().unwrap();
+    async fn full_spool_rejects_new_events() {
+        let dir = tempfile::tempdir().unwrap();
         for n in 0..EVENTS_MAX {
-            fs::write(folder.path().join(format!("{n:016}-a.json")), "{}").unwrap();
+            fs::write(dir.path().join(format!("{n:016}-a.json")), "{}").unwrap();
         }
-        let spool = Spool::at(folder.path().to_path_buf());
+        let spool = Spool::at(dir.path().to_path_buf());
         let full = spool.add(&entry(1), "b", &SystemClock::new()).await.unwrap_err();
         assert!(matches!(full, Error::Full));
     }
 
     #[tokio::test]
     async fn concurrent_writers_lose_nothing() {
-        let folder = tempfile::tempdir().unwrap();
-        let spool = Spool::at(folder.path().to_path_buf());
+        let dir = tempfile::tempdir().unwrap();
+        let spool = Spool::at(dir.path().to_path_buf());
         let clock = std::sync::Arc::new(SystemClock::new());
         let writers = (0..20).map(|n| {
-            let (spool, clock) = (spool.clone(), clock.clone());
+            let spool = spool.clone();
+            let clock = clock.clone();
             tokio::spawn(async move { spool.add(&entry(n), &format!("{n}"), &*clock).await.unwrap() })
         });
         let ids: std::collections::BTreeSet<_> =

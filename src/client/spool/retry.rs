@@ -1,4 +1,5 @@
-//! The background sender of the spool: one process at a time, which reports its progress.
+//! Coordinates the spool's background sender. Only one process runs it at a time, and reports its progress in a
+//! lock file.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,14 +11,14 @@ use serde::{Deserialize, Serialize};
 
 use super::{Error, Lock, Spool, SpooledEvent};
 
-/// The lock file of the background sender, in the spool's directory.
+/// Name of the background sender's lock file in the spool directory.
 const LOCK_FILE: &str = "retry.lock";
-/// Maximum of the first pause between attempts.
+/// Maximum delay before the first retry.
 const FIRST_PAUSE_MAX: Duration = Duration::from_secs(1);
-/// Low, as an alarm should not wait much longer than its server.
+/// Maximum delay between retries. It is low so that an alert is sent soon after the server recovers.
 const PAUSE_MAX: Duration = Duration::from_secs(120);
 
-/// Progress of the background sender, as it stands in the lock file.
+/// The background sender's progress, as recorded in the lock file.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Progress {
     pub pid: u32,
@@ -27,7 +28,7 @@ pub struct Progress {
     pub error: String,
 }
 
-/// The right to send events in the background, held until it is dropped.
+/// The exclusive lock for sending events in the background, held until it is dropped.
 #[derive(Debug)]
 pub struct BackgroundLock {
     lock: Lock,
@@ -42,21 +43,22 @@ impl BackgroundLock {
     }
 }
 
-/// The pauses between attempts.
+/// The backoff between attempts.
 pub const BACKOFF: Backoff = Backoff::new(FIRST_PAUSE_MAX, PAUSE_MAX);
 
 impl Spool {
-    /// Takes the right to send events in the background; `None`: another process has it for longer than `patience`.
+    /// Acquires the lock for sending events in the background. Returns `None` if another process still holds it
+    /// after `timeout`.
     pub async fn lock_background(
         &self,
-        patience: Duration,
+        timeout: Duration,
         clock: &dyn Clock,
     ) -> Result<Option<BackgroundLock>, Error> {
         self.create_dir()?;
         let path = self.dir.join(LOCK_FILE);
-        match Lock::wait(&path, patience, clock).await {
+        match Lock::wait(&path, timeout, clock).await {
             Ok(lock) => {
-                // Remove the progress of the previous process.
+                // Clear the progress left by the previous process.
                 lock.write(b"").map_err(|reason| Error::Disk { path: path.clone(), reason })?;
                 Ok(Some(BackgroundLock { lock, path }))
             }
@@ -65,13 +67,14 @@ impl Spool {
         }
     }
 
-    /// Progress of the background sender. `None`: there is none; `Some(None)`: it has not reported any yet.
+    /// Returns the background sender's progress. Returns `None` if no sender is running, or `Some(None)` if it has
+    /// not reported any progress yet.
     pub fn progress(&self) -> Option<Option<Progress>> {
         let text = Lock::read_held(&self.dir.join(LOCK_FILE))?;
         Some(serde_json::from_slice(&text).ok())
     }
 
-    /// Events to send automatically: those that are readable and not too old.
+    /// Returns the events to send automatically, which are those that are readable and not stale.
     pub fn due(&self, now: Timestamp) -> Result<Vec<SpooledEvent>, Error> {
         let mut waiting = self.list()?;
         waiting.retain(|file| file.entry.as_ref().is_ok_and(|entry| !entry.is_stale(now)));
@@ -86,21 +89,22 @@ mod tests {
     use pd_base::clock::SystemClock;
 
     #[tokio::test]
-    async fn one_process_at_a_time_says_how_it_goes() {
-        let folder = tempfile::tempdir().unwrap();
-        let (spool, clock) = (Spool::at(folder.path().join("spool")), SystemClock::new());
+    async fn background_lock_is_exclusive_and_publishes_progress() {
+        let dir = tempfile::tempdir().unwrap();
+        let spool = Spool::at(dir.path().join("spool"));
+        let clock = SystemClock::new();
         assert_eq!(spool.progress(), None);
-        let turn = spool.lock_background(Duration::ZERO, &clock).await.unwrap().unwrap();
+        let lock = spool.lock_background(Duration::ZERO, &clock).await.unwrap().unwrap();
         assert_eq!(spool.progress(), Some(None));
         assert!(spool.lock_background(Duration::ZERO, &clock).await.unwrap().is_none());
         let at = Timestamp::from_millis(1000);
         let progress = |error: &str| Progress { pid: 7, attempts: 2, next_at: at, error: error.to_owned() };
         // The second text is shorter, and must replace the first completely.
         for error in ["cannot reach it", "no"] {
-            turn.write_progress(&progress(error)).unwrap();
+            lock.write_progress(&progress(error)).unwrap();
             assert_eq!(spool.progress(), Some(Some(progress(error))));
         }
-        drop(turn);
+        drop(lock);
         assert_eq!(spool.progress(), None);
         assert_eq!(spool.waiting().unwrap(), Vec::<String>::new(), "it is no event");
     }

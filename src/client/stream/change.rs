@@ -1,4 +1,4 @@
-//! What the events of the stream say.
+//! The payloads of stream events.
 
 use pd_wire::rest::envelope::Named;
 use pd_wire::rest::incident::Incident;
@@ -13,33 +13,33 @@ use serde_json::{Error, Value};
 
 use crate::typed::Typed;
 
-/// The content of an event. Objects are as the REST API shows them.
+/// The payload of a stream event. Objects have the same representation as in the REST API.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Change {
     Hello(Hello),
-    /// The current state was sent.
+    /// The current state has been sent in full.
     Synced,
     Incident(Box<Typed<Incident>>),
     IncidentGone(Gone),
-    /// A new entry of a timeline; pages, messages and their outcomes are among them.
+    /// A new timeline entry. These include pages, messages and their outcomes.
     LogEntry(Box<Typed<LogEntry>>),
-    /// Who is on call now: all of it, whenever it changes.
+    /// The full list of who is on call, sent whenever it changes.
     Oncalls(Vec<Oncall>),
-    /// All of them, whenever one changes.
+    /// The full list of services, sent whenever one changes.
     Services(Vec<Service>),
-    /// At most every five seconds.
+    /// The server's status, sent at most every five seconds.
     Status(Box<Status>),
-    /// As in [`Traffic`].
+    /// The number of events accepted per minute. See [`Traffic`].
     Traffic(Vec<u64>),
-    /// From a later release; ignore it.
+    /// An unknown event from a newer release, which should be ignored.
     Other(String),
 }
 
 impl Change {
-    /// Reads the data of an event with this name.
+    /// Parses the data of an event named `name`.
     ///
     /// # Errors
-    /// The data are no JSON, or a greeting is incomplete.
+    /// Returns an error if the data is not valid JSON, or if a `hello` event is incomplete.
     pub fn parse(name: &str, data: &str) -> Result<Self, Error> {
         Ok(match name {
             "hello" => Self::Hello(serde_json::from_str(data)?),
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn understands_each_kind_or_says_what_is_wrong() {
+    fn parses_each_event_kind_and_rejects_incomplete_hello() {
         let object = json!({"a": 1});
         let data = json!({
             "incident": object, "log_entry": object, "oncalls": [object], "services": [object], "status": object,

@@ -1,15 +1,15 @@
-//! Decodes server-sent events from the bytes of a connection, however these are split. Pure.
+//! Decodes server-sent events from a byte stream, regardless of how it is split into chunks. Does no I/O.
 
 /// Maximum size of an event, in bytes.
 pub(crate) const EVENT_MAX: usize = 16 << 20;
-/// May precede the first line.
+/// The byte order mark, which may precede the first line.
 const BOM: &[u8] = "\u{feff}".as_bytes();
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct RawEvent {
-    /// `message` if the event has none.
+    /// The event name, or `message` if the event has none.
     pub name: String,
-    /// Lines, joined by line feeds.
+    /// The `data` lines, joined by line feeds.
     pub data: String,
     pub id: Option<String>,
 }
@@ -18,14 +18,15 @@ pub struct RawEvent {
 #[error("an event exceeds {} MiB", EVENT_MAX >> 20)]
 pub struct TooLong;
 
-/// Decodes one connection from its first byte on.
+/// A decoder for one connection, starting from its first byte.
 #[derive(Debug, Default)]
 pub struct Decoder {
     /// The unfinished line.
     line: Vec<u8>,
-    /// A line ended with a carriage return: a line feed that follows belongs to it.
+    /// Whether the last line ended with a carriage return, so that a following line feed is part of the same line
+    /// ending.
     after_return: bool,
-    /// The first line has been read.
+    /// Whether the first line has been read.
     started: bool,
     name: String,
     data: Option<String>,
@@ -36,7 +37,7 @@ impl Decoder {
     /// Decodes the next bytes, and appends the events that they complete to `events`.
     ///
     /// # Errors
-    /// An event is too long; what follows cannot be decoded.
+    /// Returns an error if an event is too long. The rest of the stream cannot be decoded after that.
     pub fn push(&mut self, bytes: &[u8], events: &mut impl Extend<RawEvent>) -> Result<(), TooLong> {
         let mut rest = bytes;
         while !rest.is_empty() {
@@ -62,7 +63,7 @@ impl Decoder {
         self.line.len() + self.data.as_ref().map_or(0, String::len) + self.name.len()
     }
 
-    /// Processes a complete line; an empty one ends the event.
+    /// Processes a complete line. An empty line ends the event.
     fn line_ended(&mut self) -> Option<RawEvent> {
         let bytes = std::mem::take(&mut self.line);
         let mut line = bytes.as_slice();
@@ -85,15 +86,16 @@ impl Decoder {
                 None => self.data = Some(value.to_owned()),
             },
             "id" if !value.contains('\0') => self.id = Some(value.to_owned()),
-            // A comment has an empty name; `retry` and unknown fields are ignored.
+            // Ignore comments (which have an empty field name), `retry` and unknown fields.
             _ => {}
         }
         None
     }
 
-    /// `None` without data: such an event is ignored.
+    /// Finishes the current event. Returns `None` if it has no data, because such events are ignored.
     fn event_ended(&mut self) -> Option<RawEvent> {
-        let (name, id) = (std::mem::take(&mut self.name), self.id.take());
+        let name = std::mem::take(&mut self.name);
+        let id = self.id.take();
         let data = self.data.take()?;
         let name = if name.is_empty() { "message".to_owned() } else { name };
         Some(RawEvent { name, data, id })
@@ -116,7 +118,7 @@ mod tests {
         events
     }
 
-    /// `name|data|id`, one after the other.
+    /// Formats each event as `name|data|id`, separated by ` & `.
     fn render(events: &[RawEvent]) -> String {
         let show = |event: &RawEvent| {
             format!("{}|{}|{}", event.name, event.data, event.id.as_deref().unwrap_or("-"))
@@ -125,8 +127,8 @@ mod tests {
     }
 
     #[test]
-    fn understands_what_is_sent() {
-        for (sent, expected) in [
+    fn decodes_server_sent_event_syntax() {
+        for (input, expected) in [
             ("data: a\n\n", "message|a|-"),
             ("event: b\ndata: a\nid: 7\n\n", "b|a|7"),
             ("event:b\rdata:a\rid:7\r\r", "b|a|7"),
@@ -147,17 +149,17 @@ mod tests {
             ("data: a", ""),
             ("\n\n\r\n\r", ""),
         ] {
-            assert_eq!(render(&decoded(&[sent.as_bytes()])), expected, "{sent:?}");
+            assert_eq!(render(&decoded(&[input.as_bytes()])), expected, "{input:?}");
         }
     }
 
     #[test]
-    fn what_is_no_text_is_replaced() {
+    fn invalid_utf8_is_replaced() {
         assert_eq!(render(&decoded(&[b"data: a\xffb\n\n"])), "message|a\u{fffd}b|-");
     }
 
     #[test]
-    fn an_event_without_end_is_given_up() {
+    fn oversized_event_is_rejected() {
         let mut decoder = Decoder::default();
         let mut events = Vec::new();
         let line = [b"data: ".as_slice(), &vec![b'x'; 1 << 20], b"\n"].concat();
@@ -176,7 +178,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_cut_gives_the_same_events(
+        fn chunk_boundaries_do_not_affect_decoding(
             pieces in prop::collection::vec(piece(), 0..40),
             cuts in prop::collection::vec(any::<prop::sample::Index>(), 0..10),
         ) {
@@ -191,7 +193,7 @@ mod tests {
         }
 
         #[test]
-        fn what_is_written_is_read(events in prop::collection::vec(("[a-z_]{1,8}", "[^\r\n]{0,20}", prop::option::of("[^\r\n\0]{0,9}")), 0..8)) {
+        fn encoded_events_decode_to_same_values(events in prop::collection::vec(("[a-z_]{1,8}", "[^\r\n]{0,20}", prop::option::of("[^\r\n\0]{0,9}")), 0..8)) {
             let mut text = String::new();
             for (name, data, id) in &events {
                 text += &format!("event: {name}\ndata: {data}\n");

@@ -1,4 +1,4 @@
-//! Follows the stream across connections: reconnects with backoff, and resumes by id.
+//! Follows the stream across connections, reconnecting with backoff and resuming from the last event ID.
 
 use std::time::Duration;
 
@@ -9,16 +9,16 @@ use super::{Change, Event, Stream};
 use crate::error::Error;
 use crate::http::Client;
 
-/// Maximum of the first pause before reconnecting.
+/// Maximum delay before the first reconnection attempt.
 const FIRST_PAUSE_MAX: Duration = Duration::from_millis(500);
-/// The server may request a longer pause.
+/// Maximum delay between attempts, unless the server requests a longer one.
 const PAUSE_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Debug)]
 pub enum StreamUpdate {
-    /// After [`StreamUpdate::Disconnected`], the first event is a `hello`.
+    /// A stream event. The first one after [`StreamUpdate::Disconnected`] is a `hello`.
     Event(Event),
-    /// There is no connection; another attempt follows.
+    /// The stream is disconnected, and will be retried.
     Disconnected {
         since: Timestamp,
         /// Why the latest attempt failed.
@@ -26,7 +26,7 @@ pub enum StreamUpdate {
     },
 }
 
-/// The stream of one server, across connections.
+/// Follows one server's stream, reconnecting as needed.
 #[derive(Debug)]
 pub struct StreamFollower {
     client: Client,
@@ -42,14 +42,14 @@ pub struct StreamFollower {
 }
 
 impl StreamFollower {
-    /// Sends nothing yet.
+    /// Creates a follower without connecting to the server.
     pub fn new(client: Client) -> Self {
-        let began = client.clock().monotonic();
+        let started_at = client.clock().monotonic();
         Self {
             client,
             stream: None,
             resume: None,
-            started_at: began,
+            started_at,
             received_any: false,
             disconnected_since: None,
             retry_at: None,
@@ -57,11 +57,11 @@ impl StreamFollower {
         }
     }
 
-    /// The next update. Cancel safe.
+    /// Returns the next update. This method is cancel safe.
     ///
     /// # Errors
-    /// Permanent failures: a rejected token, a server without a stream, an invalid response. Also a server that cannot be
-    /// reached at the beginning, once the client's total timeout is over.
+    /// Returns an error on a permanent failure: a rejected token, a server that does not support streaming, or an
+    /// invalid response. Also fails if the initial connection cannot be made within the client's total timeout.
     pub async fn next(&mut self) -> Result<StreamUpdate, Error> {
         loop {
             if let Some(stream) = &mut self.stream {
@@ -98,9 +98,10 @@ impl StreamFollower {
         self.received_any = true;
         self.disconnected_since = None;
         match &event.change {
-            // The old id is no longer valid.
+            // The old ID is no longer valid.
             Change::Hello(hello) if !hello.resumed => self.resume = None,
-            // Not before: a server that accepts connections and drops them must not be retried without a pause.
+            // Reset only once synced, so that a server that accepts connections and then drops them is not retried
+            // in a tight loop.
             Change::Synced => self.backoff.reset(),
             Change::Hello(_)
             | Change::Incident(_)

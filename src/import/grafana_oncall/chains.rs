@@ -1,4 +1,5 @@
-//! Translates escalation chains to policies. A chain is a program: steps page, wait, go back to the start, or resolve.
+//! Translates escalation chains into policies. A chain is a program whose steps page, wait, restart the chain, or
+//! resolve.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,13 +11,14 @@ use crate::builder::{Builder, LEVELS_MAX, Step};
 use crate::field::{Field, id, items, number, text};
 use crate::routes::UNCERTAIN_SUPPRESSION;
 
-/// How often each step of that kind repeats a chain.
+/// Number of times that each repeat step restarts a chain.
 const REPEATS: u8 = 5;
-/// Of a wait without a length, in seconds.
+/// Duration, in seconds, of a wait step that does not specify one.
 const DEFAULT_WAIT: u64 = 5 * 60;
 const HIDDEN_STEPS: &str = "important round-robin steps (importing them requires --database)";
 
-/// By the ids of the chains, a service without a name that pages as it does. `None`: it pages nobody.
+/// Maps each chain ID to an unnamed service that pages the way the chain does, or to `None` if the chain pages
+/// nobody.
 pub(super) type Chains = BTreeMap<String, Option<Service>>;
 
 #[derive(PartialEq)]
@@ -29,7 +31,7 @@ enum Action {
     Wait(u64),
     Repeat,
     Resolve,
-    /// It may tell somebody, or hold the chain up.
+    /// A step that was not imported. It might notify someone or delay the chain.
     Skipped,
 }
 
@@ -51,11 +53,13 @@ pub(super) fn chains(out: &mut Builder, account: &Account, database: Option<&Dat
     account.chains.iter().map(|chain| (id(chain), translate(chain))).collect()
 }
 
-/// Until the first that resolves.
+/// Returns the chain's actions, up to and including the first resolve step.
 fn actions(out: &mut Builder, account: &Account, database: Option<&Database>, chain: &Field) -> Vec<Action> {
-    let (name, mut all) = (text(&chain["name"]), BTreeMap::new());
+    let name = text(&chain["name"]);
+    let mut all = BTreeMap::new();
     for step in account.steps.get(&chain["id"]) {
-        let (position, action) = (number(&step["position"]), action(out, account, name, step));
+        let position = number(&step["position"]);
+        let action = action(out, account, name, step);
         step.ignore(&["id"]);
         out.list_unread("escalation chain steps", name, step);
         if !step.is_understood() {
@@ -69,7 +73,7 @@ fn actions(out: &mut Builder, account: &Account, database: Option<&Database>, ch
         all.insert((*position, 1), Action::Page { targets, round_robin: true, important: true });
     }
     if database.is_none() {
-        // A step that was deleted leaves the same gap.
+        // A gap in the positions suggests a hidden step, although a deleted step leaves the same gap.
         let gap = (0..).find(|position| !all.contains_key(&(*position, 1))).unwrap_or_default();
         if all.last_key_value().is_none_or(|((last, _), step)| gap < *last || matches!(step, Action::Wait(_)))
         {
@@ -129,7 +133,7 @@ fn users<'a>(
     out.user_targets(ids)
 }
 
-/// A round robin goes by user name.
+/// Returns the targets of a round-robin step, which Grafana OnCall orders by username.
 fn round_robin_targets<'a>(
     out: &mut Builder,
     account: &Account,
@@ -145,50 +149,54 @@ fn round_robin_targets<'a>(
 
 fn service(out: &mut Builder, mut policy: Policy, actions: &[Action]) -> Option<Service> {
     let name = policy.name.clone();
-    let whole = Run::simulate(actions, REPEATS);
+    let full_run = Run::simulate(actions, REPEATS);
     let closes = actions.last() == Some(&Action::Resolve);
-    // Without a wait the last page might never be sent.
-    let is_closed_surely = closes && whole.last_wait() > 0 && !actions.contains(&Action::Skipped);
+    // Auto-resolve needs a wait before it, or the last page might never be sent.
+    let can_auto_resolve = closes && full_run.last_wait() > 0 && !actions.contains(&Action::Skipped);
     let mut before_pages = actions.iter().take_while(|action| !matches!(action, Action::Page { .. }));
-    let is_delay_sure = !before_pages.any(|action| *action == Action::Skipped);
+    let is_delay_certain = !before_pages.any(|action| *action == Action::Skipped);
 
     let (steps, last_wait) = levels(out, &mut policy, actions);
     let service = out.policy(policy, steps, last_wait)?;
-    if closes != is_closed_surely || (service.auto_pause.is_some() && !is_delay_sure) {
+    if closes != can_auto_resolve || (service.auto_pause.is_some() && !is_delay_certain) {
         out.skip(&name, UNCERTAIN_SUPPRESSION);
     }
-    if is_closed_surely {
+    if can_auto_resolve {
         out.skip(&name, "resolve steps (pd also resolves acknowledged incidents)");
     }
     Some(Service {
         urgency: Some(urgency(out, &name, actions).to_owned()),
-        auto_pause: service.auto_pause.filter(|_| is_delay_sure),
-        auto_resolve_timeout: is_closed_surely.then(|| length(whole.end)),
+        auto_pause: service.auto_pause.filter(|_| is_delay_certain),
+        auto_resolve_timeout: can_auto_resolve.then(|| length(full_run.end)),
         ..service
     })
 }
 
 fn urgency(out: &mut Builder, chain: &str, actions: &[Action]) -> &'static str {
-    let has = |is_important| {
-        actions.iter().any(|it| matches!(it, Action::Page { important, .. } if *important == is_important))
+    let has_page = |is_important| {
+        actions
+            .iter()
+            .any(|action| matches!(action, Action::Page { important, .. } if *important == is_important))
     };
-    if !has(true) {
+    if !has_page(true) {
         out.skip(
             chain,
             "chains without an important step (imported as low urgency, which respects quiet hours)",
         );
         return "low";
     }
-    if has(false) {
+    if has_page(false) {
         out.skip(chain, "chains that mix default and important steps (all steps become high urgency)");
     }
     "high"
 }
 
-/// The steps, and the wait after the last. Repeats become the policy's loops if these do the same; else each is written out.
+/// Returns the steps and the wait after the last one. Repeats become the policy's loops if that is equivalent.
+/// Otherwise, they are unrolled.
 fn levels(out: &mut Builder, policy: &mut Policy, actions: &[Action]) -> (Vec<Step>, u64) {
     let mut parts = actions.split(|action| *action == Action::Repeat);
-    let (round, rest) = (Run::simulate(parts.next().unwrap_or_default(), 0), Vec::from_iter(parts));
+    let round = Run::simulate(parts.next().unwrap_or_default(), 0);
+    let rest = Vec::from_iter(parts);
     if let ([after], Some(first)) = (rest.as_slice(), round.steps.first()) {
         let between = round.last_wait() + first.after;
         if between > 0 && Run::simulate(after, 0).steps.is_empty() {
@@ -215,17 +223,19 @@ fn levels(out: &mut Builder, policy: &mut Policy, actions: &[Action]) -> (Vec<St
     (run.steps, last_wait)
 }
 
-/// What a chain does while nobody responds. The five seconds that it takes for a step do not count.
+/// A simulated run of a chain in which nobody responds. The five seconds that Grafana OnCall takes per step are
+/// ignored.
 struct Run {
     steps: Vec<Step>,
-    /// Seconds after its start.
+    /// The duration of the run, in seconds.
     end: u64,
 }
 
 impl Run {
     fn simulate(actions: &[Action], repeats: u8) -> Self {
-        let (mut run, mut visits, mut index) =
-            (Self { steps: Vec::new(), end: 0 }, vec![0; actions.len()], 0);
+        let mut run = Self { steps: Vec::new(), end: 0 };
+        let mut visits = vec![0; actions.len()];
+        let mut index = 0;
         while let Some(action) = actions.get(index) {
             let visit: usize = visits[index];
             visits[index] += 1;
@@ -233,8 +243,8 @@ impl Run {
             match action {
                 Action::Page { targets, round_robin, .. } => {
                     let mut targets = targets.clone();
-                    let turn = if *round_robin { visit % targets.len().max(1) } else { 0 };
-                    targets.rotate_left(turn);
+                    let offset = if *round_robin { visit % targets.len().max(1) } else { 0 };
+                    targets.rotate_left(offset);
                     run.steps.push(Step { after: run.end, targets, round_robin: *round_robin });
                 }
                 Action::Wait(seconds) => run.end = run.end.saturating_add(*seconds),

@@ -1,4 +1,5 @@
-//! Reads everything that can be imported. Lists are read whole, not per object: the API allows 300 requests a minute.
+//! Fetches everything that can be imported. It reads whole lists instead of individual objects, because the API
+//! allows only 300 requests per minute.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,7 +15,7 @@ use crate::json::{id, items, number, text, time};
 use crate::routing::{ALERTS_LOOKBACK, ALERTS_MAX};
 
 const PAGES_MAX: u64 = 1_000;
-/// The API gives the shifts of a year at most.
+/// How far ahead shifts are fetched. The API returns at most one year.
 const SHIFTS_PERIOD: Duration = Duration::from_secs(364 * DAY);
 const LISTS: [&str; 9] = [
     "users",
@@ -28,16 +29,16 @@ const LISTS: [&str; 9] = [
     "routes",
 ];
 
-/// Objects by the id of what they belong to, in order of their positions or else of their creation.
+/// Objects grouped by their owner's ID, and ordered by position and then by creation time.
 #[derive(Debug, Default)]
 pub(super) struct Grouped(BTreeMap<String, Vec<Field>>);
 
 impl Grouped {
     fn by(owner: &str, mut all: Vec<Value>) -> Self {
-        all.sort_by_key(|it| (number(&it["position"]), time(&it["created_at"])));
+        all.sort_by_key(|object| (number(&object["position"]), time(&object["created_at"])));
         let mut grouped = Self::default();
-        for it in all.into_iter().map(Field::from) {
-            grouped.0.entry(field::text(&it[owner]).to_owned()).or_default().push(it);
+        for object in all.into_iter().map(Field::from) {
+            grouped.0.entry(field::text(&object[owner]).to_owned()).or_default().push(object);
         }
         grouped
     }
@@ -51,31 +52,31 @@ impl Grouped {
     }
 }
 
-/// An instance as the API returned it.
+/// A Grafana OnCall instance, as returned by the API.
 #[derive(Debug)]
 pub struct Account {
     pub(super) users: Vec<Field>,
     pub(super) rules: Grouped,
     pub(super) teams: Vec<Field>,
-    /// With `final_shifts` until `shifts_until`.
+    /// The schedules, each with its `final_shifts` up to `shifts_until`.
     pub(super) schedules: Vec<Field>,
     pub(super) shifts_until: Timestamp,
     pub(super) shifts: Grouped,
-    /// Those that end later have `final_shifts` of their own.
+    /// Shift swaps. Any swap that ends after `shifts_until` has its own `final_shifts`.
     pub(super) swaps: Grouped,
     pub(super) chains: Vec<Field>,
     pub(super) steps: Grouped,
     pub(super) integrations: Vec<Field>,
     pub(super) routes: Grouped,
     pub(super) webhooks: Vec<Field>,
-    /// The latest, each with the `payload` that opened it.
+    /// The most recent alert groups, each with the `payload` that opened it.
     pub(super) alert_groups: Vec<Value>,
-    /// What could not be read, and why.
+    /// The lists that could not be read, with the reason for each.
     pub(super) read_errors: Vec<(&'static str, String)>,
 }
 
 impl Account {
-    /// `lists` has the API's names.
+    /// Builds an account from `lists`, which is keyed by the API's resource names.
     pub(super) fn new(mut lists: BTreeMap<&str, Vec<Value>>, shifts_until: Timestamp) -> Self {
         let mut take = |name: &str| lists.remove(name).unwrap_or_default();
         let fields = |all: Vec<Value>| all.into_iter().map(Field::from).collect();
@@ -98,16 +99,17 @@ impl Account {
     }
 }
 
-/// `progress` gets what is being read, how much of it is done, and the total.
+/// Fetches the account. `progress` is called with the name of what is being read, the amount done, and the total.
 ///
 /// # Errors
-/// As the API answered. Rate limits are waited out within the client's timeouts.
+/// Returns an error if an API request fails. Rate-limited requests are retried within the client's timeouts.
 pub async fn fetch(
     client: &Client,
     now: Timestamp,
     progress: impl Fn(&'static str, u64, u64),
 ) -> Result<Account, Error> {
-    let (mut lists, mut read_errors) = (BTreeMap::new(), Vec::new());
+    let mut lists = BTreeMap::new();
+    let mut read_errors = Vec::new();
     for name in LISTS {
         lists.insert(
             name,
@@ -120,7 +122,7 @@ pub async fn fetch(
         progress("shifts", done, total);
         schedule["final_shifts"] = final_shifts(client, &id(schedule), now).await?;
     }
-    // The last day is not given in full.
+    // The API does not return the last day in full.
     let shifts_until = now.plus(SHIFTS_PERIOD).minus(Duration::from_secs(DAY));
     let optional = [
         ("shift_swaps", swaps(client, now, shifts_until).await),
@@ -130,7 +132,7 @@ pub async fn fetch(
     for (name, result) in optional {
         match result {
             Ok(all) => _ = lists.insert(name, all),
-            // Older versions do not have all.
+            // Older versions lack some of these endpoints.
             Err(Error::NotFound { .. }) => {}
             Err(error) if error.is_unavailable() => return Err(error),
             Err(error) => read_errors.push((name, format!("could not be read: {error}"))),
@@ -152,11 +154,12 @@ async fn final_shifts(client: &Client, schedule: &str, from: Timestamp) -> Resul
 }
 
 async fn swaps(client: &Client, now: Timestamp, shifts_until: Timestamp) -> Result<Vec<Value>, Error> {
-    // By default, swaps that have begun are left out.
+    // By default, the API omits swaps that have already started.
     let all = request("shift_swaps").with("starting_after", Timestamp::EPOCH.to_iso());
     let mut swaps = list(client, all, usize::MAX, |_, _| {}).await?;
-    for swap in
-        swaps.iter_mut().filter(|it| it["status"] == "taken" && time(&it["swap_end"]) > Some(shifts_until))
+    for swap in swaps
+        .iter_mut()
+        .filter(|swap| swap["status"] == "taken" && time(&swap["swap_end"]) > Some(shifts_until))
     {
         let from = time(&swap["swap_start"]).map_or(now, |start| start.max(now));
         swap["final_shifts"] = final_shifts(client, text(&swap["schedule"]), from).await?;
@@ -164,7 +167,8 @@ async fn swaps(client: &Client, now: Timestamp, shifts_until: Timestamp) -> Resu
     Ok(swaps)
 }
 
-/// A group comes with its last alert only, but the first one chose its route.
+/// Fetches recent alert groups with their first alert's payload. The API includes only a group's last alert, but
+/// the first one determined its route.
 async fn alert_groups(
     client: &Client,
     now: Timestamp,
@@ -186,15 +190,17 @@ async fn alert_groups(
     Ok(groups)
 }
 
-/// Counts pages, since `next` has the address by which the engine knows itself. An object may come twice. It ends with the
-/// page that makes `enough`.
+/// Fetches a paginated list, dropping duplicates, and stops after the page that brings the total to `min_items`.
+///
+/// It counts pages instead of following `next`, because that URL uses the engine's own idea of its address.
 async fn list(
     client: &Client,
     request: Request,
-    enough: usize,
+    min_items: usize,
     progress: impl Fn(u64, u64),
 ) -> Result<Vec<Value>, Error> {
-    let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut all = Vec::new();
+    let mut seen = BTreeSet::new();
     let invalid = |reason: &str| Error::InvalidResponse {
         url: client.target().display_urls(),
         reason: reason.to_owned(),
@@ -209,11 +215,11 @@ async fn list(
         })?;
         all.extend(
             items(results)
-                .filter(|it| it.is_object() && (it["id"].is_null() || seen.insert(id(it))))
+                .filter(|item| item.is_object() && (item["id"].is_null() || seen.insert(id(item))))
                 .cloned(),
         );
         progress(page, number(&body["total_pages"]));
-        if body["next"].is_null() || all.len() >= enough {
+        if body["next"].is_null() || all.len() >= min_items {
             return Ok(all);
         }
     }

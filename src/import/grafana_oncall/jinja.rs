@@ -1,15 +1,15 @@
-//! Translates the usual templates of Grafana OnCall, which are Jinja with Python's methods, into expressions. What might
-//! mean something else here is `None`.
+//! Translates common Grafana OnCall templates, which are Jinja with Python methods, into `pd` expressions. Returns
+//! `None` for any template that might behave differently in `pd`.
 
 use pd_domain::event::expression::CHARS_MAX;
 
 use super::patterns;
 use crate::json::literal;
 
-/// Python finds the method of a dictionary by such a name, not its entry.
+/// In Python, these names resolve to a dictionary's method, not to its entry.
 const METHODS: [&str; 7] = ["items", "keys", "values", "get", "pop", "copy", "update"];
 
-/// A template that says yes or no. `root` is the name here of its `payload`.
+/// Translates a template that evaluates to true or false. `root` is the `pd` name for the template's `payload`.
 pub(super) fn condition(template: &str, root: &str) -> Option<String> {
     let mut parser = Parser::new(template, root)?;
     let expression = if parser.eat("{%") {
@@ -33,28 +33,32 @@ pub(super) fn condition(template: &str, root: &str) -> Option<String> {
     parser.rest.trim().is_empty().then(|| expression.guarded(&[]))
 }
 
-/// A template of a key. Where it would fail there, the whole body is the key.
+/// Translates a grouping key template. If the template would fail in Grafana OnCall, the whole body is used as the
+/// key.
 pub(super) fn key(template: &str, root: &str) -> Option<String> {
-    let (mut parser, mut key) = (Parser::new(template, root)?, String::new());
+    let mut parser = Parser::new(template, root)?;
+    let mut key = String::new();
     while let Some((text, rest)) = parser.rest.split_once("{{") {
         parser.rest = rest.strip_prefix('-').unwrap_or(rest);
         let Expression { text: value, preconditions: needs, .. } = parser.value()?;
         parser.expect(&["}}"])?;
-        let unless =
+        let fallback =
             if needs.is_empty() { String::new() } else { format!(" if {} else {root}", needs.join(" and ")) };
-        key += &format!("{text}{{{{ {value}{unless} }}}}");
+        key += &format!("{text}{{{{ {value}{fallback} }}}}");
     }
     key += parser.rest;
     Some(key).filter(|key| !key.contains("{%") && !key.contains("{#"))
 }
 
-/// There, asking a missing field for a part of it is an error, which makes the whole template false.
+/// A translated expression. In Grafana OnCall, accessing part of a missing field is an error, which makes the whole
+/// template false.
 #[derive(Default)]
 struct Expression {
     text: String,
-    /// Conditions without which it is such an error.
+    /// Preconditions that must hold to avoid such an error.
     preconditions: Vec<String>,
-    /// Whether it may also be one halfway: `text` is false then, and must not be negated.
+    /// Whether such an error can also occur partway through. In that case `text` is false, so it must not be
+    /// negated.
     may_fail: bool,
 }
 
@@ -68,7 +72,7 @@ impl Expression {
         self
     }
 
-    /// With those of its needs that are not known to hold.
+    /// Returns the expression, guarded by each of its preconditions that is not in `known`.
     fn guarded(&self, known: &[String]) -> String {
         let needs = Vec::from_iter(
             self.preconditions.iter().filter(|need| !known.contains(need)).map(String::as_str),
@@ -99,14 +103,14 @@ struct Parser<'a> {
 
 impl<'a> Parser<'a> {
     fn new(template: &'a str, root: &'a str) -> Option<Self> {
-        // That also bounds the depth of calls.
+        // The length limit also bounds the recursion depth.
         (template.len() <= CHARS_MAX).then_some(Self { rest: template.trim(), root })
     }
 
-    /// Takes a word or a sign, if it comes next.
+    /// Consumes `token` if it is next, and returns whether it did.
     fn eat(&mut self, token: &str) -> bool {
         let rest = self.rest.trim_start();
-        // A dash at a delimiter only removes spaces.
+        // A dash next to a delimiter only trims whitespace.
         let rest = if token.ends_with('}') { rest.strip_prefix('-').unwrap_or(rest) } else { rest };
         let Some(after) = rest.strip_prefix(token) else { return false };
         if token.ends_with(is_identifier_char) && after.starts_with(is_identifier_char) {
@@ -117,7 +121,7 @@ impl<'a> Parser<'a> {
         true
     }
 
-    /// Takes all of them, or nothing.
+    /// Consumes all of `tokens` in sequence, or none of them.
     fn expect(&mut self, tokens: &[&str]) -> Option<()> {
         let start = self.rest;
         if tokens.iter().all(|token| self.eat(token)) {
@@ -131,13 +135,13 @@ impl<'a> Parser<'a> {
         tokens.iter().copied().find(|token| self.eat(token))
     }
 
-    fn take_while(&mut self, belongs: fn(char) -> bool) -> Option<&'a str> {
+    fn take_while(&mut self, predicate: fn(char) -> bool) -> Option<&'a str> {
         let rest = self.rest.trim_start();
-        let (taken, rest) = rest.split_at(rest.find(|next| !belongs(next)).unwrap_or(rest.len()));
+        let (taken, rest) = rest.split_at(rest.find(|next| !predicate(next)).unwrap_or(rest.len()));
         (!taken.is_empty()).then(|| self.rest = rest).map(|()| taken)
     }
 
-    /// A text in quotes, as it is written.
+    /// Parses a quoted string without interpreting escapes.
     fn quoted(&mut self) -> Option<&'a str> {
         let quote = self.one_of(&["\"", "'"])?;
         let (text, rest) = self.rest.split_once(quote)?;
@@ -233,7 +237,7 @@ impl<'a> Parser<'a> {
         Some(format!("[{}]", items.join(", ")))
     }
 
-    /// A constant, or a part of the payload with its filters.
+    /// Parses a constant, or a payload path with its filters.
     fn value(&mut self) -> Option<Expression> {
         if !self.eat("payload") {
             return Some(Expression { text: self.constant()?, ..Expression::default() });
@@ -258,10 +262,11 @@ impl<'a> Parser<'a> {
     }
 
     fn path(&mut self) -> Option<Expression> {
-        let (mut path, mut is_there) =
-            (Expression { text: self.root.to_owned(), ..Expression::default() }, true);
+        let mut path = Expression { text: self.root.to_owned(), ..Expression::default() };
+        let mut is_defined = true;
         loop {
-            let (start, mut default) = (self.rest, None);
+            let start = self.rest;
+            let mut default = None;
             let part = if self.expect(&[".", "get", "("]).is_some() {
                 let name = self.text()?;
                 default = Some(if self.eat(",") { self.constant()? } else { "none".to_owned() });
@@ -277,12 +282,12 @@ impl<'a> Parser<'a> {
                 self.rest = start;
                 return Some(path);
             };
-            if !is_there {
+            if !is_defined {
                 path = path.requiring("defined");
             }
             path.text += &part;
-            is_there = default.as_deref() == Some("{}") && self.rest.starts_with(['.', '[']);
-            if let Some(default) = default.filter(|_| !is_there) {
+            is_defined = default.as_deref() == Some("{}") && self.rest.starts_with(['.', '[']);
+            if let Some(default) = default.filter(|_| !is_defined) {
                 return Some(path.map(|path| format!("{path}|default({default})")));
             }
         }

@@ -1,5 +1,5 @@
-//! Reads an instance of Grafana OnCall, and translates it to configuration. [`fetch()`] and [`Database`] read, the rest is
-//! pure.
+//! Reads a Grafana OnCall instance and translates it into a configuration. Only [`fetch()`] and [`Database`] do
+//! I/O.
 
 mod chains;
 mod database;
@@ -21,15 +21,18 @@ use crate::TranslatedAccount;
 use crate::builder::Builder;
 use crate::field::text;
 
-/// `database` has what the API does not give.
+/// Translates a fetched account. `database` supplies the data that the API does not expose.
 pub fn translate(account: &Account, database: Option<&Database>, now: Timestamp) -> TranslatedAccount {
     let mut out = Builder::new(now);
     out.shifts_until = account.shifts_until;
     account.read_errors.iter().for_each(|(what, why)| out.note(what, why));
     people::people(&mut out, account, database);
-    account.schedules.iter().for_each(|it| schedules::schedule(&mut out, account, it));
+    account.schedules.iter().for_each(|schedule| schedules::schedule(&mut out, account, schedule));
     let chains = chains::chains(&mut out, account, database);
-    account.integrations.iter().for_each(|it| services::service(&mut out, account, database, &chains, it));
+    account
+        .integrations
+        .iter()
+        .for_each(|integration| services::service(&mut out, account, database, &chains, integration));
     for webhook in &account.webhooks {
         out.skip(text(&webhook["name"]), "outgoing webhooks (recreate them with `pd webhook create`)");
     }

@@ -1,16 +1,19 @@
-//! Turns regular expressions into conditions, where these mean the same: words, alternatives, `.`, `.*` and anchors.
+//! Translates regular expressions into equivalent conditions. Only literals, alternatives, `.`, `.*` and anchors
+//! are supported.
 
 use crate::json::literal;
 
 const ALTERNATIVES_MAX: usize = 30;
 
-/// Whether the expression is found in the text that `subject` gives.
+/// Builds a condition that searches for `regex` in the string that `subject` evaluates to.
 pub(super) fn in_text(regex: &str, subject: &str) -> Option<String> {
     condition(regex, subject, |pattern| Some(pattern.to_owned()))
 }
 
-/// Whether it is found in the JSON of the object that `subject` gives. A condition can only search in another notation:
-/// with sorted keys, single quotes, `True` and `None`, and without escapes for other alphabets.
+/// Builds a condition that searches for `regex` in the JSON of the object that `subject` evaluates to.
+///
+/// A condition can search only in a different notation, which has sorted keys, single quotes, `True` and `None`,
+/// and no escapes for non-ASCII characters.
 pub(super) fn in_json(regex: &str, subject: &str) -> Option<String> {
     let spaces = [r"\s*", r"\s+", r"\s?", r"\s", " ?", " *"];
     let regex =
@@ -18,19 +21,19 @@ pub(super) fn in_json(regex: &str, subject: &str) -> Option<String> {
     condition(&regex, &format!("{subject}|string"), |pattern| {
         let word = pattern.trim_matches('*');
         let is_constant =
-            ["true", "false", "null", "none"].iter().any(|it| it.contains(&word.to_lowercase()));
-        let is_unsure = !word.is_ascii()
+            ["true", "false", "null", "none"].iter().any(|constant| constant.contains(&word.to_lowercase()));
+        let is_ambiguous = !word.is_ascii()
             || word.contains(['*', '\'', '\\', '{', '}'])
             || word.contains("\",")
             || (word.matches('"').count() % 2 == 1 && !word.contains("\":"));
         if !pattern.starts_with('*')
             || !pattern.ends_with('*')
-            || is_unsure
+            || is_ambiguous
             || (is_constant && !word.is_empty())
         {
             return None;
         }
-        // The rest of a text decides by which quotes it is written.
+        // The rest of the string determines which kind of quote it is written with, so match either.
         let open = if word.ends_with('"') { "': '" } else { "': ?" };
         let notation = [
             ("\": \"", open),
@@ -39,7 +42,11 @@ pub(super) fn in_json(regex: &str, subject: &str) -> Option<String> {
             ("\": null", "': None"),
             ("\"", "'"),
         ];
-        Some(notation.iter().fold(pattern.to_owned(), |pattern, (json, here)| pattern.replace(json, here)))
+        Some(
+            notation
+                .iter()
+                .fold(pattern.to_owned(), |pattern, (json, replacement)| pattern.replace(json, replacement)),
+        )
     })
 }
 
@@ -54,7 +61,7 @@ fn condition(regex: &str, subject: &str, adapt: impl Fn(&str) -> Option<String>)
         let pattern = adapt(&pattern).filter(|pattern| !pattern.contains(['^', '$']))?;
         let pattern = if folded.is_some() { pattern.to_lowercase() } else { pattern };
         let word = pattern.trim_matches('*');
-        // `in` reads better, but fails for what is no text.
+        // `in` is more readable, but fails on values that are not strings.
         let is_word = pattern.starts_with('*') && pattern.ends_with('*') && !word.contains(['*', '?']);
         Some(if is_word && subject.contains("|string") {
             format!("{} in {subject}", literal(word))
@@ -65,9 +72,11 @@ fn condition(regex: &str, subject: &str, adapt: impl Fn(&str) -> Option<String>)
     Some(all.iter().map(test).collect::<Option<Vec<_>>>()?.join(" or "))
 }
 
-/// Patterns with `*`, `?` and the anchors, until the end of the expression or of its group.
+/// Expands a regex into glob patterns with `*`, `?` and anchors, stopping at the end of the expression or of the
+/// current group.
 fn alternatives(rest: &mut &str) -> Option<Vec<String>> {
-    let (mut done, mut open) = (Vec::new(), vec![String::new()]);
+    let mut done = Vec::new();
+    let mut open = vec![String::new()];
     while let Some(next) = rest.chars().next().filter(|next| *next != ')') {
         *rest = &rest[next.len_utf8()..];
         let mut eat = |start: &str| rest.strip_prefix(start).map(|after| *rest = after).is_some();
@@ -87,7 +96,8 @@ fn alternatives(rest: &mut &str) -> Option<Vec<String>> {
             '.' if eat("+") => vec!["?*".to_owned()],
             '.' => vec!["?".to_owned()],
             '\\' => {
-                let escaped = rest.chars().next().filter(|it| " \"'.-_/:=@,()[]|+".contains(*it))?;
+                let escaped =
+                    rest.chars().next().filter(|character| " \"'.-_/:=@,()[]|+".contains(*character))?;
                 *rest = &rest[1..];
                 vec![escaped.to_string()]
             }

@@ -13,7 +13,7 @@ const ROLES: [(&str, &str); 4] =
     [("admin", "admin"), ("editor", "user"), ("viewer", "observer"), ("none", "observer")];
 
 pub(super) fn people(out: &mut Builder, account: &Account, database: Option<&Database>) {
-    account.users.iter().for_each(|it| user(out, it, account.rules.get(&it["id"]), database));
+    account.users.iter().for_each(|entry| user(out, entry, account.rules.get(&entry["id"]), database));
     for team in &account.teams {
         let name = out.unique_name(Kind::Team, text(&team["name"]));
         let emails: BTreeSet<_> = members(account, &team["id"]).filter_map(|id| out.emails.get(id)).collect();
@@ -21,7 +21,7 @@ pub(super) fn people(out: &mut Builder, account: &Account, database: Option<&Dat
             .into_iter()
             .map(|email| Member { user: email.clone(), role: Some("responder".to_owned()) })
             .collect();
-        // Nothing is sent to a team's address.
+        // Grafana OnCall sends nothing to a team's email address.
         team.ignore(&["id", "grafana_id", "email", "avatar_url"]);
         out.list_unread("teams", &name, team);
         out.team(id(team), Team { name, members: Some(members), ..Team::default() });
@@ -33,7 +33,8 @@ pub(super) fn members<'a>(account: &'a Account, team: &'a Field) -> impl Iterato
     account.users.iter().filter(is_member).map(|user| text(&user["id"]))
 }
 
-/// Grafana OnCall does not notify them, unless they have a right that its API does not show.
+/// Returns the viewers. Grafana OnCall does not notify them, unless they have a permission that its API does not
+/// expose.
 pub(super) fn viewers(account: &Account) -> impl Iterator<Item = &Field> {
     account.users.iter().filter(|user| user["role"].one_of(&ROLES) == Some("observer"))
 }
@@ -55,7 +56,7 @@ fn user(out: &mut Builder, user: &Field, rules: &[Field], database: Option<&Data
         time_zone: non_blank(&user["timezone"]),
         ..User::default()
     };
-    // Rules that notify by Slack are listed.
+    // `slack` can be ignored, because rules that notify through Slack are reported separately.
     user.ignore(&["id", "grafana_id", "slack", "teams"]);
     out.list_unread("users", &translated.email, user);
     out.user(id(user), translated, contacts, steps);
@@ -67,10 +68,11 @@ fn notifications(
     phone: Option<&String>,
     rules: &[Field],
 ) -> Vec<Notification> {
-    let (has_important, mut steps) = (rules.iter().any(|it| it["important"] == true), Vec::new());
+    let has_important = rules.iter().any(|rule| rule["important"] == true);
+    let mut steps = Vec::new();
     for (urgency, important) in [("high", has_important), ("low", false)] {
         let mut after = 0_u64;
-        for rule in rules.iter().filter(|it| (it["important"] == true) == important) {
+        for rule in rules.iter().filter(|rule| (rule["important"] == true) == important) {
             let mut notify = |channel, to: Option<&str>| {
                 steps.extend(to.map(|to| Notification { urgency, after, channel, address: to.to_owned() }))
             };

@@ -1,4 +1,5 @@
-//! Translates schedules. There, shifts of one level add up, and a higher level replaces all below it.
+//! Translates schedules. In Grafana OnCall, shifts on the same level are combined, and a higher level replaces all
+//! levels below it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +17,8 @@ const UNSUPPORTED_SHIFT_LENGTH: &str = "unsupported shift lengths, such as month
 const LAYERS_MAX: usize = 100;
 
 pub(super) fn schedule(out: &mut Builder, account: &Account, schedule: &Field) {
-    let (name, rendered) = (text(&schedule["name"]), final_shifts(schedule));
+    let name = text(&schedule["name"]);
+    let rendered = final_shifts(schedule);
     let (time_zone, mut parts) = parts(out, account, schedule, &rendered).unwrap_or_else(|feature| {
         let why = format!(
             "rotations with {feature} (imported as overrides that END after a year; add layers to \
@@ -37,7 +39,7 @@ pub(super) fn schedule(out: &mut Builder, account: &Account, schedule: &Field) {
         teams: out.team_names(text(&schedule["team_id"])),
         ..Schedule::default()
     };
-    // What is not in the layers is in the shifts that were read.
+    // Anything that the layers do not capture is covered by the fetched shifts.
     schedule.ignore(&[
         "slack",
         "on_call_now",
@@ -50,14 +52,15 @@ pub(super) fn schedule(out: &mut Builder, account: &Account, schedule: &Field) {
     out.schedule(id(schedule), &head, parts, rendered, Vec::new());
 }
 
-fn final_shifts(of: &Field) -> Vec<Shift> {
-    of["final_shifts"].mark_all_read();
-    let shift =
-        |it: &Field| Shift::parse(text(&it["shift_start"]), text(&it["shift_end"]), text(&it["user_email"]));
-    items(&of["final_shifts"]).filter_map(shift).collect()
+fn final_shifts(owner: &Field) -> Vec<Shift> {
+    owner["final_shifts"].mark_all_read();
+    let shift = |entry: &Field| {
+        Shift::parse(text(&entry["shift_start"]), text(&entry["shift_end"]), text(&entry["user_email"]))
+    };
+    items(&owner["final_shifts"]).filter_map(shift).collect()
 }
 
-/// With their time zone. The error is what layers do not have.
+/// Returns the schedule's time zone and parts, or a description of the feature that layers cannot express.
 fn parts(
     out: &mut Builder,
     account: &Account,
@@ -72,25 +75,27 @@ fn parts(
     ]);
     let has_feed = !has_web_overrides && non_blank(&schedule["ical_url_overrides"]).is_some();
     let origin = origin.flatten().filter(|_| !has_feed).ok_or("calendar feeds")?;
-    // Shifts that were made on the web are in UTC, whatever the schedule shows.
+    // Shifts created in the web UI are in UTC, regardless of the schedule's time zone.
     let zone = schedule["time_zone"].as_str().filter(|_| origin == Origin::Api).unwrap_or("UTC");
     let own = items(&schedule["shifts"]).flat_map(|id| account.shifts.get(id)).map(|shift| (shift, zone));
     let web_overrides = account.shifts.all().filter(|shift| {
         has_web_overrides && shift["schedule"] == text(&schedule["id"]) && shift["type"] == "override"
     });
-    // A turn of a viewer is nobody's, and what lies below it shows.
+    // Nobody is on call during a viewer's shift, so the levels below it apply.
     let absent: BTreeSet<_> = people::viewers(account)
         .filter(|viewer| {
             !rendered.iter().any(|shift| shift.user.eq_ignore_ascii_case(text(&viewer["email"])))
         })
         .map(id)
         .collect();
-    let (mut levels, mut zones, mut overrides) =
-        (BTreeMap::<u64, Vec<Part>>::new(), BTreeSet::new(), Vec::new());
+    let mut levels = BTreeMap::<u64, Vec<Part>>::new();
+    let mut zones = BTreeSet::new();
+    let mut overrides = Vec::new();
     for (shift, zone) in own.chain(web_overrides.map(|shift| (shift, "UTC"))) {
         let zone = Zone::named(shift["time_zone"].as_str().unwrap_or(zone)).ok_or("unknown time zones")?;
         let series = Series::read(shift, zone, origin).ok_or(UNSUPPORTED_SHIFT_LENGTH)?;
-        let (groups, level) = (groups(out, shift, &absent), number(&shift["level"]));
+        let groups = groups(out, shift, &absent);
+        let level = number(&shift["level"]);
         let end = series.end(groups.len());
         if end.is_some_and(|end| end <= out.now) || groups.iter().all(Vec::is_empty) {
             continue;
@@ -129,7 +134,7 @@ fn parts(
     Ok((zones.pop_first().unwrap_or_else(|| "UTC".to_owned()), parts))
 }
 
-/// Those who are on call together, in the order of their turns.
+/// Returns the groups of users who are on call together, in rotation order.
 fn groups(out: &Builder, shift: &Field, absent: &BTreeSet<String>) -> Vec<Vec<String>> {
     let present = |group: &Field| -> Vec<String> {
         items(group)
@@ -138,8 +143,8 @@ fn groups(out: &Builder, shift: &Field, absent: &BTreeSet<String>) -> Vec<Vec<St
             .filter_map(|id| out.emails.get(id).cloned())
             .collect()
     };
-    let (mut groups, all) =
-        (Vec::from_iter(items(&shift["rolling_users"]).map(present)), present(&shift["users"]));
+    let mut groups = Vec::from_iter(items(&shift["rolling_users"]).map(present));
+    let all = present(&shift["users"]);
     let first = usize::try_from(number(&shift["start_rotation_from_user_index"])).unwrap_or_default();
     if first < groups.len() {
         groups.rotate_left(first);
@@ -150,15 +155,18 @@ fn groups(out: &Builder, shift: &Field, absent: &BTreeSet<String>) -> Vec<Vec<St
     if groups.is_empty() { vec![all] } else { groups }
 }
 
-/// Puts levels on top of each other. A level must hide those below it in every part, so each part gets all of it, with its own
-/// share uppermost.
+/// Stacks the levels on top of each other. A level must hide the levels below it in every part, so each part gets
+/// the whole level, with its own share on top.
 fn stack(levels: Vec<Vec<Part>>) -> Vec<Part> {
     let mut parts = vec![Part::default(); levels.iter().map(Vec::len).max().unwrap_or_default()];
     for (index, part) in parts.iter_mut().enumerate() {
         for level in &levels {
             let hides = !part.layers.is_empty();
-            let others =
-                level.iter().enumerate().filter(|(other, _)| hides && *other != index).map(|(_, it)| it);
+            let others = level
+                .iter()
+                .enumerate()
+                .filter(|(other, _)| hides && *other != index)
+                .map(|(_, share)| share);
             for share in others.chain(level.get(index)) {
                 part.layers.extend_from_slice(&share.layers);
                 part.overrides.extend_from_slice(&share.overrides);
@@ -168,8 +176,8 @@ fn stack(levels: Vec<Vec<Part>>) -> Vec<Part> {
     parts
 }
 
-/// Whoever took a swap gets overrides for their shifts during it, in the parts of the user who gave it. `swaps` are in the
-/// order of their creation, so a swap may be passed on.
+/// Gives the user who took a swap overrides for their shifts during it, in the parts that contain the user who gave
+/// it away. `swaps` must be in creation order, because a swap can be passed on to someone else.
 fn add_swaps(out: &mut Builder, swaps: &[Field], schedule: &str, rendered: &[Shift], parts: &mut [Part]) {
     let users_of = |part: &Part| -> BTreeSet<String> {
         let overriding = part.overrides.iter().map(|shift| &shift.user).filter(|_| !part.layers.is_empty());
@@ -182,21 +190,25 @@ fn add_swaps(out: &mut Builder, swaps: &[Field], schedule: &str, rendered: &[Shi
             user.mark_all_read();
             out.emails.get(user.as_str().unwrap_or(text(&user["id"]))).cloned()
         };
-        let (giver, taker, own) = (email("beneficiary"), email("benefactor"), final_shifts(swap));
+        let giver = email("beneficiary");
+        let taker = email("benefactor");
+        let own = final_shifts(swap);
         let span =
             Shift::parse(text(&swap["swap_start"]), text(&swap["swap_end"]), &taker.unwrap_or_default());
         swap.ignore(&["id", "created_at", "updated_at", "description"]);
         out.list_unread("swaps", schedule, swap);
         let Some((giver, span)) = giver.zip(span) else { continue };
         let shifts = if own.is_empty() { rendered } else { &own };
-        let taken =
-            shifts.iter().filter(|it| it.user == span.user && it.start < span.end && span.start < it.end);
-        let taken = taken.map(|it| Shift {
-            start: it.start.max(span.start),
-            end: it.end.min(span.end),
-            user: it.user.clone(),
+        let taken = shifts
+            .iter()
+            .filter(|shift| shift.user == span.user && shift.start < span.end && span.start < shift.end);
+        let taken = taken.map(|shift| Shift {
+            start: shift.start.max(span.start),
+            end: shift.end.min(span.end),
+            user: shift.user.clone(),
         });
-        // Their own shifts in another part would hide somebody in this one. The comparison of shifts finds the right ones.
+        // The taker's own shifts in another part would hide someone in this one. The later comparison with the
+        // fetched shifts adds the correct overrides.
         if own.is_empty() && users.iter().any(|users| users.contains(&span.user) && !users.contains(&giver)) {
             continue;
         }

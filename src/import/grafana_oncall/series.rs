@@ -1,4 +1,4 @@
-//! A shift with its repeats, and the layers that do the same.
+//! A recurring shift, and its translation into equivalent layers.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,26 +15,27 @@ use crate::field::{Field, id, items, non_blank, number, text};
 const WEEKDAYS: [(&str, u64); 7] =
     [("MO", 0), ("TU", 1), ("WE", 2), ("TH", 3), ("FR", 4), ("SA", 5), ("SU", 6)];
 const OCCURRENCES_MAX: usize = 100_000;
-/// So many occurrences are compared with the shifts that were read, to find whose turn it is.
+/// Maximum number of occurrences compared with the fetched shifts to find the current position in the rotation.
 const COMPARED_MAX: usize = 60;
-/// Shorter turns would take too many layers if each of a day had one.
+/// The shortest shift for which each of a day's occurrences gets a separate layer. Shorter shifts would need too
+/// many layers.
 const SLOT_MIN: u64 = 4 * HOUR;
 
-/// Where a shift was made. The API does not say; it is nearly always where its schedule was.
+/// Where a shift was created. The API does not expose this, but it is almost always where the schedule was created.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Origin {
-    /// An occurrence is cut at the start of the rotation.
+    /// Created in the web UI. An occurrence that overlaps the rotation's start is truncated.
     Web,
-    /// One that begins earlier does not count.
+    /// Created through the API. An occurrence that begins before the rotation's start is dropped.
     Api,
 }
 
 #[derive(Clone, Copy, PartialEq)]
 enum Frequency {
     Once,
-    /// In seconds.
+    /// Repeats with this unit, in seconds.
     Every(u64),
-    /// Months, or only some days of them.
+    /// Repeats monthly, or only in certain months or on certain days of the month.
     Other,
 }
 
@@ -44,11 +45,11 @@ pub(super) struct Series {
     origin: Origin,
     is_rotating: bool,
     start: DateTime,
-    /// In seconds.
+    /// The length of each occurrence, in seconds.
     duration: u64,
     frequency: Frequency,
     interval: u64,
-    /// From 0 for Monday; empty for all.
+    /// The weekdays on which the shift occurs, with Monday as 0. An empty set means every day.
     days: BTreeSet<u64>,
     week_start: u64,
     rotation_start: Option<DateTime>,
@@ -90,7 +91,7 @@ impl Series {
         })
     }
 
-    /// The time zone whose clock it follows, unless it happens once.
+    /// Returns the time zone in which the shift repeats, or `None` if it happens only once.
     pub(super) fn repeats_in(&self) -> Option<String> {
         (self.frequency != Frequency::Once).then(|| self.zone.name().to_owned())
     }
@@ -109,7 +110,8 @@ impl Series {
         }
     }
 
-    /// An occurrence that has begun at `until` goes on. `groups` is the number of those that take turns.
+    /// Returns when the series ends, if it does. An occurrence that has started by `until` runs to completion.
+    /// `groups` is the number of groups in the rotation.
     pub(super) fn end(&self, groups: usize) -> Option<Timestamp> {
         let end_of = |start| self.zone.instant(later(start, self.duration));
         if self.frequency == Frequency::Once {
@@ -119,10 +121,10 @@ impl Series {
         if self.frequency == Frequency::Other {
             return Some(until);
         }
-        let begun = self.occurrences().take_while(|at| self.zone.instant(*at) <= until);
-        Some(match begun.enumerate().last() {
+        let started = self.occurrences().take_while(|at| self.zone.instant(*at) <= until);
+        Some(match started.enumerate().last() {
             Some((index, last)) if index >= groups => end_of(last),
-            // The first turn of a group is cut all the same.
+            // A group's first shift is truncated at `until` anyway.
             _ => self.zone.instant(self.until?),
         })
     }
@@ -131,7 +133,8 @@ impl Series {
         if let Frequency::Every(unit) = self.frequency { unit * self.interval } else { WEEK }
     }
 
-    /// Their starts, also before the rotation's: groups lose the turns that lie there.
+    /// Returns the start time of each occurrence. This includes occurrences before the rotation's start, because
+    /// they still use up a group's place in the rotation.
     fn occurrences(&self) -> impl Iterator<Item = DateTime> {
         let step = if self.days.is_empty() { self.period() } else { DAY };
         std::iter::successors(Some(self.start), move |at| Some(later(*at, step)))
@@ -139,24 +142,25 @@ impl Series {
             .filter(|at| self.days.is_empty() || self.days.contains(&weekday(*at)))
     }
 
-    /// For each place in the groups. `None`: layers cannot do it.
+    /// Returns layers for each position within the groups, or `None` if layers cannot express the series.
     pub(super) fn layers(&self, groups: &[Vec<String>], rendered: &[Shift]) -> Option<Vec<Layer>> {
-        let ahead = self.rotation_offset(groups, rendered);
+        let offset = self.rotation_offset(groups, rendered);
         let seat = |index: usize| {
             let users =
                 Vec::from_iter(groups.iter().map(|group| group.get(index).unwrap_or(&group[0]).clone()));
-            self.layers_of(&users, ahead)
+            self.layers_of(&users, offset)
         };
         Some((0..groups.iter().map(Vec::len).max()?).map(seat).collect::<Option<Vec<_>>>()?.concat())
     }
 
-    /// How many occurrences a turn has in a rotation that skips days.
+    /// Returns the number of consecutive occurrences that each group covers in a rotation that skips days.
     fn per_turn(&self) -> u64 {
         if self.frequency == Frequency::Every(DAY) && !self.days.is_empty() { self.interval } else { 1 }
     }
 
-    /// How far the turns are ahead of those that begin with the first occurrence. With chosen days that depends on what
-    /// the API does not give, so the shifts that were read decide.
+    /// Returns the rotation's offset from one that begins with the first occurrence. If only some weekdays are
+    /// selected, the offset depends on data that the API does not expose, so it is inferred from the fetched
+    /// shifts.
     fn rotation_offset(&self, groups: &[Vec<String>], rendered: &[Shift]) -> u64 {
         let Some(first) = self.occurrences().next().filter(|_| !self.days.is_empty()) else { return 0 };
         let from = rendered.iter().map(|shift| shift.start).min().unwrap_or(Timestamp::MAX).max(self.begin());
@@ -166,9 +170,9 @@ impl Series {
         };
         let seen = (0..).zip(self.occurrences()).map(|(index, at)| (count(index, at), self.zone.instant(at)));
         let seen = Vec::from_iter(seen.filter(|(_, at)| *at >= from).take(COMPARED_MAX));
-        let misses = |ahead: &u64| {
+        let misses = |offset: &u64| {
             let is_missing = |(count, at): &&(u64, Timestamp)| {
-                let user = &nth(groups, (count + ahead) / self.per_turn())[0];
+                let user = &nth(groups, (count + offset) / self.per_turn())[0];
                 !rendered.iter().any(|shift| shift.user == *user && (shift.start..shift.end).contains(at))
             };
             seen.iter().filter(is_missing).count()
@@ -176,15 +180,18 @@ impl Series {
         (0..groups.len() as u64 * self.per_turn().min(7)).min_by_key(misses).unwrap_or_default()
     }
 
-    /// Weekly turns change with the first of the chosen days in a week.
+    /// Returns the weekly handoff at or before `first`. Weekly rotations hand off on the first selected day of the
+    /// week.
     fn handoff(&self, first: DateTime) -> DateTime {
         let day =
             self.days.iter().min_by_key(|day| (*day + 7 - self.week_start) % 7).unwrap_or(&self.week_start);
         first.saturating_sub(Duration::from_secs((weekday(first) + 7 - day) % 7 * DAY))
     }
 
-    fn layers_of(&self, users: &[String], ahead: u64) -> Option<Vec<Layer>> {
-        let (first, turn, days) = (self.occurrences().next()?, self.period(), self.days.len() as u64);
+    fn layers_of(&self, users: &[String], offset: u64) -> Option<Vec<Layer>> {
+        let first = self.occurrences().next()?;
+        let turn = self.period();
+        let days = self.days.len() as u64;
         let on = |day, at: DateTime| {
             restriction(
                 day,
@@ -202,17 +209,17 @@ impl Series {
         };
         let one = |first, hours| {
             vec![layer(
-                (0..users.len() as u64).map(|index| nth(users, index + ahead).clone()).collect(),
+                (0..users.len() as u64).map(|index| nth(users, index + offset).clone()).collect(),
                 first,
                 turn,
                 hours,
             )]
         };
-        // Each of the occurrences in a day or a week is a layer, with an order of its own.
+        // Each occurrence within a day or week becomes a separate layer with its own user order.
         let slots = |count: u64, period: u64| {
             let slot = |(place, at): (u64, DateTime)| {
                 let order = (0..users.len() as u64 * self.per_turn())
-                    .map(|round| nth(users, (round * count + place + ahead) / self.per_turn()).clone());
+                    .map(|round| nth(users, (round * count + place + offset) / self.per_turn()).clone());
                 let name =
                     format!("{} ({})", self.name, at.strftime(if period == WEEK { "%a" } else { "%H:%M" }));
                 Layer {
@@ -222,7 +229,8 @@ impl Series {
             };
             (0..count).zip(self.occurrences()).map(slot).collect()
         };
-        // Turns of less than a day are elapsed time here, and follow the clock there.
+        // In `pd`, shifts shorter than a day are measured in elapsed time, whereas Grafana OnCall follows the wall
+        // clock.
         let follows_clock =
             (SLOT_MIN..DAY).contains(&turn) && DAY.is_multiple_of(turn) && self.zone.name() != "UTC";
         let layers = match (self.frequency, days) {
@@ -245,15 +253,16 @@ impl Series {
             }
             _ => return None,
         };
-        let (start, end) = (self.begin(), self.end(users.len()));
-        let within = |layer| Layer { start: Some(start.to_iso()), end: end.map(Timestamp::to_iso), ..layer };
-        Some(layers.into_iter().filter(|_| end.is_none_or(|end| start < end)).map(within).collect())
+        let start = self.begin();
+        let end = self.end(users.len());
+        let bounded = |layer| Layer { start: Some(start.to_iso()), end: end.map(Timestamp::to_iso), ..layer };
+        Some(layers.into_iter().filter(|_| end.is_none_or(|end| start < end)).map(bounded).collect())
     }
 }
 
-/// Whose turn it is; `all` is not empty.
-fn nth<T>(all: &[T], turn: u64) -> &T {
-    &all[(turn % all.len() as u64) as usize]
+/// Returns the item at `position`, wrapping around. `all` must not be empty.
+fn nth<T>(all: &[T], position: u64) -> &T {
+    &all[(position % all.len() as u64) as usize]
 }
 
 fn weekday(at: DateTime) -> u64 {

@@ -1,4 +1,5 @@
-//! Makes a service of each integration, with its routes, templates and heartbeat, and notes what became of its alerts.
+//! Translates each integration into a service with its routes, templates and heartbeat, and records who its past
+//! alerts reached.
 
 use std::time::Duration;
 
@@ -18,29 +19,31 @@ use crate::json;
 use crate::routes::{Preprocessing, Route};
 use crate::routing::{PastAlert, Reached};
 
-/// Its longest period of a heartbeat, in seconds: a shorter guess would page for nothing.
+/// The heartbeat interval to use when the real one is unknown, in seconds. It is Grafana OnCall's longest, because
+/// a shorter guess would cause false pages.
 const UNKNOWN_PERIOD: u64 = 24 * 60 * 60;
-/// An alert group that is resolved so soon was not escalated.
+/// An alert group that resolved within this time was never escalated.
 const ESCALATES_AFTER: Duration = Duration::from_secs(10);
-/// A key that merges only equal bodies.
+/// A dedup key that groups only identical bodies.
 const WHOLE_BODY: &str = "{{ event }}";
 
-/// What an integration takes: its routes and templates see that.
+/// The kind of payload that an integration receives, which is what its routes and templates see.
 #[derive(Clone, Copy, PartialEq)]
 enum SourceKind {
-    /// A body whose default templates are this key and this condition.
+    /// A webhook body, with the default dedup key template and resolve condition.
     Webhook {
         key: &'static str,
         resolve_if: &'static str,
     },
-    /// A group of Alertmanager.
+    /// An Alertmanager alert group.
     Group,
-    /// Each alert of such a group, in an integration that is called legacy there.
+    /// The individual alerts of an Alertmanager group, as received by what Grafana OnCall calls a legacy
+    /// integration.
     Legacy,
     OldGrafana,
     Email,
     Sns,
-    /// People page by hand.
+    /// No alert source, because people page manually.
     Manual,
 }
 
@@ -49,29 +52,33 @@ pub(super) fn service(
     account: &Account,
     database: Option<&Database>,
     chains: &Chains,
-    it: &Field,
+    integration: &Field,
 ) {
-    let (title, source) = (text(&it["name"]), source_kind(account, it));
-    let token = text(&it["link"]).trim_end_matches('/').rsplit('/').next().unwrap_or_default();
+    let title = text(&integration["name"]);
+    let source = source_kind(account, integration);
+    let token = text(&integration["link"]).trim_end_matches('/').rsplit('/').next().unwrap_or_default();
     let may_resolve = database.is_none_or(|database| !database.never_resolving.contains(token));
-    let templates = templates(out, it, source, may_resolve);
-    let (description, address) = (non_blank(&it["description_short"]), non_blank(&it["inbound_email"]));
-    // In both of its modes nothing is escalated.
-    let maintenance = it["maintenance_mode"].one_of(&[("maintenance", ()), ("debug", ())]);
+    let templates = templates(out, integration, source, may_resolve);
+    let description = non_blank(&integration["description_short"]);
+    let address = non_blank(&integration["inbound_email"]);
+    // Neither maintenance mode escalates alerts.
+    let maintenance = integration["maintenance_mode"].one_of(&[("maintenance", ()), ("debug", ())]);
     let maintenance_end =
-        time(&it["maintenance_end_at"]).filter(|end| maintenance.is_some() && *end > out.now);
-    let has_heartbeat = it["heartbeat"].is_object();
-    let default = route_service(out, account, chains, title, &it["default_route"]);
-    // Services belong to the teams of their policies.
-    it.ignore(&["id", "team_id", "maintenance_started_at", "heartbeat.link"]);
-    out.list_unread("integrations", title, it);
+        time(&integration["maintenance_end_at"]).filter(|end| maintenance.is_some() && *end > out.now);
+    let has_heartbeat = integration["heartbeat"].is_object();
+    let default = route_service(out, account, chains, title, &integration["default_route"]);
+    // `team_id` is not needed, because a service belongs to its policy's teams.
+    integration.ignore(&["id", "team_id", "maintenance_started_at", "heartbeat.link"]);
+    out.list_unread("integrations", title, integration);
 
-    let routes = routes(out, account, chains, it, source);
+    let routes = routes(out, account, chains, integration, source);
     let is_routed = !routes.is_empty() || default.is_none();
-    let before = if it.is_understood() { Preprocessing::Understood } else { Preprocessing::Incomplete };
+    let preprocessing =
+        if integration.is_understood() { Preprocessing::Understood } else { Preprocessing::Incomplete };
     let earlier_rules = out.file.event_rules.as_ref().map_or(0, Vec::len);
-    let index = out.service(before, title, default, routes);
-    // Each route has groups of its own, so an alert that gets worse pages by the route that it fits then.
+    let index = out.service(preprocessing, title, default, routes);
+    // Grafana OnCall groups alerts separately for each route, so an alert that gets worse pages again through the
+    // route that it then matches.
     for (number, rule) in (1..).zip(out.file.event_rules.iter_mut().flatten().skip(earlier_rules)) {
         rule.set.insert("dedup_key".to_owned(), format!("{number}/{{{{ dedup_key }}}}"));
     }
@@ -100,15 +107,15 @@ pub(super) fn service(
         };
         out.file.maintenance_windows.get_or_insert_default().push(window);
     }
-    past_alerts(out, account, chains, it, &name, templates.is_some());
+    past_alerts(out, account, chains, integration, &name, templates.is_some());
     let settings = Settings {
         email_incident_creation: (source == SourceKind::Email).then_some(Opening::OnNewEmailSubject),
         integration_email: address,
         templates,
         ..Settings::default()
     };
-    let (kind, settings) =
-        (Some(kind(it, source).name().to_owned()), Some(settings).filter(|it| !it.is_empty()));
+    let kind = Some(kind(integration, source).name().to_owned());
+    let settings = Some(settings).filter(|settings| !settings.is_empty());
     let service = out.service_at(index);
     service.description = description;
     service.integrations = Some(vec![Integration { name, kind, key, settings, ..Integration::default() }]);
@@ -121,7 +128,7 @@ fn alert_groups<'a>(account: &'a Account, integration: &'a Field) -> impl Iterat
 fn source_kind(account: &Account, integration: &Field) -> SourceKind {
     const IS_OK: &str = "event.state|string|upper == 'OK'";
     let formatted = SourceKind::Webhook { key: "{{ event.alert_uid }}", resolve_if: IS_OK };
-    // The API gives both the same type.
+    // The API reports the same type for legacy and current integrations, so check the payloads.
     let is_legacy = alert_groups(account, integration).any(|group| group["payload"]["labels"].is_object());
     let group = if is_legacy { SourceKind::Legacy } else { SourceKind::Group };
     let any = SourceKind::Webhook { key: WHOLE_BODY, resolve_if: IS_OK };
@@ -152,28 +159,30 @@ fn kind(integration: &Field, source: SourceKind) -> IntegrationKind {
         SourceKind::Group | SourceKind::OldGrafana => IntegrationKind::Grafana,
         SourceKind::Email => IntegrationKind::Email,
         SourceKind::Sns => IntegrationKind::Cloudwatch,
-        // Only this kind has templates.
+        // Only the webhook kind supports templates.
         SourceKind::Webhook { .. } | SourceKind::Legacy | SourceKind::Manual => IntegrationKind::Webhook,
     }
 }
 
-/// `None`: the type in the sender's path says all. A template that is left out merges and resolves nothing.
+/// Translates an integration's templates. Returns `None` if the type in the alert source's URL path is sufficient.
+/// A template that cannot be translated never merges different alerts or resolves any.
 fn templates(
     out: &mut Builder,
     integration: &Field,
     source: SourceKind,
     may_resolve: bool,
 ) -> Option<Templates> {
-    let (name, all) = (text(&integration["name"]), &integration["templates"]);
-    let own = ["grouping_key", "resolve_signal", "acknowledge_signal"];
-    if all.entries().any(|(template, it)| !own.contains(&template) && !it.is_default()) {
+    let name = text(&integration["name"]);
+    let all = &integration["templates"];
+    let supported = ["grouping_key", "resolve_signal", "acknowledge_signal"];
+    if all.entries().any(|(template, value)| !supported.contains(&template) && !value.is_default()) {
         out.skip(name, "title, message and link templates");
     }
     all.mark_all_read();
-    let [grouping, resolving, acknowledging] = own.map(|template| non_blank(&all[template]));
-    let has_own = grouping.is_some() || resolving.is_some() || acknowledging.is_some() || !may_resolve;
+    let [grouping, resolving, acknowledging] = supported.map(|template| non_blank(&all[template]));
+    let is_customized = grouping.is_some() || resolving.is_some() || acknowledging.is_some() || !may_resolve;
     let SourceKind::Webhook { key, resolve_if } = source else {
-        if has_own {
+        if is_customized {
             out.skip(
                 name,
                 "custom grouping and resolve templates for this integration type (pd uses its defaults)",
@@ -197,8 +206,8 @@ fn templates(
         },
     );
     let mut condition = |template: String| {
-        let condition =
-            jinja::condition(&template, "event").filter(|it| Condition::new(it).error().is_none());
+        let condition = jinja::condition(&template, "event")
+            .filter(|expression| Condition::new(expression).error().is_none());
         condition.unwrap_or_else(|| {
             out.skip(
                 name,
@@ -214,7 +223,7 @@ fn templates(
         acknowledge_if: acknowledging.map(condition),
         ..Templates::default()
     };
-    has_own.then_some(templates)
+    is_customized.then_some(templates)
 }
 
 fn routes(
@@ -228,7 +237,8 @@ fn routes(
     let all =
         account.routes.get(&integration["id"]).iter().filter(|route| route["is_the_last_route"] != true);
     let route = |(number, route): (usize, &Field)| {
-        let (condition, to) = (condition(route, source), route_service(out, account, chains, name, route));
+        let condition = condition(route, source);
+        let to = route_service(out, account, chains, name, route);
         route.ignore(&["position"]);
         out.list_unread("routes", name, route);
         let condition = if route.is_understood() { condition } else { Err("unsupported fields") };
@@ -237,22 +247,23 @@ fn routes(
     (1..).zip(all).map(route).collect()
 }
 
-/// The details of an event from one of its paths are the whole body.
+/// Translates a route's condition. For events received on a Grafana OnCall path, `custom_details` holds the whole
+/// body.
 fn condition(route: &Field, source: SourceKind) -> Result<String, &'static str> {
     let term = text(&route["routing_regex"]);
     let condition = match (text(&route["routing_type"]), source) {
         (_, SourceKind::Sns | SourceKind::Manual) => {
             return Err("an alert source whose payload is different in pd");
         }
-        // Older versions have no other type.
+        // Older versions have only regex routes, and omit the type.
         ("regex" | "", SourceKind::Email) if !term.contains(['"', '^', '$']) => {
             patterns::in_text(term, "(summary ~ ' ' ~ source ~ ' ' ~ custom_details.body)")
         }
         (_, SourceKind::Email) => None,
         ("regex" | "", _) => patterns::in_json(term, "custom_details"),
-        // A group has no such fields: the integration may be a legacy one without recent alerts.
+        // An alert group has no such fields, so this may be a legacy integration with no recent alerts.
         ("jinja2", SourceKind::Group)
-            if ["payload.labels", "payload.annotations"].iter().any(|it| term.contains(it)) =>
+            if ["payload.labels", "payload.annotations"].iter().any(|path| term.contains(path)) =>
         {
             None
         }
@@ -262,7 +273,7 @@ fn condition(route: &Field, source: SourceKind) -> Result<String, &'static str> 
     condition.filter(|_| !term.is_empty()).ok_or("unsupported templates or regular expressions")
 }
 
-/// Where a route leads. `None`: it has no chain.
+/// Returns the service that a route leads to, or `None` if the route has no escalation chain.
 fn route_service(
     out: &mut Builder,
     account: &Account,
@@ -271,19 +282,24 @@ fn route_service(
     route: &Field,
 ) -> Option<Service> {
     let has_slack = || account.users.iter().any(|user| user["slack"].is_object());
-    for (chat, it) in route.entries().filter(|(_, it)| it.entries().any(|(field, _)| field == "enabled")) {
-        // Slack is on by default, and means the default channel then.
-        if it["enabled"] == true && (chat != "slack" || !it["channel_id"].is_default() || has_slack()) {
+    for (chat, settings) in
+        route.entries().filter(|(_, settings)| settings.entries().any(|(field, _)| field == "enabled"))
+    {
+        // Slack is enabled by default, in which case it uses the default channel.
+        if settings["enabled"] == true
+            && (chat != "slack" || !settings["channel_id"].is_default() || has_slack())
+        {
             out.skip(name, "chat notifications on routes (create team channels with `pd channel create`)");
         }
-        it.mark_all_read();
+        settings.mark_all_read();
     }
     route.ignore(&["id"]);
     let chain = route["escalation_chain_id"].as_str()?;
     Some(chains.get(chain).cloned().flatten().unwrap_or_else(|| out.fallback_service()))
 }
 
-/// Each integration has one there, which counts after its first ping, as here.
+/// Adds the integration's heartbeat. In Grafana OnCall, every integration has one. As in `pd`, it becomes active
+/// after its first ping.
 fn heartbeat(out: &mut Builder, name: &str, key: Option<String>, period: Option<&String>) {
     let period = period.and_then(|period| period.parse().ok()).unwrap_or_else(|| {
         out.skip(name, "heartbeat intervals (importing them requires --database; set to one day)");
@@ -300,25 +316,26 @@ fn heartbeat(out: &mut Builder, name: &str, key: Option<String>, period: Option<
     out.file.heartbeats.get_or_insert_default().push(heartbeat);
 }
 
-/// Those that came by its path, and whose route still exists.
+/// Records the past alerts that arrived through the integration's URL and whose route still exists.
 fn past_alerts(
     out: &mut Builder,
     account: &Account,
     chains: &Chains,
-    it: &Field,
+    integration: &Field,
     name: &str,
     has_templates: bool,
 ) {
     let past = |group: &Value| {
-        let (at, payload) = (json::time(&group["created_at"])?, &group["payload"]);
-        let ended_at_once =
+        let at = json::time(&group["created_at"])?;
+        let payload = &group["payload"];
+        let resolved_immediately =
             json::time(&group["resolved_at"]).is_some_and(|end| end < at.plus(ESCALATES_AFTER));
-        if ended_at_once || payload.is_null() || payload.get("is_oncall_heartbeat").is_some() {
+        if resolved_immediately || payload.is_null() || payload.get("is_oncall_heartbeat").is_some() {
             return None;
         }
         let route = account
             .routes
-            .get(&it["id"])
+            .get(&integration["id"])
             .iter()
             .find(|route| route["id"] == json::text(&group["route_id"]))?;
         let reached = chains.get(text(&route["escalation_chain_id"])).and_then(Option::as_ref).map_or(
@@ -331,11 +348,11 @@ fn past_alerts(
         let body = if has_templates {
             payload.clone()
         } else {
-            let events = pd_sources::as_grafana_oncall(text(&it["type"]), payload)?.events;
+            let events = pd_sources::as_grafana_oncall(text(&integration["type"]), payload)?.events;
             serde_json::from_slice(&events.first()?.encode()).ok()?
         };
         let title = json::text(&group["title"]).trim().to_owned();
         Some(PastAlert { service: name.to_owned(), integration: name.to_owned(), title, at, body, reached })
     };
-    out.alerts.extend(alert_groups(account, it).filter_map(past));
+    out.alerts.extend(alert_groups(account, integration).filter_map(past));
 }

@@ -1,4 +1,5 @@
-//! Imports of a made-up account. Its answers, and all that is called "there", were recorded from Grafana OnCall's engine.
+//! Tests importing a fictional account. The API responses and all expected Grafana OnCall behavior were recorded
+//! from the real engine.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeMap;
@@ -31,11 +32,11 @@ fn first<'a>(lists: &'a mut Lists, name: &str) -> &'a mut Value {
 }
 
 fn service<'a>(account: &'a TranslatedAccount, name: &str) -> &'a Service {
-    account.configuration.services.iter().flatten().find(|it| it.name == name).unwrap()
+    account.configuration.services.iter().flatten().find(|service| service.name == name).unwrap()
 }
 
 fn schedule<'a>(account: &'a TranslatedAccount, name: &str) -> &'a Schedule {
-    account.configuration.schedules.iter().flatten().find(|it| it.name == name).unwrap()
+    account.configuration.schedules.iter().flatten().find(|schedule| schedule.name == name).unwrap()
 }
 
 fn is_listed(account: &TranslatedAccount, why: &str, name: &str) -> bool {
@@ -43,13 +44,13 @@ fn is_listed(account: &TranslatedAccount, why: &str, name: &str) -> bool {
 }
 
 #[test]
-fn layers_and_overrides_give_the_shifts_that_were_read() {
+fn layers_and_overrides_reproduce_fetched_shifts() {
     let mut account = import(recorded(), None);
     let before = account.clone();
     let rehearsal = Rehearsal::settle(&mut account, now()).unwrap();
     assert_eq!(account, before, "nothing has to be mended");
     let differences = rehearsal.shifts(&account).concat();
-    assert_eq!(differences.iter().find(|it| it.time.start < account.shifts_until), None);
+    assert_eq!(differences.iter().find(|difference| difference.time.start < account.shifts_until), None);
     for name in ["viewer above", "viewer in a group", "swap of a swap", "edited daily 1"] {
         assert!(!schedule(&account, name).layers.is_empty(), "{name}");
     }
@@ -57,10 +58,12 @@ fn layers_and_overrides_give_the_shifts_that_were_read() {
 }
 
 #[test]
-fn what_lies_beyond_the_shifts_that_were_read_is_kept() {
+fn overrides_and_end_dates_beyond_fetched_shifts_are_kept() {
     let account = import(recorded(), None);
     let starts = |name| {
-        Vec::from_iter(account.overrides.iter().filter(|it| it.schedule == name).map(|it| &it.start[..10]))
+        Vec::from_iter(
+            account.overrides.iter().filter(|entry| entry.schedule == name).map(|entry| &entry.start[..10]),
+        )
     };
     assert_eq!(starts("web overrides on api"), ["2027-01-05", "2027-04-05", "2027-07-14", "2028-01-30"]);
     assert_eq!(starts("web overrides switched off"), [""; 0]);
@@ -70,16 +73,19 @@ fn what_lies_beyond_the_shifts_that_were_read_is_kept() {
     assert_eq!(end("web until"), Some("2027-05-10T09:00:00Z"));
 }
 
-/// Imports a chain such as `bob!, wait 5, turns di cy`, where `!` is important.
+/// Imports a chain such as `bob!, wait 5, turns di cy`, where `!` marks an important step.
 fn chain(steps: &str, has_database: bool) -> TranslatedAccount {
-    let (mut lists, mut database, mut shown) = (recorded(), Database::default(), Vec::new());
+    let mut lists = recorded();
+    let mut database = Database::default();
+    let mut api_steps = Vec::new();
     let chain = lists["escalation_chains"][0]["id"].as_str().unwrap().to_owned();
     let id = |name: &&str| {
         let user = lists["users"].iter().find(|user| user["username"] == *name).unwrap();
         user["id"].as_str().unwrap().to_owned()
     };
     for (position, step) in (0..).zip(steps.split(", ")) {
-        let (important, words) = (step.ends_with('!'), Vec::from_iter(step.trim_end_matches('!').split(' ')));
+        let important = step.ends_with('!');
+        let words = Vec::from_iter(step.trim_end_matches('!').split(' '));
         let ids = |names: &[&str]| Vec::from_iter(names.iter().map(id));
         let mut step = match words.as_slice() {
             ["wait"] => json!({"type": "wait"}),
@@ -99,23 +105,25 @@ fn chain(steps: &str, has_database: bool) -> TranslatedAccount {
             }
         };
         (step["position"], step["escalation_chain_id"]) = (json!(position), json!(chain));
-        shown.push(step);
+        api_steps.push(step);
     }
-    lists.insert("escalation_policies", shown);
+    lists.insert("escalation_policies", api_steps);
     import(lists, has_database.then_some(&database))
 }
 
-/// Who is paged after how many minutes, and when it is resolved.
+/// Summarizes who is paged after how many minutes, and when the incident is auto-resolved.
 fn timeline(account: &TranslatedAccount) -> String {
     let service = service(account, "receiver / route 1");
     let mut policies = account.configuration.escalation_policies.iter().flatten();
-    let policy = policies.find(|it| it.name == service.escalation_policy).unwrap();
+    let policy = policies.find(|policy| policy.name == service.escalation_policy).unwrap();
     let minutes = |length: &DurationValue| seconds(length) / 60;
-    let (mut at, mut words) = (service.auto_pause.as_ref().map_or(0, minutes), Vec::new());
+    let mut at = service.auto_pause.as_ref().map_or(0, minutes);
+    let mut words = Vec::new();
     for round in 0..=usize::from(policy.num_loops) {
         for level in &policy.levels {
-            let all =
-                Vec::from_iter(level.targets.iter().filter_map(|it| it.user.as_deref()?.split('@').next()));
+            let all = Vec::from_iter(
+                level.targets.iter().filter_map(|target| target.user.as_deref()?.split('@').next()),
+            );
             let paged = if level.round_robin { all[round % all.len()].to_owned() } else { all.join("+") };
             words.push(format!("{paged}@{at}"));
             at += minutes(&level.delay);
@@ -126,8 +134,8 @@ fn timeline(account: &TranslatedAccount) -> String {
 }
 
 #[test]
-fn chains_page_as_there() {
-    for (steps, there) in [
+fn chains_page_on_same_timeline_as_grafana_oncall() {
+    for (steps, expected) in [
         ("bob!, wait 5, turns di cy!", "bob@0 cy@5"),
         ("turns di cy!, wait 10, bob!", "cy@0 bob@10"),
         ("bob!, wait, cy!", "bob@0 cy@5"),
@@ -141,13 +149,13 @@ fn chains_page_as_there() {
         ("wait 5, bob!, wait 10, resolve", "bob@5 resolved@15"),
         ("bob!, wait 5, repeat, resolve", "bob@0 bob@5 bob@10 bob@15 bob@20 bob@25 resolved@30"),
     ] {
-        assert_eq!(timeline(&chain(steps, true)), there, "{steps}");
+        assert_eq!(timeline(&chain(steps, true)), expected, "{steps}");
     }
 }
 
 #[test]
-fn a_chain_that_is_not_known_in_full_makes_no_silence() {
-    for (steps, has_database, here, why) in [
+fn partially_known_chain_never_delays_or_auto_resolves() {
+    for (steps, has_database, expected, why) in [
         ("bob!, wait 5, turns di cy!", false, "bob@0", "appear to have important round-robin steps"),
         ("turns di cy!, wait 10, bob!", false, "bob@0", "delays and auto-close"),
         ("bob!, turns di cy!, wait 5, resolve", false, "bob@0", "delays and auto-close"),
@@ -156,7 +164,7 @@ fn a_chain_that_is_not_known_in_full_makes_no_silence() {
         ("vic!, wait 5, bob!", true, "vic@0 bob@5", "viewers"),
     ] {
         let account = chain(steps, has_database);
-        assert_eq!(timeline(&account), here, "{steps}");
+        assert_eq!(timeline(&account), expected, "{steps}");
         assert!(is_listed(&account, why, "bob!"), "{steps}: {:#?}", account.skipped);
     }
     let warns = |has_database| {
@@ -165,7 +173,7 @@ fn a_chain_that_is_not_known_in_full_makes_no_silence() {
     assert_eq!((warns(false), warns(true)), (true, false));
 }
 
-/// With `1` for each of five bodies that the route took there.
+/// Route conditions, each with one digit per test body: `1` if the route matched that body in Grafana OnCall.
 const ROUTES: [(&str, &str); 38] = [
     ("db", "10101"),
     (".*critical.*", "10001"),
@@ -216,7 +224,7 @@ fn condition(term: &str) -> Option<String> {
 }
 
 #[test]
-fn routes_take_the_bodies_that_they_took_there() {
+fn routes_match_same_bodies_as_grafana_oncall() {
     let bodies = [
         json!({"severity": "critical", "team": "db", "labels": {"env": "prod", "team": "db"}, "n": 5, "message": "Disk isn't fine", "paging": true}),
         json!({"severity": "warning", "labels": {"env": "test"}, "n": 1, "message": "Disk full", "paging": false}),
@@ -224,17 +232,17 @@ fn routes_take_the_bodies_that_they_took_there() {
         json!({"team": "web", "message": null, "labels": {}, "flag": "OK"}),
         json!({"note": "said \"severity\": \"critical\"", "host": "db-1.example.org"}),
     ];
-    for (term, there) in ROUTES {
+    for (term, expected) in ROUTES {
         let condition = Condition::new(&condition(term).unwrap_or_else(|| panic!("{term}")));
         assert_eq!(condition.error(), None, "{condition:?}");
         let holds = |body| condition.holds(&Fields::default().with_event(body)) == Ok(true);
-        let here = String::from_iter(bodies.iter().map(|body| if holds(body) { '1' } else { '0' }));
-        assert_eq!(here, there, "{term}: {condition:?}");
+        let actual = String::from_iter(bodies.iter().map(|body| if holds(body) { '1' } else { '0' }));
+        assert_eq!(actual, expected, "{term}: {condition:?}");
     }
 }
 
 #[test]
-fn what_might_mean_something_else_here_is_no_condition() {
+fn conditions_that_might_behave_differently_are_not_translated() {
     let deep = format!("{{{{ {}", "(".repeat(100_000));
     for term in [
         "null",
@@ -256,7 +264,7 @@ fn what_might_mean_something_else_here_is_no_condition() {
 }
 
 #[test]
-fn past_alerts_reach_whom_they_reached_there() {
+fn past_alerts_reach_same_targets_or_are_reported_misrouted() {
     let mut account = import(recorded(), None);
     let rehearsal = Rehearsal::settle(&mut account, now()).unwrap();
     let paged = account.alerts.iter().filter(|alert| alert.reached != Reached::Nobody);
@@ -268,14 +276,15 @@ fn past_alerts_reach_whom_they_reached_there() {
     route.unwrap()["routing_regex"] = json!(r"team-\w+");
     let mut account = import(lists, None);
     let misrouted = routing::misrouted(&Rehearsal::settle(&mut account, now()).unwrap(), &account.alerts);
-    let kinds =
-        Vec::from_iter(misrouted.iter().map(|it| (it.count, it.in_source.as_str(), it.in_pd.as_str())));
-    let spare = "policy `Not routed` with high urgency";
-    assert_eq!(kinds, [(3, "policy `bob!` with high urgency", spare), (1, "nobody", spare)]);
+    let kinds = Vec::from_iter(
+        misrouted.iter().map(|group| (group.count, group.in_source.as_str(), group.in_pd.as_str())),
+    );
+    let fallback = "policy `Not routed` with high urgency";
+    assert_eq!(kinds, [(3, "policy `bob!` with high urgency", fallback), (1, "nobody", fallback)]);
 }
 
 #[test]
-fn each_route_has_alerts_of_its_own() {
+fn alerts_are_deduplicated_separately_per_route() {
     let mut account = import(recorded(), None);
     let rehearsal = Rehearsal::settle(&mut account, now()).unwrap();
     let key = |team: &str| {
@@ -290,7 +299,7 @@ fn each_route_has_alerts_of_its_own() {
 }
 
 #[test]
-fn own_templates_are_carried_over_or_merge_and_resolve_nothing() {
+fn custom_templates_are_translated_or_fall_back_safely() {
     let read = |templates: Value| {
         let mut lists = recorded();
         let integration = first(&mut lists, "integrations");
@@ -330,7 +339,7 @@ fn own_templates_are_carried_over_or_merge_and_resolve_nothing() {
 }
 
 #[test]
-fn a_field_that_was_never_heard_of_is_listed_and_makes_no_silence() {
+fn unknown_field_is_reported_and_disables_suppression() {
     let unknown = |account: &TranslatedAccount| {
         account.skipped.iter().filter(|line| line.contains("unsupported field `")).count()
     };
@@ -339,7 +348,7 @@ fn a_field_that_was_never_heard_of_is_listed_and_makes_no_silence() {
     assert!(service(&account, "receiver").event_rules.as_ref().is_some_and(|rules| rules[0].suppress));
     for name in recorded().into_keys().filter(|name| *name != "alert_groups") {
         let mut lists = recorded();
-        lists.get_mut(name).unwrap().iter_mut().for_each(|it| it["novel"] = json!("yes"));
+        lists.get_mut(name).unwrap().iter_mut().for_each(|object| object["novel"] = json!("yes"));
         let account = import(lists, None);
         assert_eq!(unknown(&account), 1, "{name}: {:#?}", account.skipped);
         let is_silent = service(&account, "receiver").event_rules.is_some();

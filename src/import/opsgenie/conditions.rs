@@ -1,4 +1,5 @@
-//! Reads the filters of rules and policies, and writes conditions of event rules. Opsgenie ignores letter case.
+//! Parses the filters of Opsgenie rules and policies, and generates event rule conditions. Opsgenie's comparisons
+//! are case-insensitive.
 
 use pd_sources::opsgenie::detail_name;
 
@@ -8,7 +9,7 @@ use crate::json::literal;
 pub(super) const PRIORITIES: [&str; 5] = ["P1", "P2", "P3", "P4", "P5"];
 pub(super) const DEFAULT_PRIORITY: &str = "P3";
 pub(super) const UNKNOWN: &str = "regular expressions or other unsupported conditions";
-/// The texts of an alert: their names there, and in event rules.
+/// An alert's text fields, as pairs of the Opsgenie name and the name used in event rules.
 pub(super) const TEXT_FIELDS: [(&str, &str); 5] = [
     ("message", "summary"),
     ("alias", "dedup_key"),
@@ -19,21 +20,21 @@ pub(super) const TEXT_FIELDS: [(&str, &str); 5] = [
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Filter {
-    /// Whether one check suffices.
+    /// Whether the filter matches if any check passes, rather than all of them.
     pub(super) is_any: bool,
-    /// Each with the result that it must have.
+    /// Each check with its required result, which is `false` for a negated check.
     pub(super) checks: Vec<(Check, bool)>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum Check {
-    /// It is one of these.
+    /// The alert's priority is one of these.
     Priority(Vec<&'static str>),
-    /// In lower case.
+    /// The alert has this tag, which is lowercase.
     Tag(String),
     NoTags,
     HasDetail(String),
-    /// The text is in lower case.
+    /// Compares a part of the alert with a lowercase string.
     Text(Part, Comparison, String),
 }
 
@@ -41,7 +42,7 @@ pub(super) enum Check {
 pub(super) enum Part {
     Priority,
     Tags,
-    /// By its name in event rules.
+    /// A text field, identified by the name used in event rules.
     Text(&'static str),
     Detail(String),
 }
@@ -54,31 +55,35 @@ pub(super) enum Comparison {
     EndsWith,
 }
 
-/// The filter of a rule, which has it in this field. The error is what conditions here do not have.
+/// Parses the filter in `rule[field]`. The error names the feature that `pd` conditions do not support.
 pub(super) fn filter(rule: &Field, field: &str) -> Result<Filter, &'static str> {
-    let (given, hours) = (&rule[field], [&rule["timeRestriction"], &rule["timeRestrictions"]]);
+    let criteria = &rule[field];
+    let hours = [&rule["timeRestriction"], &rule["timeRestrictions"]];
     let kinds =
         [("match-all", None), ("match-any-condition", Some(true)), ("match-all-conditions", Some(false))];
-    let read = match given["type"].one_of(&kinds).or_else(|| given["conditionMatchType"].one_of(&kinds)) {
-        _ if hours.iter().any(|hours| !hours.is_default()) => Err("time restrictions"),
-        Some(Some(is_any)) => {
-            let checks: Option<Vec<_>> =
-                items(&given["conditions"]).map(|it| Some((check(it)?, it["not"] != true))).collect();
-            let checks = checks.filter(|checks| !checks.is_empty() && given.is_understood());
-            checks.map(|checks| Filter { is_any, checks }).ok_or(UNKNOWN)
-        }
-        Some(None) => Ok(Filter::default()),
-        None if given.is_default() => Ok(Filter::default()),
-        None => Err(UNKNOWN),
-    };
-    hours.into_iter().chain([given]).for_each(Field::mark_all_read);
-    read
+    let parsed =
+        match criteria["type"].one_of(&kinds).or_else(|| criteria["conditionMatchType"].one_of(&kinds)) {
+            _ if hours.iter().any(|hours| !hours.is_default()) => Err("time restrictions"),
+            Some(Some(is_any)) => {
+                let checks: Option<Vec<_>> = items(&criteria["conditions"])
+                    .map(|condition| Some((check(condition)?, condition["not"] != true)))
+                    .collect();
+                let checks = checks.filter(|checks| !checks.is_empty() && criteria.is_understood());
+                checks.map(|checks| Filter { is_any, checks }).ok_or(UNKNOWN)
+            }
+            Some(None) => Ok(Filter::default()),
+            None if criteria.is_default() => Ok(Filter::default()),
+            None => Err(UNKNOWN),
+        };
+    hours.into_iter().chain([criteria]).for_each(Field::mark_all_read);
+    parsed
 }
 
 fn check(condition: &Field) -> Option<Check> {
-    let (expected, operation) = (text(&condition["expectedValue"]), text(&condition["operation"]));
+    let expected = text(&condition["expectedValue"]);
+    let operation = text(&condition["operation"]);
     Some(match (text(&condition["field"]), operation) {
-        // A tag is searched in the text of the list, where these would be written otherwise.
+        // Tags are matched against the stringified tag list, where these characters would be escaped.
         ("tags", "contains") if expected.contains(|c: char| "\"'\\".contains(c) || c.is_control()) => {
             return None;
         }
@@ -86,12 +91,12 @@ fn check(condition: &Field) -> Option<Check> {
         ("tags", "is-empty") => Check::NoTags,
         ("extra-properties" | "details", "contains-key") => Check::HasDetail(expected.to_owned()),
         ("priority", _) => {
-            let at = PRIORITIES.iter().position(|priority| priority.eq_ignore_ascii_case(expected))?;
+            let index = PRIORITIES.iter().position(|priority| priority.eq_ignore_ascii_case(expected))?;
             Check::Priority(match operation {
-                "equals" => vec![PRIORITIES[at]],
-                // P1 is the greatest.
-                "greater-than" => PRIORITIES[..at].to_vec(),
-                "less-than" => PRIORITIES[at + 1..].to_vec(),
+                "equals" => vec![PRIORITIES[index]],
+                // P1 is the highest priority.
+                "greater-than" => PRIORITIES[..index].to_vec(),
+                "less-than" => PRIORITIES[index + 1..].to_vec(),
                 _ => return None,
             })
         }
@@ -114,9 +119,10 @@ fn check(condition: &Field) -> Option<Check> {
 }
 
 impl Check {
-    /// Of an alert as its sender sent it.
+    /// Returns the condition that applies this check to the alert as its source sent it.
     pub(super) fn test(&self) -> Test {
-        let list = |all: Vec<&str>| Vec::from_iter(all.iter().map(|it| format!("'{it}'"))).join(", ");
+        let list =
+            |values: Vec<&str>| Vec::from_iter(values.iter().map(|value| format!("'{value}'"))).join(", ");
         Test::of(match self {
             Self::Priority(priorities) if priorities.is_empty() => return Test::NEVER,
             // An alert without a valid priority has the default.
@@ -127,7 +133,7 @@ impl Check {
             Self::Priority(priorities) => {
                 format!("custom_details.priority in [{}]", list(priorities.clone()))
             }
-            // Only the list's text can be put in lower case.
+            // The list cannot be lowercased directly, so search its string form.
             Self::Tag(tag) => format!("\"'{tag}'\" in custom_details.tags|string|lower"),
             Self::NoTags => "custom_details.tags is undefined".to_owned(),
             Self::HasDetail(name) => format!("{} in custom_details", literal(&detail_name(name))),
@@ -137,7 +143,8 @@ impl Check {
                     Part::Text(field) => (*field).to_owned(),
                     Part::Priority | Part::Tags => return Test::UNKNOWN,
                 };
-                let (field, expected) = (format!("{field}|default('')|lower"), literal(expected));
+                let field = format!("{field}|default('')|lower");
+                let expected = literal(expected);
                 match comparison {
                     Comparison::Equals => format!("{field} == {expected}"),
                     Comparison::Contains => format!("{expected} in {field}"),
@@ -161,18 +168,18 @@ impl Comparison {
     }
 }
 
-/// A condition of an event rule, as short as what is known makes it.
+/// An event rule condition, simplified wherever an operand is known to be constant.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Test {
     form: Form,
-    /// Otherwise it depends on something that is left out, and is only a guess.
+    /// Whether the condition is exact. If not, it depends on something that was not imported and is only a guess.
     pub(super) is_certain: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Form {
     Constant(bool),
-    /// Its outermost operator is no `or`.
+    /// An expression whose outermost operator is not `or`.
     All(String),
     Any(String),
 }
@@ -190,7 +197,7 @@ impl Test {
         Self::of(format!("integration == {}", literal(name)))
     }
 
-    /// `None`: it never holds.
+    /// Returns the condition as an expression, or `None` if it is never true.
     pub(super) fn text(&self) -> Option<String> {
         match &self.form {
             Form::Constant(holds) => holds.then(|| "true".to_owned()),
@@ -218,7 +225,8 @@ impl Test {
         self.joined(other, &Self::ALWAYS, |(left, _), (right, _)| Form::Any(format!("{left} or {right}")))
     }
 
-    /// `decisive` on one side is the result, whatever the other is. `join` gets each text, and whether it is an `or`.
+    /// Combines two conditions. If either is `decisive`, that is the result regardless of the other. `join`
+    /// receives each operand's text and whether its outermost operator is `or`.
     fn joined(
         &self,
         other: &Self,

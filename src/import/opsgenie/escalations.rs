@@ -1,4 +1,4 @@
-//! Translates escalations, and whomever else an alert can be routed to, to policies.
+//! Translates escalations, and the other recipients that an alert can be routed to, into escalation policies.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::builder::{Builder, Step};
 use crate::field::{Field, id, items, non_blank, number, text, time};
 use crate::layers::Part;
 
-/// How deep teams, escalations and schedules are followed through each other.
+/// Maximum depth when following references between teams, escalations and schedules.
 pub(super) const DEPTH_MAX: usize = 4;
 const REPEATS_MAX: u8 = 9;
 /// The shortest wait before a repeat, in seconds.
@@ -21,53 +21,54 @@ const WAIT_MIN: u64 = 60;
 
 pub(super) struct Escalations<'a> {
     account: &'a Field,
-    /// Services without names, by the id of the escalation, schedule or user that they page.
+    /// Unnamed services, keyed by the ID of the escalation, schedule or user that they page.
     services: BTreeMap<String, Option<Service>>,
-    /// Who stands in for a user, by that user's id.
+    /// The shifts in which another user covers for a user, keyed by the forwarding user's ID.
     forwardings: BTreeMap<String, Vec<Shift>>,
-    /// The schedules that were made of these, by the same ids.
+    /// The names of the schedules created for `forwardings`, keyed by the same user IDs.
     forwarding_schedules: BTreeMap<String, String>,
 }
 
 impl<'a> Escalations<'a> {
     pub(super) fn new(out: &mut Builder, account: &'a Field) -> Self {
         let forwardings = forwardings(out, account);
-        let mut all =
+        let mut escalations =
             Self { account, services: BTreeMap::new(), forwardings, forwarding_schedules: BTreeMap::new() };
         for escalation in items(&account["escalations"]) {
-            let service = all.escalation(out, escalation);
-            all.services.insert(id(escalation), service);
+            let service = escalations.escalation(out, escalation);
+            escalations.services.insert(id(escalation), service);
         }
-        all
+        escalations
     }
 
-    /// `None`: the source pages nobody.
-    pub(super) fn paging(&mut self, out: &mut Builder, whom: &Field) -> Option<Service> {
-        if whom["type"] == "none" {
+    /// Returns an unnamed service that pages the recipient, or `None` if Opsgenie pages no one.
+    pub(super) fn paging(&mut self, out: &mut Builder, recipient: &Field) -> Option<Service> {
+        if recipient["type"] == "none" {
             return None;
         }
-        whom["type"].one_of(&[("escalation", ()), ("schedule", ()), ("user", ())]);
-        if !self.services.contains_key(&id(whom)) {
-            let targets = self.targets(out, whom);
+        recipient["type"].one_of(&[("escalation", ()), ("schedule", ()), ("user", ())]);
+        if !self.services.contains_key(&id(recipient)) {
+            let targets = self.targets(out, recipient);
             let first = targets.first().and_then(|target| target.schedule.clone().or(target.user.clone()));
-            let name = first.or_else(|| non_blank(&whom["name"])).unwrap_or_else(|| id(whom));
+            let name = first.or_else(|| non_blank(&recipient["name"])).unwrap_or_else(|| id(recipient));
             let steps = vec![Step { after: 0, targets, round_robin: false }];
-            self.services.insert(id(whom), out.policy(Policy { name, ..Policy::default() }, steps, 0));
+            self.services.insert(id(recipient), out.policy(Policy { name, ..Policy::default() }, steps, 0));
         }
-        Some(self.services.get(&id(whom)).cloned().flatten().unwrap_or_else(|| out.fallback_service()))
+        Some(self.services.get(&id(recipient)).cloned().flatten().unwrap_or_else(|| out.fallback_service()))
     }
 
-    /// Of a schedule or a user. A user who forwards is paged by a schedule of their own, whose overrides do that.
-    fn targets(&mut self, out: &mut Builder, whom: &Field) -> Vec<Target> {
-        if whom["type"] == "schedule" {
-            return out.schedule_targets(&id(whom));
+    /// Returns the targets for a schedule or a user. A user with forwarding rules is paged through a dedicated
+    /// schedule whose overrides implement the forwarding.
+    fn targets(&mut self, out: &mut Builder, recipient: &Field) -> Vec<Target> {
+        if recipient["type"] == "schedule" {
+            return out.schedule_targets(&id(recipient));
         }
         let (Some(shifts), Some(email)) =
-            (self.forwardings.get(&id(whom)), out.emails.get(&id(whom)).cloned())
+            (self.forwardings.get(&id(recipient)), out.emails.get(&id(recipient)).cloned())
         else {
-            return out.user_targets([text(&whom["id"])]);
+            return out.user_targets([text(&recipient["id"])]);
         };
-        let name = self.forwarding_schedules.entry(id(whom)).or_insert_with(|| {
+        let name = self.forwarding_schedules.entry(id(recipient)).or_insert_with(|| {
             let name = out.unique_name(Kind::Schedule, &email);
             let rotation_start = "2020-01-06T00:00:00Z".to_owned();
             let layer = Layer {
@@ -85,10 +86,12 @@ impl<'a> Escalations<'a> {
     }
 
     fn escalation(&mut self, out: &mut Builder, escalation: &Field) -> Option<Service> {
-        let (name, repeat) = (text(&escalation["name"]), &escalation["repeat"]);
-        let (steps, count) = (self.steps(out, name, escalation, 0), number(&repeat["count"]));
-        let others = ["closeAlertAfterAll", "resetRecipientStates"].map(|switch| repeat[switch] == true);
-        if others.contains(&true) || count > u64::from(REPEATS_MAX) {
+        let name = text(&escalation["name"]);
+        let repeat = &escalation["repeat"];
+        let steps = self.steps(out, name, escalation, 0);
+        let count = number(&repeat["count"]);
+        let unsupported = ["closeAlertAfterAll", "resetRecipientStates"].map(|switch| repeat[switch] == true);
+        if unsupported.contains(&true) || count > u64::from(REPEATS_MAX) {
             out.skip(
                 name,
                 "escalations that repeat more than 9 times, repeat after an acknowledgment, or close \
@@ -102,30 +105,35 @@ impl<'a> Escalations<'a> {
             teams: out.team_names(&id(&escalation["ownerTeam"])),
             ..Policy::default()
         };
-        // A repeat begins with the delay of the first rule, which here comes only once.
+        // In Opsgenie, every repeat starts with the first rule's delay. `pd` applies that delay only once, so it is
+        // added to the wait.
         let first = steps.iter().map(|step| step.after).min().unwrap_or_default();
         let wait = number(&repeat["waitInterval"]).saturating_mul(60).saturating_add(first).max(WAIT_MIN);
         out.policy(head, steps, if count > 0 { wait } else { 0 })
     }
 
-    /// Its delays count from its start, not from the rule before.
+    /// Returns an escalation's steps. Delays are measured from the start of the escalation, not from the previous
+    /// rule.
     fn steps(&mut self, out: &mut Builder, name: &str, escalation: &Field, depth: usize) -> Vec<Step> {
-        let (account, mut steps) = (self.account, Vec::new());
+        let account = self.account;
+        let mut steps = Vec::new();
         for rule in items(&escalation["rules"]) {
-            let (whom, how, after) = (&rule["recipient"], &rule["notifyType"], delay(&rule["delay"]));
+            let recipient = &rule["recipient"];
+            let notify_type = &rule["notifyType"];
+            let after = delay(&rule["delay"]);
             if rule["condition"] != "if-not-acked" && rule["condition"] == "if-not-closed" {
                 out.skip(name, "escalation after an acknowledgment");
             }
-            whom["type"].one_of(&[("team", ()), ("schedule", ()), ("user", ())]);
-            let is_default = how == "default" || how.is_default();
-            if how == "next" || how == "previous" {
+            recipient["type"].one_of(&[("team", ()), ("schedule", ()), ("user", ())]);
+            let is_default = notify_type == "default" || notify_type.is_default();
+            if notify_type == "next" || notify_type == "previous" {
                 out.skip(
                     name,
                     "paging the next or previous user in a schedule (pd pages the current on-call user)",
                 );
             }
-            let targets = match find(&account["teams"], whom).filter(|_| whom["type"] == "team") {
-                None => self.targets(out, whom),
+            let targets = match find(&account["teams"], recipient).filter(|_| recipient["type"] == "team") {
+                None => self.targets(out, recipient),
                 Some(team) if is_default => {
                     out.skip(
                         name,
@@ -144,29 +152,33 @@ impl<'a> Escalations<'a> {
                 }
                 Some(team) => {
                     out.skip(name, "escalation to a team's members (pd pages its current members)");
-                    members(team, how).into_iter().flat_map(|user| self.targets(out, user)).collect()
+                    members(team, notify_type).into_iter().flat_map(|user| self.targets(out, user)).collect()
                 }
             };
-            steps.push(Step { after, targets, round_robin: how == "random" });
+            steps.push(Step { after, targets, round_robin: notify_type == "random" });
         }
         steps
     }
 }
 
-/// The users of a team that a rule of an escalation means by `how`.
-pub(super) fn members<'a>(team: &'a Field, how: &Field) -> Vec<&'a Field> {
-    let wants_admins = how.one_of(&[("admins", Some(true)), ("users", Some(false)), ("all", None)]).flatten();
-    let is_meant = |member: &&Field| wants_admins.is_none_or(|admins| (member["role"] == "admin") == admins);
-    items(&team["members"]).filter(is_meant).map(|member| &member["user"]).collect()
+/// Returns the team members that an escalation rule's `notifyType` selects.
+pub(super) fn members<'a>(team: &'a Field, notify_type: &Field) -> Vec<&'a Field> {
+    let wants_admins =
+        notify_type.one_of(&[("admins", Some(true)), ("users", Some(false)), ("all", None)]).flatten();
+    let is_selected =
+        |member: &&Field| wants_admins.is_none_or(|admins| (member["role"] == "admin") == admins);
+    items(&team["members"]).filter(is_selected).map(|member| &member["user"]).collect()
 }
 
-/// Schedules have them from their timelines, as far as these go.
+/// Converts forwarding rules to shifts, keyed by the forwarding user's ID. Schedules get their forwardings from
+/// their timelines instead, for as long as those extend.
 fn forwardings(out: &mut Builder, account: &Field) -> BTreeMap<String, Vec<Shift>> {
-    let mut all = BTreeMap::<_, Vec<_>>::new();
+    let mut shifts_by_user = BTreeMap::<_, Vec<_>>::new();
     let span = |rule: &Field| Some((time(&rule["startDate"])?, time(&rule["endDate"])?));
     for rule in items(&account["forwardings"]) {
         rule.ignore(&["alias"]);
-        let (from, now) = (text(&rule["fromUser"]["username"]), out.now);
+        let from = text(&rule["fromUser"]["username"]);
+        let now = out.now;
         let (Some((start, end)), Some(user)) = (span(rule), out.emails.get(&id(&rule["toUser"])).cloned())
         else {
             out.skip(from, "forwarding rules with no end date, or to a user who was not imported");
@@ -186,12 +198,12 @@ fn forwardings(out: &mut Builder, account: &Field) -> BTreeMap<String, Vec<Shift
                 &format!("forwarding of shifts after {until} (add overrides, or import again before then)"),
             );
         }
-        let mut further =
+        let mut chained =
             items(&account["forwardings"]).filter(|next| id(&next["fromUser"]) == id(&rule["toUser"]));
-        if further.any(|next| span(next).is_some_and(|next| next.0 < end && start < next.1)) {
+        if chained.any(|next| span(next).is_some_and(|next| next.0 < end && start < next.1)) {
             out.skip(from, "forwarding to a user who also forwards (policies page that user)");
         }
-        all.entry(id(&rule["fromUser"])).or_default().push(Shift { start, end, user });
+        shifts_by_user.entry(id(&rule["fromUser"])).or_default().push(Shift { start, end, user });
     }
-    all
+    shifts_by_user
 }

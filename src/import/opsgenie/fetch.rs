@@ -1,4 +1,5 @@
-//! Reads everything that can be imported, one request at a time: Opsgenie limits requests for the whole account.
+//! Fetches everything that can be imported. Requests are sent one at a time, because Opsgenie's rate limit applies
+//! to the whole account.
 
 use std::collections::BTreeSet;
 
@@ -13,31 +14,32 @@ use crate::routing::{ALERTS_LOOKBACK, ALERTS_MAX};
 
 const PAGE_SIZE: usize = 100;
 const LIST_MAX: usize = 50_000;
-/// A timeline begins with its month, so this gives at least four more.
+/// A timeline starts at the beginning of the current month, so this covers at least four months ahead.
 const TIMELINE_MONTHS: &str = "5";
 
-/// An account as the API returned it, with a field for each list, and `refused` for what the key may not read. The parts
-/// that need requests of their own are within their objects.
+/// An account as the API returned it. It has a field for each list, and a `refused` field that names the resources
+/// the API key may not read. Details that require separate requests are nested in their parent objects.
 #[derive(Debug)]
 pub struct Account(pub(super) Field);
 
-/// `progress` gets what is being read, how much of it is done, and the total.
+/// Fetches the account. `progress` is called with the resource being read, the number of items done, and the total.
 ///
 /// # Errors
-/// As the API answered. Rate limits are waited out within the client's timeouts.
+/// Returns an error if an API request fails. Rate-limited requests are retried within the client's timeouts.
 pub async fn fetch(
     client: &Client,
     now: Timestamp,
     progress: impl Fn(&'static str, u64, u64),
 ) -> Result<Account, Error> {
-    let (api, mut denied) = (Api(client), DeniedResources::default());
+    let api = Api(client);
+    let mut denied = DeniedResources::default();
     let [mut users, mut teams, mut schedules, mut integrations] = [const { Vec::new() }; 4];
     let progress = &progress;
-    let counted = |what, all: Vec<Value>| {
+    let counted = |resource, all: Vec<Value>| {
         let total = all.len() as u64;
-        (0..).zip(all).map(move |(done, it)| {
-            progress(what, done, total);
-            it
+        (0..).zip(all).map(move |(done, object)| {
+            progress(resource, done, total);
+            object
         })
     };
     for mut user in counted("users", api.users().await?) {
@@ -46,21 +48,21 @@ pub async fn fetch(
         let path = format!("{path}/notification-rules");
         let rules = api.part(&path).await?;
         let (pages, others): (Vec<_>, Vec<_>) = items(&rules)
-            .filter(|it| it["enabled"] != false)
-            .partition(|it| it["actionType"] == "create-alert");
+            .filter(|rule| rule["enabled"] != false)
+            .partition(|rule| rule["actionType"] == "create-alert");
         user["rules"] = api.each(pages, |id| format!("{path}/{id}")).await?.into();
         user["otherRules"] = others.into_iter().cloned().collect();
         users.push(user);
     }
     for team in counted("teams", api.list("/v2/teams").await?) {
         let team = id(&team);
-        let mut whole @ Value::Object(_) = api.part(&format!("/v2/teams/{team}")).await? else { continue };
-        whole["routes"] = api.part(&format!("/v2/teams/{team}/routing-rules")).await?;
+        let mut details @ Value::Object(_) = api.part(&format!("/v2/teams/{team}")).await? else { continue };
+        details["routes"] = api.part(&format!("/v2/teams/{team}/routing-rules")).await?;
         for (field, kind) in [("policies", "notification"), ("alertPolicies", "alert")] {
-            whole[field] =
+            details[field] =
                 denied.optional("policies", api.policies(kind, &format!("?teamId={team}")).await)?;
         }
-        teams.push(whole);
+        teams.push(details);
     }
     for mut schedule in counted("schedules", api.list("/v2/schedules?expand=rotation").await?) {
         let path = format!("/v2/schedules/{}", id(&schedule));
@@ -73,15 +75,15 @@ pub async fn fetch(
             .await?;
         schedules.push(schedule);
     }
-    for mut it in counted("integrations", api.list("/v2/integrations").await?) {
-        // The details of a webhook have its secrets, and it brings no alerts.
-        if it["type"] != "Webhook" {
-            let path = format!("/v2/integrations/{}", id(&it));
-            it["details"] = denied.optional("integration details", api.part(&path).await)?;
-            it["actions"] =
+    for mut integration in counted("integrations", api.list("/v2/integrations").await?) {
+        // Skip webhooks: their details contain secrets, and they do not create alerts.
+        if integration["type"] != "Webhook" {
+            let path = format!("/v2/integrations/{}", id(&integration));
+            integration["details"] = denied.optional("integration details", api.part(&path).await)?;
+            integration["actions"] =
                 denied.optional("integration actions", api.part(&format!("{path}/actions")).await)?;
         }
-        integrations.push(it);
+        integrations.push(integration);
     }
     let windows = denied.optional("maintenance", api.list("/v1/maintenance?type=non-expired").await)?;
     let alerts = denied.optional("alerts", api.alerts(now, progress).await)?;
@@ -108,12 +110,12 @@ pub async fn fetch(
 struct DeniedResources(BTreeSet<&'static str>);
 
 impl DeniedResources {
-    fn optional<T: Default>(&mut self, what: &'static str, result: Result<T, Error>) -> Result<T, Error> {
+    fn optional<T: Default>(&mut self, resource: &'static str, result: Result<T, Error>) -> Result<T, Error> {
         match result {
-            // The account's plan has none.
+            // The account's plan does not include this feature.
             Err(Error::Rejected { status: 402, .. }) => Ok(T::default()),
             Err(Error::Auth { .. } | Error::Rejected { .. } | Error::NotFound { .. }) => {
-                self.0.insert(what);
+                self.0.insert(resource);
                 Ok(T::default())
             }
             other => other,
@@ -126,34 +128,35 @@ struct Api<'a>(&'a Client);
 impl Api<'_> {
     async fn list(&self, path: &str) -> Result<Vec<Value>, Error> {
         Ok(items(&self.0.send(&Request::get(path)).await?.field("data")?)
-            .filter(|it| it.is_object())
+            .filter(|item| item.is_object())
             .cloned()
             .collect())
     }
 
-    /// Null if it was deleted since its list was read. Some responses have no `data` around them.
+    /// Fetches one resource, or returns null if it was deleted after being listed. Some responses are not wrapped
+    /// in `data`.
     async fn part(&self, path: &str) -> Result<Value, Error> {
         match self.0.send(&Request::get(path)).await {
             Err(Error::NotFound { .. }) => Ok(Value::Null),
-            response => {
-                response?.json::<Value>().map(|mut it| it.get_mut("data").map(Value::take).unwrap_or(it))
-            }
+            response => response?
+                .json::<Value>()
+                .map(|mut body| body.get_mut("data").map(Value::take).unwrap_or(body)),
         }
     }
 
     async fn each(
         &self,
-        all: impl IntoIterator<Item = &Value>,
+        summaries: impl IntoIterator<Item = &Value>,
         path: impl Fn(&str) -> String,
     ) -> Result<Vec<Value>, Error> {
-        let mut whole = Vec::new();
-        for it in all {
-            whole.extend(Some(self.part(&path(&id(it))).await?).filter(Value::is_object));
+        let mut details = Vec::new();
+        for summary in summaries {
+            details.extend(Some(self.part(&path(&id(summary))).await?).filter(Value::is_object));
         }
-        Ok(whole)
+        Ok(details)
     }
 
-    /// Only the list has their order.
+    /// Fetches the enabled policies in order. Only the list response includes the order.
     async fn policies(&self, kind: &str, query: &str) -> Result<Value, Error> {
         let mut all = self.list(&format!("/v2/policies/{kind}{query}")).await?;
         all.retain(|policy| policy["enabled"] != false);
@@ -161,13 +164,15 @@ impl Api<'_> {
         Ok(self.each(&all, |id| format!("/v2/policies/{id}{query}")).await?.into())
     }
 
-    /// The latest that came by the Alert API, with their `recipients`. Of others the body is not known.
+    /// Fetches the most recent alerts that were created through the Alert API, with their `recipients`. The
+    /// original request body is unknown for other alerts.
     async fn alerts(
         &self,
         now: Timestamp,
         progress: impl Fn(&'static str, u64, u64),
     ) -> Result<Vec<Value>, Error> {
-        let (mut listed, since) = (Vec::new(), Some(now.minus(ALERTS_LOOKBACK)));
+        let mut listed = Vec::new();
+        let since = Some(now.minus(ALERTS_LOOKBACK));
         for offset in (0..ALERTS_MAX).step_by(PAGE_SIZE) {
             let mut page = self
                 .list(&format!("/v2/alerts?sort=createdAt&order=desc&limit={PAGE_SIZE}&offset={offset}"))
@@ -179,7 +184,7 @@ impl Api<'_> {
                 break;
             }
         }
-        // New alerts move the others from page to page.
+        // New alerts shift older ones to the next page, so an alert can be listed twice.
         let mut seen = BTreeSet::new();
         listed.retain(|alert| {
             API_TYPES.contains(&text(&alert["integration"]["type"])) && seen.insert(id(alert))
@@ -188,24 +193,24 @@ impl Api<'_> {
         for (done, alert) in (0..).zip(&listed) {
             progress("alerts", done, listed.len() as u64);
             let path = format!("/v2/alerts/{}", id(alert));
-            let mut whole @ Value::Object(_) = self.part(&path).await? else { continue };
-            whole["recipients"] = self.part(&format!("{path}/recipients")).await?;
-            all.push(whole);
+            let mut details @ Value::Object(_) = self.part(&path).await? else { continue };
+            details["recipients"] = self.part(&format!("{path}/recipients")).await?;
+            all.push(details);
         }
         Ok(all)
     }
 
-    /// Counts by itself: `next` is a URL, and the key goes to no other address than the one given.
+    /// Fetches all users. Computes each offset instead of following the `next` URL, so that the API key is sent
+    /// only to the configured address.
     async fn users(&self) -> Result<Vec<Value>, Error> {
         let mut all = Vec::new();
         loop {
-            let (before, page) = (
-                all.len(),
-                self.0
-                    .send(&Request::get(format!("/v2/users?limit={PAGE_SIZE}&offset={}", all.len())))
-                    .await?,
-            );
-            all.extend(items(&page.field("data")?).filter(|it| it.is_object()).cloned());
+            let before = all.len();
+            let page = self
+                .0
+                .send(&Request::get(format!("/v2/users?limit={PAGE_SIZE}&offset={}", all.len())))
+                .await?;
+            all.extend(items(&page.field("data")?).filter(|user| user.is_object()).cloned());
             if all.len() == before || page.json::<Value>()?["paging"]["next"].is_null() {
                 return Ok(all);
             }

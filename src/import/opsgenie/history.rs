@@ -1,4 +1,5 @@
-//! The latest alerts with those who were told of them, for the proof of routing.
+//! Collects recent alerts and the users who were notified of them, so that the imported routing can be checked
+//! against them.
 
 use serde_json::{Value, json};
 
@@ -7,7 +8,8 @@ use crate::builder::Builder;
 use crate::field::{Field, id, items, text, time};
 use crate::routing::{PastAlert, Reached};
 
-/// An alert is known only as its actions and policies have left it.
+/// Records the account's recent alerts. The API returns an alert only as it was after actions and policies modified
+/// it.
 pub(super) fn alerts(out: &mut Builder, account: &Field, places: &IntegrationNames) {
     for alert in items(&account["alerts"]) {
         let (Some((service, integration)), Some(at)) =
@@ -15,27 +17,29 @@ pub(super) fn alerts(out: &mut Builder, account: &Field, places: &IntegrationNam
         else {
             continue;
         };
-        let first = items(&alert["recipients"]).filter_map(|it| time(&it["createdAt"])).min();
-        let told = items(&alert["recipients"])
-            .filter(|it| time(&it["createdAt"]).is_none_or(|at| Some(at) == first));
+        let first = items(&alert["recipients"]).filter_map(|recipient| time(&recipient["createdAt"])).min();
+        let notified = items(&alert["recipients"])
+            .filter(|recipient| time(&recipient["createdAt"]).is_none_or(|at| Some(at) == first));
         let users: std::collections::BTreeSet<_> =
-            told.map(|it| text(&it["user"]["username"]).to_lowercase()).collect();
+            notified.map(|recipient| text(&recipient["user"]["username"]).to_lowercase()).collect();
         let reached = if users.is_empty() { Reached::Nobody } else { Reached::Users(users) };
-        let (service, integration, title) =
-            (service.clone(), integration.clone(), text(&alert["message"]).to_owned());
+        let service = service.clone();
+        let integration = integration.clone();
+        let title = text(&alert["message"]).to_owned();
         out.alerts.push(PastAlert { service, integration, title, at, body: body(alert), reached });
     }
 }
 
-/// The request that would create it.
+/// Reconstructs the request body that would create the alert.
 fn body(alert: &Field) -> Value {
     let texts = ["message", "alias", "description", "source", "entity", "priority"];
     let mut body: Value = texts.into_iter().map(|name| (name, text(&alert[name]))).collect();
     body["tags"] = items(&alert["tags"]).map(text).collect();
     body["details"] = alert["details"].entries().map(|(name, detail)| (name, text(detail))).collect();
-    // Beside a team, the others may have been added by its routing, or by hand.
-    let has_team = items(&alert["responders"]).any(|it| it["type"] == "team");
-    let responders = items(&alert["responders"]).filter(|it| !has_team || it["type"] == "team");
-    body["responders"] = responders.map(|it| json!({"type": text(&it["type"]), "id": id(it)})).collect();
+    // If there is a team, the other responders may have been added by its routing rules or manually.
+    let has_team = items(&alert["responders"]).any(|responder| responder["type"] == "team");
+    let responders = items(&alert["responders"]).filter(|responder| !has_team || responder["type"] == "team");
+    body["responders"] =
+        responders.map(|responder| json!({"type": text(&responder["type"]), "id": id(responder)})).collect();
     body
 }

@@ -1,4 +1,4 @@
-//! Translates an integration: whom it pages, what its actions make of alerts, and which it ignores.
+//! Translates an integration: who it pages, how its actions modify alerts, and which alerts it ignores.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,11 +12,12 @@ use super::rewrites::{Alert, Change, Rewrite};
 use crate::builder::Builder;
 use crate::field::{Field, id, items, non_blank, text};
 
-/// Types of integrations whose senders use the Alert API.
+/// Integration types whose alert sources use the Alert API.
 pub(super) const API_TYPES: [&str; 5] = ["API", "Prometheus", "Grafana", "GrafanaV2", "Zabbix"];
-/// Types that only send from Opsgenie.
+/// Outgoing-only integration types.
 const OUTGOING_TYPES: [&str; 5] = ["Webhook", "Slack", "SlackApp", "MSTeams", "MSTeamsV2"];
-/// What the list has, too; and rights of keys, which here reach alerts only.
+/// Fields that are not reported as unread: those that the list response also has, and API key permissions, because
+/// a key in `pd` can only access alerts.
 const IGNORED_FIELDS: [&str; 14] = [
     "type",
     "enabled",
@@ -37,52 +38,58 @@ const IGNORED_FIELDS: [&str; 14] = [
 pub(super) struct Source<'a> {
     pub(super) id: String,
     pub(super) integration: Integration,
-    /// The id of its team, or else of its first responder; empty if it has neither.
+    /// The ID of the integration's team, or else of its first responder. Empty if it has neither.
     pub(super) owner: String,
-    /// That responder, unless it is a team's integration.
+    /// The first responder, or `None` if the integration belongs to a team.
     pub(super) responder: Option<&'a Field>,
-    /// Whether its alerts can name any team.
+    /// Whether the integration's alerts can name any team as a responder.
     pub(super) is_open: bool,
-    /// After its actions.
+    /// An alert after the integration's actions have been applied.
     pub(super) alert: Alert,
-    /// Which of its alerts page nobody.
+    /// Matches the integration's alerts that page no one.
     pub(super) silenced: Test,
 }
 
-/// Takes its key out of `keys`.
+/// Translates an integration and removes its key from `keys`. Returns `None` if the integration is disabled or
+/// outgoing-only.
 pub(super) fn source<'a>(
     out: &mut Builder,
     account: &Field,
-    it: &'a Field,
+    integration: &'a Field,
     keys: &mut BTreeMap<String, String>,
 ) -> Option<Source<'a>> {
-    let (name, given_kind, details) = (text(&it["name"]).trim(), text(&it["type"]), &it["details"]);
+    let name = text(&integration["name"]).trim();
+    let opsgenie_type = text(&integration["type"]);
+    let details = &integration["details"];
     let key = keys.remove(&name.to_lowercase());
-    // Maintenance disables an integration only for a time.
+    // A maintenance window disables an integration only temporarily.
     let windows = items(&account["maintenance"]).filter(|window| window["status"] == "active");
     let is_paused =
-        windows.flat_map(|window| items(&window["rules"])).any(|rule| id(&rule["entity"]) == id(it));
-    if (it["enabled"] == false && !is_paused) || OUTGOING_TYPES.contains(&given_kind) {
+        windows.flat_map(|window| items(&window["rules"])).any(|rule| id(&rule["entity"]) == id(integration));
+    if (integration["enabled"] == false && !is_paused) || OUTGOING_TYPES.contains(&opsgenie_type) {
         out.skip(name, "disabled or outgoing-only integrations (see `pd channel` and `pd webhook`)");
-        it.mark_all_read();
+        integration.mark_all_read();
         return None;
     }
-    let is_api = API_TYPES.contains(&given_kind);
+    let is_api = API_TYPES.contains(&opsgenie_type);
     let kind = if is_api {
         IntegrationKind::Opsgenie
     } else {
-        given_kind.parse().unwrap_or(IntegrationKind::Webhook)
+        opsgenie_type.parse().unwrap_or(IntegrationKind::Webhook)
     };
     if !is_api || key.is_none() {
         out.skip(name, "integrations that need a new key or URL (see `pd integration show`)");
     }
-    if is_api && ["allowReadAccess", "allowWriteAccess"].iter().any(|right| details[*right] == false) {
+    if is_api
+        && ["allowReadAccess", "allowWriteAccess"].iter().any(|permission| details[*permission] == false)
+    {
         out.skip(name, "API key restrictions (in pd, every key can read and change alerts)");
     }
     details.ignore(&IGNORED_FIELDS);
-    let (team, creates) = (non_blank(&it["teamId"]), enabled(&it["actions"]["create"]));
-    let (responders, ignores_named, differ) = responders(details, &creates, team.as_deref());
-    if differ || responders.len() > usize::from(team.is_none()) {
+    let team = non_blank(&integration["teamId"]);
+    let creates = enabled(&integration["actions"]["create"]);
+    let (responders, ignores_named, actions_differ) = responders(details, &creates, team.as_deref());
+    if actions_differ || responders.len() > usize::from(team.is_none()) {
         out.skip(name, "additional responders on an integration, or responders on only some of its actions");
     }
     let responder = responders.first().copied().filter(|_| team.is_none());
@@ -92,23 +99,23 @@ pub(super) fn source<'a>(
         Some(_) => NamedResponders::Also,
         None => NamedResponders::Instead,
     };
-    let address =
-        non_blank(&details["emailAddress"]).unwrap_or_else(|| format!("{}@opsgenie.invalid", id(it)));
+    let address = non_blank(&details["emailAddress"])
+        .unwrap_or_else(|| format!("{}@opsgenie.invalid", id(integration)));
     let settings = Settings {
         integration_email: (kind == IntegrationKind::Email).then_some(address),
         responders: is_api.then_some(named),
         ..Settings::default()
     };
-    let ignored = ignored(out, name, &it["actions"], is_api);
+    let ignored = ignored(out, name, &integration["actions"], is_api);
     let base = Change {
         is_opaque: !is_api,
-        redirects: differ || responders.len() > usize::from(team.is_none()),
+        redirects: actions_differ || responders.len() > usize::from(team.is_none()),
         ..Change::default()
     };
     let mut alert = Alert::default();
-    alert.apply(&Test::integration(name), &rewrites(out, name, it, &creates, &base));
+    alert.apply(&Test::integration(name), &rewrites(out, name, integration, &creates, &base));
     Some(Source {
-        id: id(it),
+        id: id(integration),
         integration: Integration {
             name: name.to_owned(),
             kind: Some(kind.name().to_owned()),
@@ -124,8 +131,13 @@ pub(super) fn source<'a>(
     })
 }
 
-/// Those of its last action and its own, other than its team; whether those that alerts name are ignored; and whether its
-/// actions differ in this.
+/// Returns a tuple of:
+///
+/// - the responders of the last create action and of the integration itself, excluding its team;
+///
+/// - whether the responders named in an alert are ignored;
+///
+/// - whether the create actions differ in either respect.
 fn responders<'a>(
     details: &'a Field,
     creates: &[&'a Field],
@@ -138,27 +150,36 @@ fn responders<'a>(
             rule.ignore(&["ignoreTeamsFromPayload", "ignoreRecipientsFromPayload"]);
         }
         let all = items(&rule["responders"]).chain(items(&rule["recipients"]));
-        (Vec::from_iter(all.filter(|it| Some(text(&it["id"])) != team && it["type"] != "none")), ignores)
+        (
+            Vec::from_iter(
+                all.filter(|responder| Some(text(&responder["id"])) != team && responder["type"] != "none"),
+            ),
+            ignores,
+        )
     };
-    let (own, actions) = (read(details), Vec::from_iter(creates.iter().copied().map(read)));
-    let kinds: BTreeSet<_> =
-        actions.iter().map(|(all, ignores)| (Vec::from_iter(all.iter().map(|it| id(it))), ignores)).collect();
+    let own = read(details);
+    let actions = Vec::from_iter(creates.iter().copied().map(read));
+    let kinds: BTreeSet<_> = actions
+        .iter()
+        .map(|(all, ignores)| (Vec::from_iter(all.iter().map(|responder| id(responder))), ignores))
+        .collect();
     let ignores = own.1 || (!actions.is_empty() && actions.iter().all(|(_, ignores)| *ignores));
-    let (mut seen, mut all) =
-        (BTreeSet::new(), actions.last().map(|(all, _)| all.clone()).unwrap_or_default());
+    let mut seen = BTreeSet::new();
+    let mut all = actions.last().map(|(all, _)| all.clone()).unwrap_or_default();
     all.extend(own.0);
-    all.retain(|it| seen.insert(id(it)));
+    all.retain(|responder| seen.insert(id(responder)));
     (all, ignores, kinds.len() > 1)
 }
 
-/// The filter of an action. That of another kind of integration is about fields of a body that `pd` reads in its own way.
+/// Parses an action's filter. Conditions are supported only for Alert API integrations. For other types, they refer
+/// to payload fields that `pd` parses differently.
 fn action_filter(action: &Field, is_api: bool) -> Result<Filter, &'static str> {
     action.ignore(&["type"]);
     filter(action, "filter")
         .and_then(|filter| if is_api || filter.checks.is_empty() { Ok(filter) } else { Err(UNKNOWN) })
 }
 
-/// What its actions ignore, as far as that is sure.
+/// Returns a condition for the alerts that the integration's actions are certain to ignore.
 fn ignored(out: &mut Builder, name: &str, actions: &Field, is_api: bool) -> Test {
     let mut ignored = Test::NEVER;
     for action in enabled(&actions["ignore"]) {
@@ -181,9 +202,16 @@ fn ignored(out: &mut Builder, name: &str, actions: &Field, is_api: bool) -> Test
     ignored
 }
 
-/// One for each action that creates alerts; at least one.
-fn rewrites(out: &mut Builder, name: &str, it: &Field, creates: &[&Field], base: &Change) -> Vec<Rewrite> {
-    let (details, mut base) = (&it["details"], base.clone());
+/// Returns a rewrite for each create action, or a single rewrite if there are no such actions.
+fn rewrites(
+    out: &mut Builder,
+    name: &str,
+    integration: &Field,
+    creates: &[&Field],
+    base: &Change,
+) -> Vec<Rewrite> {
+    let details = &integration["details"];
+    let mut base = base.clone();
     let is_api = !base.is_opaque;
     if details["isAdvanced"] != true || creates.is_empty() {
         base.read(out, name, details);
@@ -197,15 +225,16 @@ fn rewrites(out: &mut Builder, name: &str, it: &Field, creates: &[&Field], base:
             "ignoreExtraPropertiesFromPayload",
         ]);
     }
-    if !details.is_object() || (!it["actions"].is_object() && details["isAdvanced"] != false) {
+    if !details.is_object() || (!integration["actions"].is_object() && details["isAdvanced"] != false) {
         out.skip(name, "integrations whose settings or actions the API did not return");
         base = Change { sets: base.sets, ..Change::unknown() };
     }
-    // Such as what it sends to its tool, but it may also be about alerts.
+    // An unread setting may only control what Opsgenie sends back to the tool, but it could also modify alerts.
     base.is_opaque |= !details.is_understood();
     let mut rewrites = Vec::new();
     for (number, action) in (1..).zip(creates) {
-        let (mut filter, mut change) = (action_filter(action, is_api).ok(), base.clone());
+        let mut filter = action_filter(action, is_api).ok();
+        let mut change = base.clone();
         change.read(out, name, action);
         change.is_opaque |= !action.is_understood();
         let is_last = number == creates.len();

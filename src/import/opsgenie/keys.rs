@@ -1,4 +1,4 @@
-//! The keys of integrations. Opsgenie's API does not give them, so the user brings them.
+//! Integration keys. Opsgenie's API does not return them, so the user supplies them in a file.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,32 +6,38 @@ use serde_json::Value;
 
 use crate::json::{items, text};
 
-/// By the integration's name in lower case, without hyphens.
+/// Keys with their hyphens removed, indexed by lowercase integration name.
 #[derive(Default)]
 pub struct Keys(pub(super) BTreeMap<String, String>);
 
 impl Keys {
-    /// Reads lines of `NAME = KEY`, also as a spreadsheet saves them, or Terraform's state.
+    /// Parses `NAME = KEY` lines, the same pairs exported from a spreadsheet, or a Terraform state file.
     ///
     /// # Errors
-    /// The line that cannot be read, without its text: that may hold a key.
+    /// Returns an error with the number of the invalid line. The line's text is omitted because it may contain a
+    /// key.
     pub fn parse(file: &str) -> Result<Self, String> {
-        let bare = |text: &str| text.trim().trim_matches('"').to_owned();
+        let unquote = |text: &str| text.trim().trim_matches('"').to_owned();
         let pair = |name: &str, key: &str| {
-            let key = bare(key).replace('-', "");
+            let key = unquote(key).replace('-', "");
             (key.len() == 32 && key.chars().all(|c| c.is_ascii_alphanumeric()))
-                .then(|| (bare(name).to_lowercase(), key))
+                .then(|| (unquote(name).to_lowercase(), key))
         };
         if let Ok(state @ Value::Object(_)) = serde_json::from_str(file) {
-            let all =
-                items(&state["resources"]).flat_map(|it| items(&it["instances"])).map(|it| &it["attributes"]);
-            return Ok(Self(all.filter_map(|it| pair(text(&it["name"]), text(&it["api_key"]))).collect()));
+            let all = items(&state["resources"])
+                .flat_map(|resource| items(&resource["instances"]))
+                .map(|instance| &instance["attributes"]);
+            return Ok(Self(
+                all.filter_map(|attributes| pair(text(&attributes["name"]), text(&attributes["api_key"])))
+                    .collect(),
+            ));
         }
-        let (mut keys, mut seen) = (BTreeMap::new(), BTreeSet::new());
-        for (number, line) in (1..).zip(file.lines().map(|it| it.trim().trim_end_matches([',', ';']))) {
+        let mut keys = BTreeMap::new();
+        let mut seen = BTreeSet::new();
+        for (number, line) in (1..).zip(file.lines().map(|line| line.trim().trim_end_matches([',', ';']))) {
             if line.is_empty()
                 || line.starts_with('#')
-                || (number == 1 && bare(line).to_lowercase().ends_with("key"))
+                || (number == 1 && unquote(line).to_lowercase().ends_with("key"))
             {
                 continue;
             }
@@ -53,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_read_as_people_have_them() {
+    fn parses_keys_from_text_csv_and_terraform_state() {
         let key = "01234567-89ab-cdef-0123-456789abcdef";
         let state = r#"{"resources": [{"instances": [{"attributes": {"name": "A: b", "api_key": "KEY"}}]}]}"#;
         for file in ["# ours\nA: b = KEY\n\n", "Name;Key\r\n\"a: B\";\"KEY\"\r\n;\r\n", state] {

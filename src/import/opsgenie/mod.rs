@@ -1,7 +1,9 @@
-//! Reads an account of Opsgenie, and translates it to configuration. [`fetch()`] sends the requests, the rest is pure.
+//! Reads an Opsgenie account and translates it to configuration. [`fetch()`] sends the requests; everything else is
+//! pure.
 //!
-//! There an alert passes its integration's actions, the global alert policies and those of its team, which may all
-//! rewrite it (`rewrites`); then the team's notification policies and routing rules see the result (`teams`).
+//! In Opsgenie, an alert passes through its integration's actions, the global alert policies and its team's alert
+//! policies, any of which may rewrite it (`rewrites`). The team's notification policies and routing rules then see
+//! the rewritten alert (`teams`).
 
 mod conditions;
 mod escalations;
@@ -29,9 +31,10 @@ use crate::field::{Field, id, items, non_blank, number, text};
 pub use self::fetch::{Account, fetch};
 pub use self::keys::Keys;
 
-/// Leaves room for the id.
+/// Maximum length of an imported description. Leaves room for the appended Opsgenie ID.
 const DESCRIPTION_CHARS_MAX: usize = 9_000;
-/// The lists of an account: their names in it, and in sentences, and the field that names an object.
+/// The object lists in an account. Each entry has the list's key, its label in reports, and the field that holds an
+/// object's name.
 const LISTS: [(&str, &str, &str); 9] = [
     ("users", "users", "username"),
     ("teams", "teams", "name"),
@@ -43,15 +46,15 @@ const LISTS: [(&str, &str, &str); 9] = [
     ("heartbeats", "heartbeats", "name"),
     ("maintenance", "maintenance", "description"),
 ];
-/// Ids and names by which objects refer to others, and links.
+/// Fields that are not reported as unread: links, and the IDs and names that objects use to refer to each other.
 const IGNORED_FIELDS: [&str; 8] =
     ["*.id", "*.name", "*.username", "*._parent", "*._readOnly", "*.links", "*.order", "*.teamId"];
 
 pub fn translate(Account(account): &Account, keys: &Keys, now: Timestamp) -> TranslatedAccount {
     let mut out = Builder::new(now);
     LISTS.iter().for_each(|(list, ..)| account[*list].ignore(&IGNORED_FIELDS));
-    for what in items(&account["refused"]) {
-        out.skip(text(what), "resources that the API denied access to");
+    for resource in items(&account["refused"]) {
+        out.skip(text(resource), "resources that the API denied access to");
     }
     items(&account["users"]).for_each(|user| people::user(&mut out, user));
     items(&account["teams"]).for_each(|team| people::team(&mut out, team));
@@ -64,13 +67,14 @@ pub fn translate(Account(account): &Account, keys: &Keys, now: Timestamp) -> Tra
     out.finish()
 }
 
-/// The object of a list that a reference names.
+/// Returns the object in `list` that `reference` points to.
 fn find<'a>(list: &'a Field, reference: &Field) -> Option<&'a Field> {
     let reference_id = text(&reference["id"]);
     items(list).find(|object| !reference_id.is_empty() && object["id"] == reference_id)
 }
 
-/// With the object's id, by which senders may name it as a responder.
+/// Returns the object's description followed by its Opsgenie ID, which alert sources may use to name it as a
+/// responder.
 fn description(object: &Field) -> Option<String> {
     let own =
         non_blank(&object["description"]).map(|own| format!("{}\n\n", ellipsis(&own, DESCRIPTION_CHARS_MAX)));
@@ -86,7 +90,8 @@ fn delay(duration: &Field) -> u64 {
     in_seconds(&duration["timeAmount"], &duration["timeUnit"])
 }
 
-/// Those that are enabled, in their order. The others do nothing there either.
+/// Returns the enabled rules in order. Disabled rules are dismissed, because they have no effect in Opsgenie
+/// either.
 fn enabled(list: &Field) -> Vec<&Field> {
     let (mut on, off): (Vec<_>, Vec<_>) = items(list).partition(|rule| rule["enabled"] != false);
     off.into_iter().for_each(Field::mark_all_read);

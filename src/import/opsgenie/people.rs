@@ -9,7 +9,7 @@ use super::{delay, description, enabled};
 use crate::builder::{Builder, Notification};
 use crate::field::{Field, id, items, non_blank, text, time};
 
-/// Of a user: what is only shown there, and what follows from the rest.
+/// User fields that are not reported as unread, because they are display-only or derived from other fields.
 const IGNORED_FIELDS: [&str; 11] = [
     "verified",
     "createdAt",
@@ -36,7 +36,7 @@ pub(super) fn user(out: &mut Builder, user: &Field) {
         "admin" => "admin",
         "user" => "user",
         "stakeholder" => "observer",
-        // An observer who is paged could not acknowledge.
+        // Not an observer, because observers cannot acknowledge when they are paged.
         _ => {
             out.skip(email, "custom roles (these users become responders)");
             "limited_user"
@@ -45,14 +45,15 @@ pub(super) fn user(out: &mut Builder, user: &Field) {
     if time(&user["mutedUntil"]).is_some_and(|until| until > out.now) {
         out.skip(email, "muted users (pd pages them)");
     }
-    if items(&user["contacts"]).any(|it| it["method"] == "mobile") {
+    if items(&user["contacts"]).any(|contact| contact["method"] == "mobile") {
         out.skip(email, "Opsgenie mobile app notifications");
     }
     if !enabled(&user["otherRules"]).is_empty() {
         out.skip(email, "notification rules for events other than new alerts (see `pd user rule add`)");
     }
     user["otherRules"].mark_all_read();
-    let contacts = items(&user["contacts"]).map(|it| (contact(it), it["status"]["enabled"] != false));
+    let contacts =
+        items(&user["contacts"]).map(|entry| (contact(entry), entry["status"]["enabled"] != false));
     let contacts = contacts.filter_map(|(contact, is_enabled)| contact.filter(|_| is_enabled)).collect();
     let head = User {
         email: email.to_owned(),
@@ -68,13 +69,14 @@ pub(super) fn user(out: &mut Builder, user: &Field) {
 
 /// A notification rule for new alerts.
 struct Rule {
-    /// `None`: it was not understood.
+    /// `None` if the filter could not be parsed.
     filter: Option<Filter>,
-    /// Delays with channels and addresses.
+    /// Each step's delay, channel and address.
     steps: Vec<(u64, (&'static str, String))>,
 }
 
-/// Those for P1 are for high urgency, those for P5 for low.
+/// Translates a user's notification rules. The rules that match P1 are used for high urgency, and those that match
+/// P5 for low urgency.
 fn notifications(out: &mut Builder, email: &str, rules: &Field) -> Vec<Notification> {
     let mut all = Vec::new();
     for rule in enabled(rules) {
@@ -88,18 +90,18 @@ fn notifications(out: &mut Builder, email: &str, rules: &Field) -> Vec<Notificat
             steps: enabled(&rule["steps"]).into_iter().filter_map(step).collect(),
         });
     }
-    let fitting = PRIORITIES.map(|priority| candidate_rules(&all, priority));
-    if fitting.iter().any(|places| places.len() > 1) {
+    let candidates = PRIORITIES.map(|priority| candidate_rules(&all, priority));
+    if candidates.iter().any(|indexes| indexes.len() > 1) {
         out.skip(
             email,
             "time restrictions and conditions on notification rules (pd applies every rule that could match)",
         );
     }
-    if fitting.iter().any(|places| *places != fitting[0]) {
+    if candidates.iter().any(|indexes| *indexes != candidates[0]) {
         out.skip(email, "notification rules that depend on priority (pd applies the P1 rules to all alerts)");
     }
-    let of_urgency = |(urgency, places): (&'static str, &Vec<usize>)| {
-        let steps = places.iter().filter_map(|place| all.get(*place)).flat_map(|rule| rule.steps.clone());
+    let for_urgency = |(urgency, indexes): (&'static str, &Vec<usize>)| {
+        let steps = indexes.iter().filter_map(|index| all.get(*index)).flat_map(|rule| rule.steps.clone());
         Vec::from_iter(steps.map(|(after, (channel, address))| Notification {
             urgency,
             after,
@@ -107,10 +109,11 @@ fn notifications(out: &mut Builder, email: &str, rules: &Field) -> Vec<Notificat
             address,
         }))
     };
-    [("high", &fitting[0]), ("low", &fitting[4])].into_iter().flat_map(of_urgency).collect()
+    [("high", &candidates[0]), ("low", &candidates[4])].into_iter().flat_map(for_urgency).collect()
 }
 
-/// The places of the rules that may be the first to fit an alert of this priority. The place after the last is no rule.
+/// Returns the indexes of the rules that could be the first to match an alert with this priority. The index
+/// `rules.len()` stands for no rule matching.
 fn candidate_rules(rules: &[Rule], priority: &str) -> Vec<usize> {
     let alert = Alert::only(Change {
         sets: [(Part::Priority, Some(priority.to_owned()))].into(),
@@ -118,22 +121,22 @@ fn candidate_rules(rules: &[Rule], priority: &str) -> Vec<usize> {
     });
     let tests =
         rules.iter().map(|rule| rule.filter.as_ref().map_or(Test::UNKNOWN, |filter| alert.test(filter)));
-    let mut places = Vec::new();
-    for (place, test) in tests.chain([Test::ALWAYS]).enumerate().filter(|(_, test)| *test != Test::NEVER) {
-        places.push(place);
+    let mut indexes = Vec::new();
+    for (index, test) in tests.chain([Test::ALWAYS]).enumerate().filter(|(_, test)| *test != Test::NEVER) {
+        indexes.push(index);
         if test == Test::ALWAYS {
             break;
         }
     }
-    places
+    indexes
 }
 
-/// Numbers are written `49-3012345`.
-fn contact(it: &Field) -> Option<(&'static str, String)> {
-    let to = text(&it["to"]);
+/// Returns a contact's channel and address. Opsgenie formats phone numbers as `49-3012345`.
+fn contact(entry: &Field) -> Option<(&'static str, String)> {
+    let to = text(&entry["to"]);
     let channels =
         [("email", Some("email")), ("sms", Some("sms")), ("voice", Some("phone")), ("mobile", None)];
-    let channel = it["method"].one_of(&channels).flatten()?;
+    let channel = entry["method"].one_of(&channels).flatten()?;
     Some((
         channel,
         if channel == "email" { to.to_owned() } else { format!("+{}", to.replace(['-', '+'], "")) },
@@ -142,9 +145,10 @@ fn contact(it: &Field) -> Option<(&'static str, String)> {
 
 pub(super) fn team(out: &mut Builder, team: &Field) {
     let name = out.unique_name(Kind::Team, text(&team["name"]));
-    let member = |it: &Field| {
-        let role = it["role"].one_of(&[("admin", "manager"), ("user", "responder")]).unwrap_or("responder");
-        Some(Member { user: out.emails.get(&id(&it["user"]))?.clone(), role: Some(role.to_owned()) })
+    let member = |member: &Field| {
+        let role =
+            member["role"].one_of(&[("admin", "manager"), ("user", "responder")]).unwrap_or("responder");
+        Some(Member { user: out.emails.get(&id(&member["user"]))?.clone(), role: Some(role.to_owned()) })
     };
     let members = Some(items(&team["members"]).filter_map(member).collect());
     out.team(

@@ -1,5 +1,6 @@
-//! What actions of integrations and alert policies make of an alert. Event rules cannot change tags or details, so nothing is
-//! rewritten here: each later condition is put in terms of the alert as it was sent.
+//! Models how integration actions and alert policies modify an alert. Event rules cannot change tags or details, so
+//! `pd` does not rewrite the alert. Instead, each later condition is expressed in terms of the alert as it was
+//! sent.
 
 use std::collections::BTreeMap;
 
@@ -12,42 +13,43 @@ use crate::field::{Field, id, items, non_blank, text};
 #[derive(Clone, Debug)]
 pub(super) struct Rewrite {
     pub(super) name: String,
-    /// `None`: it was not understood.
+    /// `None` if the filter could not be parsed.
     pub(super) filter: Option<Filter>,
     pub(super) change: Change,
-    /// Whether those after it may apply, too.
+    /// Whether later rewrites can still apply after this one matches.
     pub(super) continues: bool,
 }
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Change {
-    /// `None`: a template gives it.
+    /// The new value of each part that is set, or `None` if the value comes from a template.
     pub(super) sets: BTreeMap<Part, Option<String>>,
-    /// In lower case.
+    /// The tags that are added, in lowercase.
     pub(super) tags: Vec<String>,
     pub(super) clears_tags: bool,
     pub(super) clears_details: bool,
-    /// Whether all that it does not set is unknown afterwards.
+    /// Whether everything that the change does not set is unknown afterward.
     pub(super) is_opaque: bool,
-    /// Whether it may give the alert other responders.
+    /// Whether the change may alter the alert's responders.
     pub(super) redirects: bool,
 }
 
 impl Change {
-    /// Of rules that could not be read.
+    /// Returns the change to assume for rules that could not be read.
     pub(super) fn unknown() -> Self {
         Self { is_opaque: true, redirects: true, ..Self::default() }
     }
 
-    /// Adds what an action, a policy or an integration's own settings say; but not their responders.
+    /// Adds the changes made by an action, a policy or an integration's own settings, except for changes to
+    /// responders.
     pub(super) fn read(&mut self, out: &mut Builder, name: &str, rule: &Field) {
         let before = self.clone();
         let value = |text: String| Some(text).filter(|text| !text.contains("{{"));
         let changed = |field: &str, same: &str| {
             non_blank(&rule[field]).filter(|text| *text != format!("{{{{{same}}}}}"))
         };
-        for (field, here) in TEXT_FIELDS {
-            self.sets.extend(changed(field, field).map(|text| (Part::Text(here), value(text))));
+        for (field, rule_field) in TEXT_FIELDS {
+            self.sets.extend(changed(field, field).map(|text| (Part::Text(rule_field), value(text))));
         }
         for (key, detail) in rule["extraProperties"].entries().chain(rule["details"].entries()) {
             self.sets
@@ -96,7 +98,7 @@ impl Change {
         let set = |part: &Part| self.sets.get(part).map(Option::as_deref);
         let (result, cleared) = match check {
             Check::Priority(priorities) => {
-                (set(&Part::Priority).map(|it| it.map(|it| priorities.contains(&it))), None)
+                (set(&Part::Priority).map(|value| value.map(|priority| priorities.contains(&priority))), None)
             }
             Check::Tag(tag) if self.tags.contains(tag) => return Effect::Makes(true),
             Check::NoTags if !self.tags.is_empty() => return Effect::Makes(false),
@@ -127,34 +129,36 @@ enum Effect {
     Unknown,
 }
 
-/// An alert on its way: the changes so far, each with its name and the condition on which it was made.
+/// A symbolic alert: the changes applied so far, each with its name and the condition under which it applies.
 #[derive(Clone, Default)]
 pub(super) struct Alert(Vec<(String, Test, Change)>);
 
 impl Alert {
-    /// One of which no more is known than what this change sets.
+    /// Returns an alert about which nothing is known except what `change` sets.
     pub(super) fn only(change: Change) -> Self {
         Self(vec![(String::new(), Test::ALWAYS, Change { is_opaque: true, ..change })])
     }
 
-    /// Passes a list of rewrites, of which the first that fits applies. They are only for alerts in `scope`.
+    /// Applies a list of rewrites to the alerts that match `scope`. The first matching rewrite ends the list,
+    /// unless it is set to continue.
     pub(super) fn apply(&mut self, scope: &Test, rewrites: &[Rewrite]) {
-        let (mut open, mut last) = (scope.clone(), Vec::new());
+        let mut unmatched = scope.clone();
+        let mut last = Vec::new();
         for rewrite in rewrites {
-            let fits = rewrite.filter.as_ref().map_or(Test::UNKNOWN, |filter| self.test(filter));
-            let step = (rewrite.name.clone(), open.and(&fits), rewrite.change.clone());
+            let matches = rewrite.filter.as_ref().map_or(Test::UNKNOWN, |filter| self.test(filter));
+            let step = (rewrite.name.clone(), unmatched.and(&matches), rewrite.change.clone());
             if rewrite.continues {
                 self.0.push(step);
             } else {
-                // No later filter of the list sees its change.
+                // Deferred, because later filters in this list must not see this change.
                 last.push(step);
-                open = open.and(&fits.negated());
+                unmatched = unmatched.and(&matches.negated());
             }
         }
         self.0.extend(last);
     }
 
-    /// Adds the changes of another, which are for other alerts.
+    /// Appends the changes in `other`, which must apply to a different set of alerts.
     pub(super) fn merge(&mut self, other: &Self) {
         self.0.extend_from_slice(&other.0);
     }
@@ -185,7 +189,7 @@ impl Alert {
         self.0.iter().any(|(_, when, change)| change.redirects && *when != Test::NEVER)
     }
 
-    /// Each priority that it may be given, in order, with the name of the rewrite and its condition.
+    /// Returns each priority that the alert may be assigned, in order, with the rewrite's name and condition.
     pub(super) fn priorities(&self) -> impl Iterator<Item = (&str, &str, String)> {
         self.0.iter().filter_map(|(name, when, change)| {
             Some((change.sets.get(&Part::Priority)?.as_deref()?, name.as_str(), when.text()?))
@@ -193,12 +197,12 @@ impl Alert {
     }
 }
 
-/// The alert policies of a list, which is null if the API refused it.
+/// Translates the alert policies in `list`, which is null if the API denied access to it.
 pub(super) fn policies(out: &mut Builder, account: &Field, list: &Field) -> Vec<Rewrite> {
     let policy = |policy: &Field| {
         let name = text(&policy["name"]).to_owned();
         let filter = policy_filter(account, policy)
-            .map_err(|why| out.skip(&name, &format!("alert policies with {why}")));
+            .map_err(|reason| out.skip(&name, &format!("alert policies with {reason}")));
         let mut change = Change::default();
         change.read(out, &name, policy);
         let replaces =
@@ -210,20 +214,22 @@ pub(super) fn policies(out: &mut Builder, account: &Field, list: &Field) -> Vec<
         let continues = policy["continue"] == true;
         policy.ignore(&["responders", "type", "policyDescription"]);
         if !policy.is_understood() {
-            (change.is_opaque, change.redirects) = (true, true);
+            change.is_opaque = true;
+            change.redirects = true;
         }
         Rewrite { name, filter: filter.ok(), change, continues }
     };
-    let is_denied = items(&account["refused"]).any(|what| what == "policies");
+    let is_denied = items(&account["refused"]).any(|resource| resource == "policies");
     let unknown = Rewrite { name: String::new(), filter: None, change: Change::unknown(), continues: true };
     enabled(list).into_iter().map(policy).chain(is_denied.then_some(unknown)).collect()
 }
 
-/// A policy that maintenance switches may be enabled only for now.
+/// Parses a policy's filter. A policy that a maintenance window toggles is an error, because it may be enabled only
+/// temporarily.
 pub(super) fn policy_filter(account: &Field, policy: &Field) -> Result<Filter, &'static str> {
     let mut rules = items(&account["maintenance"]).flat_map(|window| items(&window["rules"]));
-    let is_switched =
+    let is_toggled =
         rules.any(|rule| rule["entity"]["type"] == "policy" && id(&rule["entity"]) == id(policy));
     filter(policy, "filter")
-        .and_then(|filter| if is_switched { Err("maintenance windows") } else { Ok(filter) })
+        .and_then(|filter| if is_toggled { Err("maintenance windows") } else { Ok(filter) })
 }

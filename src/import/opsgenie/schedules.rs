@@ -1,4 +1,5 @@
-//! Translates schedules. Overrides and forwarding rules are taken from the timeline, which says whose duty they replace.
+//! Translates schedules. Overrides and forwarding rules are read from the timeline, which shows whose shifts they
+//! replace.
 
 use std::collections::BTreeMap;
 
@@ -13,17 +14,19 @@ use crate::builder::Builder;
 use crate::field::{Field, id, items, non_blank, number, text, time};
 use crate::layers::{Part, add_layer, add_shifts, is_within_limits};
 
-/// The parts that have the layers of each rotation, by its id: one for each user who is on call at the same time.
+/// The indexes of the parts that hold each rotation's layers, keyed by rotation ID. A rotation has one seat for
+/// each user who is on call at the same time.
 type Seats = BTreeMap<String, Vec<usize>>;
 
 pub(super) fn schedules(out: &mut Builder, account: &Field) {
     let ends = items(&account["schedules"]).filter_map(|schedule| time(&schedule["timeline"]["endDate"]));
     out.shifts_until = ends.min().unwrap_or(out.shifts_until);
-    items(&account["schedules"]).for_each(|it| schedule(out, account, it));
+    items(&account["schedules"]).for_each(|entry| schedule(out, account, entry));
 }
 
 fn schedule(out: &mut Builder, account: &Field, schedule: &Field) {
-    let (name, now) = (text(&schedule["name"]), out.now);
+    let name = text(&schedule["name"]);
+    let now = out.now;
     if schedule["enabled"] == false {
         schedule.mark_all_read();
         return out.skip(name, "disabled schedules");
@@ -35,13 +38,16 @@ fn schedule(out: &mut Builder, account: &Field, schedule: &Field) {
         teams: out.team_names(&id(&schedule["ownerTeam"])),
         layers: Vec::new(),
     };
-    let (mut parts, mut seats) = (Vec::new(), Seats::new());
+    let mut parts = Vec::new();
+    let mut seats = Seats::new();
     for rotation in items(&schedule["rotations"]) {
         if time(&rotation["endDate"]).is_some_and(|end| end <= now) {
             rotation.mark_all_read();
             continue;
         }
-        if items(&rotation["participants"]).any(|it| it["type"] == "team" || it["type"] == "escalation") {
+        if items(&rotation["participants"])
+            .any(|participant| participant["type"] == "team" || participant["type"] == "escalation")
+        {
             out.skip(
                 name,
                 "teams or escalations in a rotation (replaced with the team's current members or the \
@@ -50,8 +56,10 @@ fn schedule(out: &mut Builder, account: &Field, schedule: &Field) {
         }
         match layers(out, account, rotation) {
             Ok(layers) => {
-                _ = seats
-                    .insert(id(rotation), layers.into_iter().map(|it| add_layer(&mut parts, it)).collect())
+                _ = seats.insert(
+                    id(rotation),
+                    layers.into_iter().map(|layer| add_layer(&mut parts, layer)).collect(),
+                )
             }
             Err(feature) => {
                 out.skip_rotation(name, feature);
@@ -59,32 +67,34 @@ fn schedule(out: &mut Builder, account: &Field, schedule: &Field) {
             }
         }
     }
-    let (mut all, mut loose) = (Vec::new(), Vec::new());
+    let mut all_shifts = Vec::new();
+    let mut unseated = Vec::new();
     for rotation in items(&schedule["timeline"]["finalTimeline"]["rotations"]) {
         for period in items(&rotation["periods"]) {
             let shifts = shifts(out, account, &period["recipient"], span(period, now), 0);
             match seats.get(&id(rotation)) {
-                None => loose.extend_from_slice(&shifts),
+                None => unseated.extend_from_slice(&shifts),
                 Some(seats) if period["type"] == "override" || period["type"] == "forwarding" => {
-                    loose.extend(assign_seats(&mut parts, seats, &shifts));
+                    unseated.extend(assign_seats(&mut parts, seats, &shifts));
                 }
                 Some(_) => {}
             }
-            all.extend(shifts);
+            all_shifts.extend(shifts);
         }
     }
-    // It follows from the rest.
+    // The timeline is derived from the schedule's other fields.
     schedule["timeline"].mark_all_read();
-    loose.extend(later_overrides(out, account, schedule, &mut parts, &seats));
-    add_shifts(&mut parts, loose);
-    let is_nobody = |it: &Field| it["user"]["type"] == "none" && time(&it["endDate"]) > Some(now);
+    unseated.extend(later_overrides(out, account, schedule, &mut parts, &seats));
+    add_shifts(&mut parts, unseated);
+    let is_unassigned =
+        |entry: &Field| entry["user"]["type"] == "none" && time(&entry["endDate"]) > Some(now);
     let caveat = items(&schedule["overrides"])
-        .any(is_nobody)
+        .any(is_unassigned)
         .then(|| "overrides that leave nobody on call".to_owned());
-    out.schedule(id(schedule), &head, parts, all, Vec::from_iter(caveat));
+    out.schedule(id(schedule), &head, parts, all_shifts, Vec::from_iter(caveat));
 }
 
-/// Puts the shifts of one override in place of a rotation. Returns those for which it has no seat.
+/// Adds one override's shifts to a rotation's seats. Returns the shifts for which no seat is left.
 fn assign_seats(parts: &mut [Part], seats: &[usize], shifts: &[Shift]) -> Vec<Shift> {
     for (index, part) in seats.iter().enumerate() {
         parts[*part].overrides.extend(shifts.get(index).or(shifts.first()).cloned());
@@ -92,8 +102,8 @@ fn assign_seats(parts: &mut [Part], seats: &[usize], shifts: &[Shift]) -> Vec<Sh
     shifts.iter().skip(seats.len()).cloned().collect()
 }
 
-/// Adds those beyond the timeline. Returns those that must not replace anybody, since their rotation shares its part or has
-/// hours.
+/// Adds the overrides that extend beyond the timeline. Returns the shifts that must not replace anyone, because
+/// their rotation shares its part with another or has time restrictions.
 fn later_overrides(
     out: &mut Builder,
     account: &Field,
@@ -101,105 +111,117 @@ fn later_overrides(
     parts: &mut [Part],
     seats: &Seats,
 ) -> Vec<Shift> {
-    let (horizon, mut loose) = (time(&schedule["timeline"]["endDate"]).unwrap_or(out.now), Vec::new());
-    for it in items(&schedule["overrides"]) {
-        it.ignore(&["alias", "user.type"]);
-        let shifts = shifts(out, account, &it["user"], span(it, horizon), 0);
-        let named: Vec<_> = items(&it["rotations"]).map(id).collect();
+    let horizon = time(&schedule["timeline"]["endDate"]).unwrap_or(out.now);
+    let mut unseated = Vec::new();
+    for entry in items(&schedule["overrides"]) {
+        entry.ignore(&["alias", "user.type"]);
+        let shifts = shifts(out, account, &entry["user"], span(entry, horizon), 0);
+        let named: Vec<_> = items(&entry["rotations"]).map(id).collect();
         if shifts.is_empty() {
             continue;
         }
-        let meant = seats.iter().filter(|(rotation, _)| named.is_empty() || named.contains(rotation));
-        let meant: Vec<_> = meant.map(|(_, seats)| seats).collect();
-        let is_whole =
+        let affected = seats.iter().filter(|(rotation, _)| named.is_empty() || named.contains(rotation));
+        let affected: Vec<_> = affected.map(|(_, seats)| seats).collect();
+        let is_unrestricted =
             |part: &usize| matches!(&*parts[*part].layers, [layer] if layer.restrictions.is_empty());
-        if meant.len() >= named.len().max(1)
-            && (named.is_empty() || meant.iter().copied().flatten().all(is_whole))
+        if affected.len() >= named.len().max(1)
+            && (named.is_empty() || affected.iter().copied().flatten().all(is_unrestricted))
         {
-            meant.into_iter().for_each(|seats| loose.extend(assign_seats(parts, seats, &shifts)));
+            affected.into_iter().for_each(|seats| unseated.extend(assign_seats(parts, seats, &shifts)));
         } else {
-            let why = "overrides more than about 4 months ahead, on rotations that have time restrictions or were not \
+            let reason = "overrides more than about 4 months ahead, on rotations that have time restrictions or were not \
                  imported as layers (they do not replace the scheduled user)";
-            out.skip(text(&schedule["name"]), why);
-            loose.extend(shifts);
+            out.skip(text(&schedule["name"]), reason);
+            unseated.extend(shifts);
         }
     }
-    loose
+    unseated
 }
 
-/// Its time from then on; `None`: it has none.
-fn span(it: &Field, from: Timestamp) -> Option<(Timestamp, Timestamp)> {
-    let (start, end) = (time(&it["startDate"]), time(&it["endDate"]));
+/// Returns the part of the period at or after `from`, or `None` if that part is empty.
+fn span(period: &Field, from: Timestamp) -> Option<(Timestamp, Timestamp)> {
+    let start = time(&period["startDate"]);
+    let end = time(&period["endDate"]);
     Some((start?.max(from), end?)).filter(|(start, end)| start < end)
 }
 
-/// Of all whom a participant stands for in this time.
+/// Returns a shift for every user that the participant resolves to during `span`.
 fn shifts(
     out: &Builder,
     account: &Field,
-    who: &Field,
+    participant: &Field,
     span: Option<(Timestamp, Timestamp)>,
     depth: usize,
 ) -> Vec<Shift> {
     let (Some((start, end)), mut all) = (span, Vec::new()) else { return Vec::new() };
-    for it in people(account, who, depth) {
-        if it["type"] != "schedule" {
-            let name = it["name"].as_str().or(it["username"].as_str()).map(str::to_lowercase);
-            all.extend(out.emails.get(&id(it)).cloned().or(name).map(|user| Shift { start, end, user }));
+    for member in people(account, participant, depth) {
+        if member["type"] != "schedule" {
+            let name = member["name"].as_str().or(member["username"].as_str()).map(str::to_lowercase);
+            all.extend(out.emails.get(&id(member)).cloned().or(name).map(|user| Shift { start, end, user }));
             continue;
         }
-        let Some(schedule) = find(&account["schedules"], it).filter(|_| depth < DEPTH_MAX) else { continue };
-        for period in
-            items(&schedule["timeline"]["finalTimeline"]["rotations"]).flat_map(|it| items(&it["periods"]))
+        let Some(schedule) = find(&account["schedules"], member).filter(|_| depth < DEPTH_MAX) else {
+            continue;
+        };
+        for period in items(&schedule["timeline"]["finalTimeline"]["rotations"])
+            .flat_map(|rotation| items(&rotation["periods"]))
         {
-            let both = self::span(period, start)
+            let overlap = self::span(period, start)
                 .map(|(from, until)| (from, until.min(end)))
                 .filter(|(from, until)| from < until);
-            all.extend(shifts(out, account, &period["recipient"], both, depth + 1));
+            all.extend(shifts(out, account, &period["recipient"], overlap, depth + 1));
         }
     }
     all
 }
 
-/// The users and schedules that a participant stands for.
-fn people<'a>(account: &'a Field, who: &'a Field, depth: usize) -> Vec<&'a Field> {
-    let of_team = |team: &Field, how: &Field| {
-        find(&account["teams"], team).map(|team| members(team, how)).unwrap_or_default()
+/// Returns the users and schedules that a participant resolves to.
+fn people<'a>(account: &'a Field, participant: &'a Field, depth: usize) -> Vec<&'a Field> {
+    let team_members = |team: &Field, notify_type: &Field| {
+        find(&account["teams"], team).map(|team| members(team, notify_type)).unwrap_or_default()
     };
-    match text(&who["type"]) {
+    match text(&participant["type"]) {
         "none" => Vec::new(),
-        "team" => of_team(who, &Field::default()),
+        "team" => team_members(participant, &Field::default()),
         "escalation" if depth < DEPTH_MAX => {
-            let rules = find(&account["escalations"], who).map(|it| items(&it["rules"])).unwrap_or_default();
+            let rules = find(&account["escalations"], participant)
+                .map(|escalation| items(&escalation["rules"]))
+                .unwrap_or_default();
             let first = rules.clone().map(|rule| super::delay(&rule["delay"])).min();
-            let of_rule = |rule: &'a Field| match &rule["recipient"] {
-                team if team["type"] == "team" => of_team(team, &rule["notifyType"]),
+            let rule_recipients = |rule: &'a Field| match &rule["recipient"] {
+                team if team["type"] == "team" => team_members(team, &rule["notifyType"]),
                 other => people(account, other, depth + 1),
             };
-            rules.filter(|rule| Some(super::delay(&rule["delay"])) == first).flat_map(of_rule).collect()
+            rules
+                .filter(|rule| Some(super::delay(&rule["delay"])) == first)
+                .flat_map(rule_recipients)
+                .collect()
         }
-        _ => vec![who],
+        _ => vec![participant],
     }
 }
 
-/// One for each user who is on call at the same time. The error is what layers do not have.
+/// Returns one layer for each user who is on call at the same time. The error names the feature that layers do not
+/// support.
 fn layers(out: &Builder, account: &Field, rotation: &Field) -> Result<Vec<Layer>, &'static str> {
     const UNKNOWN: &str = "unsupported shift lengths or time restrictions";
-    let turn = |participant| {
+    let shift_users = |participant| {
         let people = people(account, participant, 0);
-        let users: Vec<_> = people.iter().filter_map(|it| out.emails.get(&id(it))).collect();
-        Some(users).filter(|users| !users.is_empty() && people.iter().all(|it| it["type"] != "schedule"))
+        let users: Vec<_> = people.iter().filter_map(|person| out.emails.get(&id(person))).collect();
+        Some(users)
+            .filter(|users| !users.is_empty() && people.iter().all(|person| person["type"] != "schedule"))
     };
-    let turns: Option<Vec<_>> = items(&rotation["participants"]).map(turn).collect();
-    let turns =
-        turns.ok_or("shifts that are unassigned, or assigned to another schedule or a blocked user")?;
+    let lineups: Option<Vec<_>> = items(&rotation["participants"]).map(shift_users).collect();
+    let lineups =
+        lineups.ok_or("shifts that are unassigned, or assigned to another schedule or a blocked user")?;
     let unit =
         rotation["type"].one_of(&[("hourly", HOUR), ("daily", DAY), ("weekly", WEEK)]).ok_or(UNKNOWN)?;
-    let (start, hours) =
-        (time(&rotation["startDate"]).ok_or(UNKNOWN)?.to_iso(), &rotation["timeRestriction"]);
+    let start = time(&rotation["startDate"]).ok_or(UNKNOWN)?.to_iso();
+    let hours = &rotation["timeRestriction"];
     hours["type"].one_of(&[("time-of-day", ()), ("weekday-and-time-of-day", ())]);
-    let all = items(&hours["restrictions"]).chain(Some(&hours["restriction"]).filter(|it| it.is_object()));
-    let like = Layer {
+    let all = items(&hours["restrictions"])
+        .chain(Some(&hours["restriction"]).filter(|restriction| restriction.is_object()));
+    let template = Layer {
         name: non_blank(&rotation["name"]).unwrap_or_else(|| "Rotation".to_owned()),
         users: Vec::new(),
         rotation_start: start.clone(),
@@ -211,21 +233,22 @@ fn layers(out: &Builder, account: &Field, rotation: &Field) -> Result<Vec<Layer>
         time_zone: None,
     };
     let layer = |seat: usize| {
-        let users = turns.iter().map(|users| (*users.get(seat).unwrap_or(&users[0])).clone()).collect();
-        Some(Layer { users, ..like.clone() }).filter(is_within_limits).ok_or(UNKNOWN)
+        let users = lineups.iter().map(|users| (*users.get(seat).unwrap_or(&users[0])).clone()).collect();
+        Some(Layer { users, ..template.clone() }).filter(is_within_limits).ok_or(UNKNOWN)
     };
-    (0..turns.iter().map(Vec::len).max().ok_or(UNKNOWN)?).map(layer).collect()
+    (0..lineups.iter().map(Vec::len).max().ok_or(UNKNOWN)?).map(layer).collect()
 }
 
-/// An end that is not after its start is on the next day, or in the next week.
-fn parse_restriction(it: &Field) -> Restriction {
+/// Converts a time restriction. If its end is not after its start, the end falls on the next day or in the next
+/// week.
+fn parse_restriction(hours: &Field) -> Restriction {
     let day = |edge: &str| {
-        (0..).zip(DAYS).find(|(_, name)| it[&*format!("{edge}Day")] == *name).map(|(day, _)| day)
+        (0..).zip(DAYS).find(|(_, name)| hours[&*format!("{edge}Day")] == *name).map(|(day, _)| day)
     };
     let at = |edge: &str| {
         day(edge).unwrap_or(0) * DAY
-            + number(&it[&*format!("{edge}Hour")]).min(24) * HOUR
-            + number(&it[&*format!("{edge}Min")]).min(59) * 60
+            + number(&hours[&*format!("{edge}Hour")]).min(24) * HOUR
+            + number(&hours[&*format!("{edge}Min")]).min(59) * 60
     };
     let cycle = if day("start").is_some() { WEEK } else { DAY };
     restriction(day("start"), at("start") % DAY, (at("end") + 2 * cycle - at("start") - 1) % cycle + 1)

@@ -1,4 +1,4 @@
-//! Puts integrations and heartbeats on the services of their teams, and translates maintenance.
+//! Assigns integrations and heartbeats to their teams' services, and translates maintenance windows.
 
 use std::collections::BTreeMap;
 
@@ -15,10 +15,10 @@ use super::{Keys, description, in_seconds};
 use crate::builder::Builder;
 use crate::field::{Field, id, items, non_blank, text, time};
 
-/// The names of each integration's service and of itself, by its id.
+/// The service name and integration name of each integration, keyed by its Opsgenie ID.
 pub(super) type IntegrationNames = BTreeMap<String, (String, String)>;
 
-/// The services so far, by the id of the team or other responder that they page.
+/// The services created so far, keyed by the ID of the team or other responder that they page.
 struct Owners<'a> {
     escalations: Escalations<'a>,
     sources: &'a [Source<'a>],
@@ -27,9 +27,11 @@ struct Owners<'a> {
 }
 
 pub(super) fn services(out: &mut Builder, account: &Field, keys: &Keys) -> IntegrationNames {
-    let (escalations, mut unused) = (Escalations::new(out, account), keys.0.clone());
-    let sources: Vec<_> =
-        items(&account["integrations"]).filter_map(|it| source(out, account, it, &mut unused)).collect();
+    let escalations = Escalations::new(out, account);
+    let mut unused = keys.0.clone();
+    let sources: Vec<_> = items(&account["integrations"])
+        .filter_map(|integration| source(out, account, integration, &mut unused))
+        .collect();
     unused.keys().for_each(|name| out.skip(name, "keys that do not match any integration name"));
     let global_policies = rewrites::policies(out, account, &account["alertPolicies"]);
     let mut owners = Owners { escalations, sources: &sources, global_policies, flows: BTreeMap::new() };
@@ -46,9 +48,9 @@ pub(super) fn services(out: &mut Builder, account: &Field, keys: &Keys) -> Integ
         service.integrations.get_or_insert_default().push(source.integration.clone());
         places.insert(source.id.clone(), (service.name.clone(), name.clone()));
     }
-    items(&account["heartbeats"]).for_each(|it| heartbeat(out, &mut owners, it));
+    items(&account["heartbeats"]).for_each(|entry| heartbeat(out, &mut owners, entry));
     sources.iter().rev().for_each(|source| silence(out, source));
-    items(&account["maintenance"]).for_each(|it| window(out, it, &places));
+    items(&account["maintenance"]).for_each(|maintenance| window(out, maintenance, &places));
     places
 }
 
@@ -65,7 +67,7 @@ impl Owners<'_> {
         index
     }
 
-    /// The service of what belongs to this team, or pages this responder.
+    /// Returns the index of the service for a team or responder, creating the service if necessary.
     fn service(&mut self, out: &mut Builder, name: &str, owner: &str, responder: Option<&Field>) -> usize {
         if owner.is_empty() {
             out.skip(
@@ -88,7 +90,8 @@ impl Owners<'_> {
     }
 }
 
-/// Before all routes, so that it holds wherever an alert would go.
+/// Suppresses the alerts that an integration silences. The rule is inserted before all routes, so that it applies
+/// wherever an alert would be routed.
 fn silence(out: &mut Builder, source: &Source<'_>) {
     let (name, Some(when)) = (&source.integration.name, source.silenced.text()) else { return };
     match out.checked_global(when) {
@@ -97,70 +100,81 @@ fn silence(out: &mut Builder, source: &Source<'_>) {
             let rule = Rule { name, when: Some(when), suppress: true, stop: true, ..Rule::default() };
             out.file.event_rules.get_or_insert_default().insert(0, rule);
         }
-        Err(why) => out.skip(
+        Err(reason) => out.skip(
             name,
-            &format!("suppress or ignore settings on integrations with {why} (pd pages for these alerts)"),
+            &format!("suppress or ignore settings on integrations with {reason} (pd pages for these alerts)"),
         ),
     }
 }
 
-/// It gets the service to which its alert would be routed.
-fn heartbeat(out: &mut Builder, owners: &mut Owners<'_>, it: &Field) {
-    let (name, owner) = (text(&it["name"]).to_owned(), id(&it["ownerTeam"]));
+/// Adds a heartbeat to the service that its alert would be routed to.
+fn heartbeat(out: &mut Builder, owners: &mut Owners<'_>, heartbeat: &Field) {
+    let name = text(&heartbeat["name"]).to_owned();
+    let owner = id(&heartbeat["ownerTeam"]);
     let index = owners.service(out, &name, &owner, None);
-    let (message, usual) = (non_blank(&it["alertMessage"]), format!("{name} is expired"));
-    let priority = non_blank(&it["alertPriority"]).unwrap_or_else(|| DEFAULT_PRIORITY.to_owned());
-    let tags: Vec<_> = items(&it["alertTags"]).map(|tag| text(tag).to_lowercase()).collect();
-    if message.as_ref().is_some_and(|message| *message != usual)
+    let message = non_blank(&heartbeat["alertMessage"]);
+    let default_message = format!("{name} is expired");
+    let priority = non_blank(&heartbeat["alertPriority"]).unwrap_or_else(|| DEFAULT_PRIORITY.to_owned());
+    let tags: Vec<_> = items(&heartbeat["alertTags"]).map(|tag| text(tag).to_lowercase()).collect();
+    if message.as_ref().is_some_and(|message| *message != default_message)
         || priority != DEFAULT_PRIORITY
         || !tags.is_empty()
     {
         out.skip(&name, "heartbeat messages, tags and priorities (used only to choose the service)");
     }
-    it.ignore(&["description", "expired", "lastPingTime"]);
-    let sets = [(Part::Priority, Some(priority)), (Part::Text("summary"), message.or(Some(usual)))].into();
+    heartbeat.ignore(&["description", "expired", "lastPingTime"]);
+    let sets =
+        [(Part::Priority, Some(priority)), (Part::Text("summary"), message.or(Some(default_message)))].into();
     let mut alert = Alert::only(Change { sets, tags, clears_tags: true, ..Change::default() });
     alert.apply(&Test::ALWAYS, &owners.global_policies);
-    let (to, is_same) =
+    let (to, is_exact) =
         owners.flows.get(&owner).map_or((None, true), |(_, flow)| flow.route_heartbeat(alert));
-    if !is_same {
+    if !is_exact {
         out.skip(
             &name,
             "heartbeats that may be affected by a policy, a route with no recipient or a skipped route (pd pages for them)",
         );
     }
-    let (to, own) = (to.unwrap_or_else(|| out.fallback_service()), out.service_at(index).clone());
-    let is_like = own.escalation_policy == to.escalation_policy
+    let to = to.unwrap_or_else(|| out.fallback_service());
+    let own = out.service_at(index).clone();
+    let is_equivalent = own.escalation_policy == to.escalation_policy
         && own.auto_resolve_timeout.is_none()
         && own.auto_pause.as_ref().is_none_or(|_| own.auto_pause == to.auto_pause);
     let mut service = own.name;
-    if !is_like {
+    if !is_equivalent {
         service = out.unique_name(Kind::Service, &format!("{service} / {name}"));
         out.file.services.get_or_insert_default().push(Service { name: service.clone(), ..to });
     }
-    let period = Some(length(in_seconds(&it["interval"], &it["intervalUnit"]).clamp(60, 366 * DAY)));
-    let new =
-        Heartbeat { name, service, period, paused: Some(it["enabled"] == false), ..Heartbeat::default() };
+    let period =
+        Some(length(in_seconds(&heartbeat["interval"], &heartbeat["intervalUnit"]).clamp(60, 366 * DAY)));
+    let new = Heartbeat {
+        name,
+        service,
+        period,
+        paused: Some(heartbeat["enabled"] == false),
+        ..Heartbeat::default()
+    };
     out.file.heartbeats.get_or_insert_default().push(new);
 }
 
-/// It covers only the alerts of its integrations, on whichever service.
-fn window(out: &mut Builder, it: &Field, places: &IntegrationNames) {
-    let description = non_blank(&it["description"]).unwrap_or_else(|| id(it));
-    let (start, end) = (time(&it["time"]["startDate"]), time(&it["time"]["endDate"]));
-    if it["status"] == "cancelled" || end.is_some_and(|end| end <= out.now) {
-        return it.mark_all_read();
+/// Adds a maintenance window that covers only the alerts from its integrations, regardless of their service.
+fn window(out: &mut Builder, maintenance: &Field, places: &IntegrationNames) {
+    let description = non_blank(&maintenance["description"]).unwrap_or_else(|| id(maintenance));
+    let start = time(&maintenance["time"]["startDate"]);
+    let end = time(&maintenance["time"]["endDate"]);
+    if maintenance["status"] == "cancelled" || end.is_some_and(|end| end <= out.now) {
+        return maintenance.mark_all_read();
     }
-    let disabling = items(&it["rules"]).filter(|rule| rule["state"] != "enabled");
+    let disabling = items(&maintenance["rules"]).filter(|rule| rule["state"] != "enabled");
     let tests: Vec<_> =
         disabling.filter_map(|rule| Some(Test::integration(&places.get(&id(&rule["entity"]))?.1))).collect();
-    if end.is_none() || tests.len() < items(&it["rules"]).count() {
+    if end.is_none() || tests.len() < items(&maintenance["rules"]).count() {
         out.skip(&description, "maintenance windows that apply to policies or have no end date");
     }
-    it.ignore(&["status", "time.type", "rules.state", "rules.entity"]);
+    maintenance.ignore(&["status", "time.type", "rules.state", "rules.entity"]);
     let when = tests.iter().fold(Test::NEVER, |all, test| all.or(test)).text();
     let (Some(end), Some(when)) = (end, when) else { return };
-    let Some(when) = crate::routes::checked(when).ok().filter(|_| it.is_understood()) else {
+    let Some(when) = crate::routes::checked(when).ok().filter(|_| maintenance.is_understood()) else {
         return out
             .skip(&description, "maintenance windows with too many integrations or unsupported fields");
     };

@@ -1,4 +1,4 @@
-//! Makes the services of a team: its routing rules become routes, its notification policies event rules.
+//! Creates a team's services. Routing rules become routes, and notification policies become event rules.
 
 use pd_domain::event::ellipsis;
 use pd_domain::event::rule::NAME_CHARS_MAX;
@@ -14,16 +14,16 @@ use crate::builder::Builder;
 use crate::field::{Field, items, non_blank, text};
 use crate::routes::{Preprocessing, RULES_MAX, Route, UNCERTAIN_SUPPRESSION, checked};
 
-/// What decides about the alerts of a team, or of another responder.
+/// The policies and routing rules that handle alerts for a team or another responder.
 #[derive(Default)]
 pub(super) struct Flow {
     pub(super) name: String,
     rewrites: Vec<Rewrite>,
     policies: Vec<NotificationPolicy>,
     routes: Vec<RoutingRule>,
-    /// `None`: nobody.
+    /// The default route's destination, or `None` if it pages no one.
     default: Option<Service>,
-    /// Whether the default rule has something that was not understood.
+    /// Whether the default rule has settings that could not be translated.
     is_uncertain: bool,
 }
 
@@ -37,8 +37,9 @@ struct NotificationPolicy {
     name: String,
     filter: Option<Filter>,
     suppress: bool,
-    /// These two in seconds.
+    /// How long to delay notifications, in seconds.
     pause: Option<u64>,
+    /// How long to wait before closing the alert automatically, in seconds.
     close: Option<u64>,
 }
 
@@ -58,7 +59,8 @@ impl Flow {
         let mut flow = Self { name: text(&team["name"]).to_owned(), ..Self::default() };
         let mut default = None;
         for (number, rule) in (1..).zip(enabled(&team["routes"])) {
-            let (filter, to) = (filter(rule, "criteria"), escalations.paging(out, &rule["notify"]));
+            let filter = filter(rule, "criteria");
+            let to = escalations.paging(out, &rule["notify"]);
             rule.ignore(&["timezone"]);
             let is_default = rule["isDefault"] == true;
             let filter =
@@ -82,18 +84,24 @@ impl Flow {
             Some(out.fallback_service())
         });
         flow.rewrites = rewrites::policies(out, account, &team["alertPolicies"]);
-        flow.policies =
-            enabled(&team["policies"]).into_iter().map(|it| notification_policy(out, account, it)).collect();
+        flow.policies = enabled(&team["policies"])
+            .into_iter()
+            .map(|policy| notification_policy(out, account, policy))
+            .collect();
         flow
     }
 
-    /// Adds its services, and returns the index of the first that alerts come to. `alert` has passed the global policies.
-    /// `scope` holds for the alerts that have no other team: only these get a team's policies.
+    /// Adds the flow's services and returns the index of the one that receives alerts first. `alert` has already
+    /// passed through the global policies. `scope` matches the alerts that have no other team, which are the only
+    /// ones that a team's policies apply to.
     pub(super) fn services(&self, out: &mut Builder, mut alert: Alert, scope: &Test) -> usize {
         alert.apply(scope, &self.rewrites);
-        let (rules, mut closings) = self.policy_rules(out, &alert, scope);
-        let mut routes: Vec<_> =
-            self.routes.iter().map(|rule| (rule, rule.filter.as_ref().map(|it| alert.test(it)))).collect();
+        let (rules, mut auto_closes) = self.policy_rules(out, &alert, scope);
+        let mut routes: Vec<_> = self
+            .routes
+            .iter()
+            .map(|rule| (rule, rule.filter.as_ref().map(|filter| alert.test(filter))))
+            .collect();
         routes.retain(|(_, test)| *test != Ok(Test::NEVER));
         let guessed = routes.iter().filter(|(_, test)| test.as_ref().is_ok_and(|test| !test.is_certain));
         let guessed = guessed.map(|(rule, _)| format!("{} / {}", self.name, rule.name)).collect::<Vec<_>>();
@@ -104,32 +112,35 @@ impl Flow {
                 (pd routes on the original alert)",
             );
         }
-        let is_sure = guessed.is_empty() && !self.is_uncertain && !alert.may_be_redirected();
-        // Routes that only close must leave room for those that page.
+        let is_certain = guessed.is_empty() && !self.is_uncertain && !alert.may_be_redirected();
+        // Routes that exist only to auto-close must leave room for routes that page.
         let has_room = out.file.event_rules.as_ref().map_or(0, Vec::len) < RULES_MAX / 2;
-        let is_whole = is_sure && routes.iter().all(|(_, test)| test.is_ok());
-        for closing in closings.extract_if(.., |it| it.when != Test::ALWAYS && !(is_whole && has_room)) {
-            let why = if is_whole {
+        let is_complete = is_certain && routes.iter().all(|(_, test)| test.is_ok());
+        for auto_close in auto_closes
+            .extract_if(.., |auto_close| auto_close.when != Test::ALWAYS && !(is_complete && has_room))
+        {
+            let reason = if is_complete {
                 "auto-close settings that exceed the limits for global event rules"
             } else {
                 UNCERTAIN_SUPPRESSION
             };
-            out.skip(closing.name, why);
+            out.skip(auto_close.name, reason);
         }
-        let (mut all, mut default) = (Vec::new(), self.default.clone());
+        let mut all = Vec::new();
+        let mut default = self.default.clone();
         for (rule, test) in routes {
             let mut to = rule.to.clone();
             if let Ok(test) = &test {
-                all.extend(auto_close_routes(&rule.name, test, &mut to, &closings));
+                all.extend(auto_close_routes(&rule.name, test, &mut to, &auto_closes));
             }
             let condition =
-                test.map_err(|why| *why).map(|test| test.text().unwrap_or_else(|| "false".to_owned()));
+                test.map_err(|reason| *reason).map(|test| test.text().unwrap_or_else(|| "false".to_owned()));
             all.push(Route { name: rule.name.clone(), condition, to });
         }
-        all.extend(auto_close_routes("default", &Test::ALWAYS, &mut default, &closings));
+        all.extend(auto_close_routes("default", &Test::ALWAYS, &mut default, &auto_closes));
         let first = out.file.services.as_ref().map_or(0, Vec::len);
         let index = out.service(
-            if is_sure { Preprocessing::Understood } else { Preprocessing::Incomplete },
+            if is_certain { Preprocessing::Understood } else { Preprocessing::Incomplete },
             &self.name,
             default,
             all,
@@ -140,70 +151,74 @@ impl Flow {
         index
     }
 
-    /// The event rules of each of its services, and the policies that close alerts with their conditions.
+    /// Returns the event rules to add to each of the flow's services, and the auto-close policies with their
+    /// conditions.
     fn policy_rules(
         &self,
         out: &mut Builder,
         alert: &Alert,
         scope: &Test,
     ) -> (Vec<Rule>, Vec<AutoClose<'_>>) {
-        let (mut rules, mut closings) = (Vec::new(), Vec::new());
+        let mut rules = Vec::new();
+        let mut auto_closes = Vec::new();
         for (priority, name, when) in alert.priorities() {
             let rule = Rule { priority: Some(priority.to_owned()), ..Rule::default() };
             add_rule(out, &mut rules, name, when, rule);
         }
-        // At most one policy applies: the first that fits.
-        let (mut open, mut is_whole) = (scope.clone(), !alert.may_be_redirected());
+        // Only the first matching policy applies.
+        let mut unmatched = scope.clone();
+        let mut is_complete = !alert.may_be_redirected();
         for policy in &self.policies {
-            let fits = policy.filter.as_ref().map_or(Test::UNKNOWN, |filter| alert.test(filter));
-            is_whole &= fits.is_certain;
-            if is_whole && let Some(when) = scope.and(&fits).text() {
+            let matches = policy.filter.as_ref().map_or(Test::UNKNOWN, |filter| alert.test(filter));
+            is_complete &= matches.is_certain;
+            if is_complete && let Some(when) = scope.and(&matches).text() {
                 let rule = Rule {
                     stop: true,
                     suppress: policy.suppress,
                     pause: policy.pause.map(length),
                     ..Rule::default()
                 };
-                is_whole = add_rule(out, &mut rules, &policy.name, when, rule);
-                closings.extend(policy.close.filter(|_| is_whole).map(|after| AutoClose {
+                is_complete = add_rule(out, &mut rules, &policy.name, when, rule);
+                auto_closes.extend(policy.close.filter(|_| is_complete).map(|after| AutoClose {
                     name: &policy.name,
-                    when: open.and(&fits),
+                    when: unmatched.and(&matches),
                     after,
                 }));
             }
-            if !is_whole
+            if !is_complete
                 && policy.filter.is_some()
                 && (policy.suppress || policy.pause.or(policy.close).is_some())
             {
                 out.skip(&policy.name, UNCERTAIN_SUPPRESSION);
             }
-            open = open.and(&fits.negated());
+            unmatched = unmatched.and(&matches.negated());
         }
-        (rules, closings)
+        (rules, auto_closes)
     }
 
-    /// Whom the alert of a heartbeat pages, and whether all is as it is there. Heartbeats pass no event rules.
+    /// Returns the service that a heartbeat's alert pages, and whether the behavior is the same as in Opsgenie.
+    /// Heartbeats bypass event rules.
     pub(super) fn route_heartbeat(&self, mut alert: Alert) -> (Option<Service>, bool) {
         alert.apply(&Test::ALWAYS, &self.rewrites);
         let never = |filter: &Filter| alert.test(filter) == Test::NEVER;
-        let mut is_same = !alert.may_be_redirected() && !self.is_uncertain;
-        is_same &= self.policies.iter().all(|policy| policy.filter.as_ref().is_some_and(never));
+        let mut is_exact = !alert.may_be_redirected() && !self.is_uncertain;
+        is_exact &= self.policies.iter().all(|policy| policy.filter.as_ref().is_some_and(never));
         let mut to = &self.default;
         for rule in &self.routes {
             let test = rule.filter.as_ref().map_or(Test::UNKNOWN, |filter| alert.test(filter));
-            is_same &= test == Test::NEVER || test == Test::ALWAYS;
+            is_exact &= test == Test::NEVER || test == Test::ALWAYS;
             if test == Test::ALWAYS {
                 to = &rule.to;
                 break;
             }
         }
-        let is_same = is_same && to.is_some();
+        let is_exact = is_exact && to.is_some();
         let to = to.clone().or_else(|| self.default.clone());
-        (to.map(|to| Service { auto_pause: to.auto_pause.clone().filter(|_| is_same), ..to }), is_same)
+        (to.map(|to| Service { auto_pause: to.auto_pause.clone().filter(|_| is_exact), ..to }), is_exact)
     }
 }
 
-/// Holds for alerts that have one team.
+/// Matches alerts that have a single team.
 pub(super) fn one_team() -> Test {
     Test::of(format!("custom_details.{TEAMS_DETAIL} is undefined"))
 }
@@ -215,23 +230,23 @@ struct AutoClose<'a> {
     after: u64,
 }
 
-/// Only a service closes alerts, so those that a policy closes take a route of their own, before the one that fits them. If
-/// that is all of them, `to` closes them.
+/// Auto-close is a service setting, so the alerts that a policy closes need a separate route, placed before the
+/// route that they match. If the policy closes every alert, the timeout is set on `to` instead.
 fn auto_close_routes(
     name: &str,
-    fits: &Test,
+    matches: &Test,
     to: &mut Option<Service>,
-    closings: &[AutoClose<'_>],
+    auto_closes: &[AutoClose<'_>],
 ) -> Vec<Route> {
     let Some(to) = to else { return Vec::new() };
     let mut routes = Vec::new();
-    for closing in closings {
-        let closes = Service { auto_resolve_timeout: Some(length(closing.after)), ..to.clone() };
-        if closing.when == Test::ALWAYS {
+    for auto_close in auto_closes {
+        let closes = Service { auto_resolve_timeout: Some(length(auto_close.after)), ..to.clone() };
+        if auto_close.when == Test::ALWAYS {
             *to = closes;
-        } else if let Some(when) = fits.and(&closing.when).text() {
+        } else if let Some(when) = matches.and(&auto_close.when).text() {
             routes.push(Route {
-                name: format!("{name} / {}", closing.name),
+                name: format!("{name} / {}", auto_close.name),
                 condition: Ok(when),
                 to: Some(closes),
             });
@@ -240,33 +255,36 @@ fn auto_close_routes(
     routes
 }
 
-/// Returns whether a service can have it.
+/// Adds the rule if it is within the limits for a service's event rules, and returns whether it was added.
 fn add_rule(out: &mut Builder, rules: &mut Vec<Rule>, name: &str, when: String, rule: Rule) -> bool {
     let Some(when) = checked(when).ok().filter(|_| rules.len() + 1 < RULES_MAX) else {
         out.skip(name, "actions and policies whose conditions exceed the limits for event rules");
         return false;
     };
-    // The number makes it unique in its list.
+    // The number makes the name unique within the list.
     let name = ellipsis(&format!("{} {name}", rules.len() + 1), NAME_CHARS_MAX).to_string();
     rules.push(Rule { name, when: Some(when), ..rule });
     true
 }
 
 fn notification_policy(out: &mut Builder, account: &Field, policy: &Field) -> NotificationPolicy {
-    let (name, delayed) = (text(&policy["name"]).to_owned(), &policy["delayAction"]);
+    let name = text(&policy["name"]).to_owned();
+    let delayed = &policy["delayAction"];
     let filter = policy_filter(account, policy);
-    let is_for_a_time = delayed["delayOption"] == "for-duration" || delayed["delayOption"].is_default();
-    let pause = Some(delay(&delayed["duration"])).filter(|pause| is_for_a_time && (1..=DAY).contains(pause));
+    let is_fixed_duration = delayed["delayOption"] == "for-duration" || delayed["delayOption"].is_default();
+    let pause =
+        Some(delay(&delayed["duration"])).filter(|pause| is_fixed_duration && (1..=DAY).contains(pause));
     let close = Some(delay(&policy["autoCloseAction"]["duration"])).filter(|after| *after > 0);
-    let others = ["autoRestartAction", "deduplicationAction"].map(|action| !policy[action].is_default());
-    if others.contains(&true) || (pause.is_none() && !delayed.is_default()) {
+    let unsupported = ["autoRestartAction", "deduplicationAction"].map(|action| !policy[action].is_default());
+    if unsupported.contains(&true) || (pause.is_none() && !delayed.is_default()) {
         out.skip(&name, "notification policy actions other than suppress, close, and delay for up to a day");
         delayed.ignore(&["delayOption", "untilHour", "untilMinute"]);
     }
     let suppress = policy["suppress"] == true;
     policy.ignore(&["type", "policyDescription", "autoRestartAction", "deduplicationAction"]);
     let filter = filter.and_then(|filter| if policy.is_understood() { Ok(filter) } else { Err(UNREAD) });
-    let filter = filter.map_err(|why| out.skip(&name, &format!("notification policies with {why}"))).ok();
+    let filter =
+        filter.map_err(|reason| out.skip(&name, &format!("notification policies with {reason}"))).ok();
     NotificationPolicy { name, filter, suppress, pause, close }
 }
 

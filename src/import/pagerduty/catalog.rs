@@ -12,7 +12,7 @@ use crate::builder::Builder;
 use crate::field::{Field, id, items, text};
 use crate::json;
 
-/// Call it when the users, teams, policies and services are translated.
+/// Must be called after users, teams, policies and services have been translated.
 pub(super) fn translate(out: &mut Builder, account: &Account, catalog: &Catalog, teams: &Names) {
     let business_names = names(out, Kind::BusinessService, "business service", &account.business_services);
     let mut dependencies = dependencies(out, account, &catalog.services, &business_names);
@@ -20,8 +20,8 @@ pub(super) fn translate(out: &mut Builder, account: &Account, catalog: &Catalog,
     for service in out.file.services.iter_mut().flatten() {
         service.depends_on = service_ids.get(&service.name).and_then(|id| dependencies.remove(*id));
     }
-    for given in &account.business_services {
-        let business = read(out, "business services", given, |_, business| {
+    for raw in &account.business_services {
+        let business = read(out, "business services", raw, |_, business| {
             business.ignore(&["type", "name"]);
             BusinessService {
                 name: business_names.get(&id(business)).cloned().unwrap_or_default(),
@@ -33,35 +33,35 @@ pub(super) fn translate(out: &mut Builder, account: &Account, catalog: &Catalog,
         });
         out.file.business_services.get_or_insert_default().push(business);
     }
-    for given in &account.tags {
-        let tag = read(out, "tags", given, |out, given| tag(out, given, teams, &catalog.policies));
+    for raw in &account.tags {
+        let tag = read(out, "tags", raw, |out, field| tag(out, field, teams, &catalog.policies));
         out.file.tags.get_or_insert_default().push(tag);
     }
 }
 
-/// What each service or business service depends on, by its ID in the source.
+/// Returns the dependencies of each service or business service, keyed by its ID in the source.
 fn dependencies(
     out: &mut Builder,
     account: &Account,
     services: &Names,
     business_services: &Names,
 ) -> BTreeMap<String, Vec<SupportingService>> {
-    let sides = account.relationships.iter().map(|relationship| {
+    let edges = account.relationships.iter().map(|relationship| {
         (json::id(&relationship["dependent_service"]), json::id(&relationship["supporting_service"]))
     });
     let mut found: BTreeMap<String, Vec<SupportingService>> = BTreeMap::new();
-    for (dependent, supporting) in sides.collect::<BTreeSet<_>>() {
+    for (dependent, supporting) in edges.collect::<BTreeSet<_>>() {
         let Some(name) = services.get(&dependent).or_else(|| business_services.get(&dependent)) else {
             continue;
         };
-        let named = SupportingService {
+        let dependency = SupportingService {
             service: services.get(&supporting).cloned(),
             business_service: business_services.get(&supporting).cloned(),
         };
-        if named == SupportingService::default() {
+        if dependency == SupportingService::default() {
             out.skip(name, "dependencies on services that were not imported");
         } else {
-            found.entry(dependent).or_default().push(named);
+            found.entry(dependent).or_default().push(dependency);
         }
     }
     found

@@ -1,4 +1,4 @@
-//! Reads everything from an account that can be imported.
+//! Fetches everything that can be imported from an account.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,61 +11,63 @@ use crate::json::{id, text};
 use crate::routing::{ALERTS_LOOKBACK, ALERTS_MAX};
 use crate::shift_comparison::COMPARISON_PERIOD;
 
-/// PagerDuty returns no more items of a list.
+/// Maximum number of items that PagerDuty returns for a list.
 const LIST_MAX: usize = 10_000;
-/// Overrides are requested for a year, in several spans, as one request may cover only so much.
+/// A year of overrides is requested in several spans, because the time range of one request is limited.
 const OVERRIDES_SPAN: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 const OVERRIDES_SPANS: u32 = 4;
-/// Lists of what acts on incidents there and is not imported. Only `pd` has the last.
+/// Lists of objects that act on incidents in the source but are not imported. Only `pd` has `calendars`.
 const UNIMPORTED_LISTS: [&str; 4] =
     ["webhook_subscriptions", "extensions", "incident_workflows", "calendars"];
 
 /// An account as the API returned it.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Account {
-    /// With their contact methods and notification rules.
+    /// Users, with their contact methods and notification rules.
     pub users: Vec<Value>,
     /// Teams, with their members under `members`.
     pub teams: Vec<Value>,
-    /// With their layers.
+    /// Layer-based schedules, with their layers.
     pub schedules: Vec<Value>,
-    /// Of each schedule, in the same order, for a year.
+    /// The next year's overrides for each schedule, in the same order as `schedules`.
     pub overrides: Vec<Vec<Value>>,
-    /// With their levels.
+    /// Escalation policies, with their levels.
     pub policies: Vec<Value>,
     /// Schedules made of shifts instead of layers, with their `overrides` and the shifts of the next year.
     pub shift_based: Vec<Value>,
     /// Alert grouping settings, each with its services.
     pub grouping: Vec<Value>,
-    /// With their integrations, `orchestration`, `rules`, and whether the former is `active` instead of the latter.
+    /// Services, with their integrations, `orchestration` and legacy `rules`. `active` is true if the orchestration
+    /// is used instead of the rules.
     pub services: Vec<Value>,
     /// Current and future maintenance windows.
     pub windows: Vec<Value>,
-    /// Global ones, with their `global` rules and their `router`.
+    /// Global event orchestrations, with their `global` rules and their `router`.
     pub orchestrations: Vec<Value>,
     pub rulesets: Vec<Value>,
     pub priorities: Vec<Value>,
     pub business_services: Vec<Value>,
-    /// Dependencies between services of both kinds. Each is listed by both of its sides.
+    /// Dependencies between technical and business services. Each appears twice, once for each side.
     pub relationships: Vec<Value>,
-    /// With their `users`, `teams` and `escalation_policies`.
+    /// Tags, with their `users`, `teams` and `escalation_policies`.
     pub tags: Vec<Value>,
-    /// The latest, each with its first `alert`, and with its `log` if somebody may have changed it.
+    /// The most recent incidents, each with its first `alert`. An incident also has its `log` if someone may have
+    /// changed its policy or urgency.
     pub incidents: Vec<Value>,
-    /// The configuration, if the source is a `pd`.
+    /// The exported configuration, if the source is another `pd` server.
     pub export: Option<Value>,
-    /// The list and the name of each object of which nothing else is read.
+    /// The list name and object name of each object that is only reported, not imported.
     pub others: Vec<(&'static str, String)>,
-    /// Names of the lists that were longer than the API returns.
+    /// The names of lists that exceeded the API's maximum length.
     pub truncated: Vec<&'static str>,
     /// Lists that this account or key may not read, with the API's message.
     pub rejected: BTreeMap<&'static str, String>,
 }
 
-/// Reads the account. `progress` gets what is being read, how much of it is done, and the total.
+/// Fetches the account. `progress` is called with the resource being read, the number of items done, and the total.
 ///
 /// # Errors
-/// As the API answered. Rate limits are waited out within the client's timeouts.
+/// Returns an error if an API request fails. Rate-limited requests are retried within the client's timeouts.
 pub async fn fetch(
     client: &Client,
     now: Timestamp,
@@ -89,8 +91,8 @@ pub async fn fetch(
         let request = Request::get(format!("/schedules/{id}"))
             .with("since", now.to_iso())
             .with("until", now.plus(COMPARISON_PERIOD).to_iso());
-        let mut whole: Value = client.send(&request).await?.json()?;
-        account.schedules.push(whole["schedule"].take());
+        let mut body: Value = client.send(&request).await?.json()?;
+        account.schedules.push(body["schedule"].take());
         account.overrides.push(overrides(client, id, now).await?);
     }
     let shift_based = list(client, &Request::get("/v3/schedules"), "schedules", &mut account.truncated).await;
@@ -123,10 +125,10 @@ pub async fn fetch(
     account.read_catalog(client, &mut progress).await?;
     for name in UNIMPORTED_LISTS {
         let objects = account.optional_list(client, name).await?;
-        let called = |it: &Value| {
-            ["name", "description", "id"].iter().find_map(|field| crate::json::non_blank(&it[field]))
+        let name_of = |object: &Value| {
+            ["name", "description", "id"].iter().find_map(|field| crate::json::non_blank(&object[field]))
         };
-        account.others.extend(objects.iter().filter_map(called).map(|called| (name, called)));
+        account.others.extend(objects.iter().filter_map(name_of).map(|object_name| (name, object_name)));
     }
     let incidents = incidents(client, &account.services, now, &mut progress).await;
     account.incidents = account.optional("past incidents", incidents)?;
@@ -134,37 +136,39 @@ pub async fn fetch(
 }
 
 impl Account {
-    /// For what not every account has: what is missing is empty, and a refusal is recorded instead of failing.
-    fn optional<T: Default>(&mut self, what: &'static str, asked: Result<T, Error>) -> Result<T, Error> {
-        match asked {
+    /// Handles the result for a resource that not every account has. A missing resource is treated as empty, and a
+    /// denied request is recorded instead of failing the import.
+    fn optional<T: Default>(&mut self, resource: &'static str, result: Result<T, Error>) -> Result<T, Error> {
+        match result {
             Err(Error::NotFound { .. } | Error::PdOnly { .. }) => Ok(T::default()),
             Err(Error::Auth { message, .. } | Error::Rejected { message, .. }) => {
-                self.rejected.insert(what, message);
+                self.rejected.insert(resource, message);
                 Ok(T::default())
             }
             other => other,
         }
     }
 
-    /// An optional field of an answer.
+    /// Fetches an optional resource and returns one field of the response.
     async fn part(
         &mut self,
         client: &Client,
-        what: &'static str,
+        resource: &'static str,
         path: String,
         field: &str,
     ) -> Result<Value, Error> {
         let body = client.send(&Request::get(path)).await.and_then(|response| response.json::<Value>());
-        Ok(self.optional(what, body)?.get_mut(field).map(Value::take).unwrap_or_default())
+        Ok(self.optional(resource, body)?.get_mut(field).map(Value::take).unwrap_or_default())
     }
 
-    /// An optional list, whose path is its name.
+    /// Fetches an optional list whose path is the same as its name.
     async fn optional_list(&mut self, client: &Client, name: &'static str) -> Result<Vec<Value>, Error> {
         let objects = list(client, &Request::get(format!("/{name}")), name, &mut self.truncated).await;
         self.optional(name, objects)
     }
 
-    /// A `pd` gives them with its users.
+    /// Fetches each user's handoff notification rules. This is unnecessary for a `pd` source, which includes them
+    /// in its users.
     async fn read_handoff_rules(
         &mut self,
         client: &Client,
@@ -179,7 +183,7 @@ impl Account {
         Ok(())
     }
 
-    /// Business services, dependencies and tags.
+    /// Fetches business services, dependencies and tags.
     async fn read_catalog(&mut self, client: &Client, progress: &mut Progress<'_>) -> Result<(), Error> {
         self.business_services = self.optional_list(client, "business_services").await?;
         let technical = self.services.iter().map(|service| format!("technical_services/{}", id(service)));
@@ -215,8 +219,8 @@ impl Account {
             list(client, &Request::get("/event_orchestrations"), "orchestrations", &mut self.truncated).await;
         for mut orchestration in self.optional(RESOURCE, known)? {
             let path = format!("/event_orchestrations/{}", id(&orchestration));
-            let whole = self.part(client, RESOURCE, path.clone(), "orchestration").await?;
-            orchestration["integrations"] = whole["integrations"].clone();
+            let details = self.part(client, RESOURCE, path.clone(), "orchestration").await?;
+            orchestration["integrations"] = details["integrations"].clone();
             for name in ["global", "router"] {
                 orchestration[name] =
                     self.part(client, RESOURCE, format!("{path}/{name}"), "orchestration_path").await?;
@@ -244,12 +248,13 @@ impl Account {
 
 type Progress<'a> = dyn FnMut(&'static str, u64, u64) + 'a;
 
-/// Plans without round robin refuse to be asked for it.
-async fn policies(client: &Client, cut: &mut Vec<&'static str>) -> Result<Vec<Value>, Error> {
+/// Fetches escalation policies. Plans without round robin reject a request for assignment strategies, so it is
+/// retried without them.
+async fn policies(client: &Client, truncated: &mut Vec<&'static str>) -> Result<Vec<Value>, Error> {
     let plain = Request::get("/escalation_policies");
-    let whole = plain.clone().with("include[]", "escalation_rule_assignment_strategies");
-    match list(client, &whole, "escalation_policies", cut).await {
-        Err(Error::Auth { .. }) => list(client, &plain, "escalation_policies", cut).await,
+    let with_strategies = plain.clone().with("include[]", "escalation_rule_assignment_strategies");
+    match list(client, &with_strategies, "escalation_policies", truncated).await {
+        Err(Error::Auth { .. }) => list(client, &plain, "escalation_policies", truncated).await,
         other => other,
     }
 }
@@ -265,25 +270,26 @@ async fn incidents(
         .with("until", now.plus(Duration::from_secs(1)).to_iso())
         .with("sort_by", "created_at:desc");
     let latest = client.list_at::<Value>(&request, "incidents", ALERTS_MAX).await?.items;
-    let (total, mut found) = (latest.len() as u64, Vec::new());
+    let total = latest.len() as u64;
+    let mut found = Vec::new();
     for (done, mut incident) in (0..).zip(latest.into_iter().map(Typed::into_json)) {
         progress("past incidents", done, total);
         let path = format!("/incidents/{}", id(&incident));
         let alerts =
             Request::get(format!("{path}/alerts")).with("sort_by", "created_at:asc").with("limit", "1");
         let mut body: Value = match client.send(&alerts).await {
-            // It has expired since it was listed.
+            // The incident expired after it was listed.
             Err(Error::NotFound { .. }) => continue,
             response => response?.json()?,
         };
         let Some(alert) = body.pointer_mut("/alerts/0").map(Value::take) else { continue };
         incident["alert"] = alert;
-        let is_plain = |service: &Value| {
+        let matches_service_defaults = |service: &Value| {
             service["id"] == incident["service"]["id"]
                 && service["escalation_policy"]["id"] == incident["escalation_policy"]["id"]
                 && service["incident_urgency_rule"]["urgency"] == incident["urgency"]
         };
-        if !services.iter().any(is_plain) {
+        if !services.iter().any(matches_service_defaults) {
             let log =
                 list(client, &Request::get(format!("{path}/log_entries")), "log_entries", &mut Vec::new())
                     .await?;
@@ -298,16 +304,16 @@ async fn list(
     client: &Client,
     request: &Request,
     name: &'static str,
-    cut: &mut Vec<&'static str>,
+    truncated: &mut Vec<&'static str>,
 ) -> Result<Vec<Value>, Error> {
     let listed = client.list_at::<Value>(request, name, LIST_MAX).await?;
     if listed.more {
-        cut.push(name);
+        truncated.push(name);
     }
     Ok(listed.items.into_iter().map(Typed::into_json).collect())
 }
 
-/// The next year, in spans that one request may cover.
+/// Splits the next year into spans that are short enough for one request.
 fn spans(now: Timestamp) -> impl Iterator<Item = (String, String)> {
     (0..OVERRIDES_SPANS).map(move |span| {
         let since = now.plus(OVERRIDES_SPAN * span);
@@ -315,7 +321,7 @@ fn spans(now: Timestamp) -> impl Iterator<Item = (String, String)> {
     })
 }
 
-/// The overrides of the next year, each once.
+/// Fetches a schedule's overrides for the next year, without duplicates.
 async fn overrides(client: &Client, schedule: &str, now: Timestamp) -> Result<Vec<Value>, Error> {
     let mut found = Vec::new();
     let mut seen = BTreeSet::new();
@@ -323,46 +329,47 @@ async fn overrides(client: &Client, schedule: &str, now: Timestamp) -> Result<Ve
         let request = Request::get(format!("/schedules/{schedule}/overrides"))
             .with("since", since)
             .with("until", until)
-            // Complete, also where they reach beyond the span.
+            // Do not clip overrides that extend beyond the span.
             .with("overflow", "true");
         let mut body: Value = client.send(&request).await?.json()?;
         let Value::Array(part) = body["overrides"].take() else { continue };
-        found.extend(part.into_iter().filter(|it| seen.insert(text(&it["id"]).to_owned())));
+        found.extend(part.into_iter().filter(|entry| seen.insert(text(&entry["id"]).to_owned())));
     }
     Ok(found)
 }
 
-/// A shift-based schedule with its shifts and overrides.
+/// Fetches a shift-based schedule with its shifts and overrides.
 async fn shift_schedule(
     client: &Client,
     id: &str,
     now: Timestamp,
-    cut: &mut Vec<&'static str>,
+    truncated: &mut Vec<&'static str>,
 ) -> Result<Value, Error> {
     let mut schedule = Value::Null;
-    let (mut serving, mut overrides) = (Vec::new(), Vec::new());
+    let mut assignments = Vec::new();
+    let mut overrides = Vec::new();
     let mut seen = BTreeSet::new();
     for (since, until) in spans(now) {
-        // Complete, also where they reach beyond the span: a repeated import must find the same ones.
+        // Do not clip shifts that extend beyond the span, so that a repeated import finds the same ones.
         let part = |path: String| {
             Request::get(path).with("since", &since).with("until", &until).with("overflow", "true")
         };
-        let whole = part(format!("/v3/schedules/{id}")).with("include[]", "final_schedule");
-        let mut body: Value = client.send(&whole).await?.json()?;
+        let schedule_request = part(format!("/v3/schedules/{id}")).with("include[]", "final_schedule");
+        let mut body: Value = client.send(&schedule_request).await?.json()?;
         schedule = body["schedule"].take();
         if let Value::Array(part) = schedule["final_schedule"]["computed_shift_assignments"].take() {
-            serving.extend(part);
+            assignments.extend(part);
         }
         let request = part(format!("/v3/schedules/{id}/overrides"));
-        let part = list(client, &request, "overrides", cut).await?;
-        overrides.extend(part.into_iter().filter(|it| seen.insert(text(&it["id"]).to_owned())));
+        let part = list(client, &request, "overrides", truncated).await?;
+        overrides.extend(part.into_iter().filter(|entry| seen.insert(text(&entry["id"]).to_owned())));
     }
-    schedule["final_schedule"] = json!({ "computed_shift_assignments": serving });
+    schedule["final_schedule"] = json!({ "computed_shift_assignments": assignments });
     schedule["overrides"] = overrides.into();
     Ok(schedule)
 }
 
-/// Alert grouping settings, which are paginated by a cursor instead of numbers.
+/// Fetches alert grouping settings, which are paginated by cursor instead of by offset.
 async fn grouping(client: &Client) -> Result<Vec<Value>, Error> {
     let mut found: Vec<Value> = Vec::new();
     let mut after = String::new();

@@ -1,4 +1,4 @@
-//! Makes the alerts of past incidents ready to be run through the imported rules.
+//! Prepares the alerts of past incidents for replay through the imported rules.
 
 use pd_domain::user::Urgency;
 use serde_json::{Value, json};
@@ -9,12 +9,14 @@ use crate::builder::Builder;
 use crate::json::{id, items, text, time};
 use crate::routing::{PastAlert, Reached};
 
-pub(super) fn alerts(out: &mut Builder, incidents: &[Value], catalog: &Catalog, entrances: &[EntryPoint]) {
+pub(super) fn alerts(out: &mut Builder, incidents: &[Value], catalog: &Catalog, entry_points: &[EntryPoint]) {
     for incident in incidents {
-        let (alert, service) = (&incident["alert"], id(&incident["service"]));
+        let alert = &incident["alert"];
+        let service = id(&incident["service"]);
         let Some(name) = catalog.services.get(&service) else { continue };
-        let is_disabled = out.file.services.iter().flatten().any(|it| it.name == *name && it.disabled);
-        // The alert of another service has come by a merge.
+        let is_disabled =
+            out.file.services.iter().flatten().any(|imported| imported.name == *name && imported.disabled);
+        // An alert from another service was merged into this incident.
         if is_disabled || id(&alert["service"]) != service {
             continue;
         }
@@ -22,7 +24,7 @@ pub(super) fn alerts(out: &mut Builder, incidents: &[Value], catalog: &Catalog, 
             continue;
         };
         let from = match catalog.integrations.get(&id(&alert["integration"])) {
-            None if id(&alert["integration"]).is_empty() => find_entry_point(out, name, entrances),
+            None if id(&alert["integration"]).is_empty() => find_entry_point(out, name, entry_points),
             known => known.cloned(),
         };
         let Some((service, integration)) = from else { continue };
@@ -31,9 +33,11 @@ pub(super) fn alerts(out: &mut Builder, incidents: &[Value], catalog: &Catalog, 
     }
 }
 
-/// `None`: somebody has given it to another policy, so the first is not known.
+/// Returns the policy that the incident first paged, or `None` if that is unknown because someone reassigned the
+/// incident.
 fn reached(incident: &Value, catalog: &Catalog) -> Option<Reached> {
-    let mut urgency = [Urgency::High, Urgency::Low].into_iter().find(|it| incident["urgency"] == it.as_str());
+    let mut urgency =
+        [Urgency::High, Urgency::Low].into_iter().find(|urgency| incident["urgency"] == urgency.as_str());
     for entry in items(&incident["log"]) {
         match text(&entry["type"]) {
             "delegate_log_entry" => return None,
@@ -46,22 +50,31 @@ fn reached(incident: &Value, catalog: &Catalog) -> Option<Reached> {
     Some(Reached::Policy { name, urgency })
 }
 
-/// An alert that names no integration came by an orchestration or a ruleset, and does not say by which.
-fn find_entry_point(out: &mut Builder, service: &str, entrances: &[EntryPoint]) -> Option<(String, String)> {
-    let named: Vec<_> = entrances.iter().filter(|it| it.routes_to.contains(service)).collect();
-    let possible =
-        if named.is_empty() { entrances.iter().filter(|it| it.routes_anywhere).collect() } else { named };
-    if possible.len() > 1 {
+/// Returns the service and integration that received an alert, if there is only one candidate. An alert without an
+/// integration arrived through an orchestration or a ruleset, but does not record which one.
+fn find_entry_point(
+    out: &mut Builder,
+    service: &str,
+    entry_points: &[EntryPoint],
+) -> Option<(String, String)> {
+    let named: Vec<_> =
+        entry_points.iter().filter(|entry_point| entry_point.routes_to.contains(service)).collect();
+    let candidates = if named.is_empty() {
+        entry_points.iter().filter(|entry_point| entry_point.routes_anywhere).collect()
+    } else {
+        named
+    };
+    if candidates.len() > 1 {
         out.skip(
             service,
             "routing verification for alerts that could have come from several orchestrations or rulesets",
         );
     }
-    let [only] = possible[..] else { return None };
+    let [only] = candidates[..] else { return None };
     Some((only.service.clone(), only.integration.clone()))
 }
 
-/// As its sender would have sent it to Events v2.
+/// Reconstructs the Events API v2 request that the alert source would have sent.
 fn event(alert: &Value) -> Value {
     let common = &alert["body"]["cef_details"];
     let either = |first: &Value, second: &Value| if first.is_null() { second.clone() } else { first.clone() };

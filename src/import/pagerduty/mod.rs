@@ -1,7 +1,7 @@
-//! Reads an account over PagerDuty's REST API, and translates it to configuration files.
+//! Reads an account through PagerDuty's REST API and translates it to configuration files.
 //!
-//! [`fetch()`] sends the requests, [`translate()`] is pure. `pd` has the same API, so the account may also be one of
-//! another `pd`, whose export adds what that API does not show.
+//! [`fetch()`] sends the requests, and [`translate()`] is pure. Because `pd` implements the same API, the source
+//! may also be another `pd` server. In that case, its configuration export supplies what the API does not expose.
 
 mod catalog;
 mod fetch;
@@ -29,14 +29,15 @@ use serde_json::Value;
 use crate::builder::Builder;
 use crate::field::{Field, id, items, text};
 
-/// Names here, by the ids there.
+/// Names in `pd`, keyed by ID in the source account.
 type Names = BTreeMap<String, String>;
 
-/// What any object has, at any depth, and what configures nothing.
+/// Metadata fields that any object can have, at any depth. They do not configure anything.
 const METADATA_FIELDS: [&str; 6] =
     ["*.id", "*.self", "*.html_url", "*.summary", "*.created_at", "*.updated_at"];
 
-/// Translates an object, and lists what the translation has not read of it. `kind` is a plural.
+/// Translates an object and reports the fields that the translation did not read. `kind` is a plural noun, such as
+/// `tags`.
 fn read<T>(
     out: &mut Builder,
     kind: &'static str,
@@ -51,36 +52,37 @@ fn read<T>(
     translated
 }
 
-/// The id that a reference names. Its other fields only describe that object.
+/// Returns the ID that a reference points to. The reference's other fields only describe that object, so they are
+/// dismissed.
 fn target(reference: &Field) -> String {
     reference.mark_all_read();
     id(reference)
 }
 
-/// A text that is not empty, as it is written.
+/// Returns the field's text without trimming it, or `None` if it is empty.
 fn verbatim(field: &Field) -> Option<String> {
     field.as_str().filter(|text| !text.is_empty()).map(str::to_owned)
 }
 
-/// 0 and null mean that it is switched off.
+/// Returns a duration given in seconds, or `None` for 0 and null, which mean that the setting is disabled.
 fn seconds(field: &Field) -> Option<DurationValue> {
     field.read(Value::as_u64).filter(|seconds| *seconds > 0).map(DurationValue::Seconds)
 }
 
-/// PagerDuty's minutes may have a fraction; whole seconds are kept.
+/// Converts minutes, which may be fractional in PagerDuty, to whole seconds.
 fn minutes(field: &Field) -> DurationValue {
     let minutes = field.read(Value::as_f64).unwrap_or_default();
     DurationValue::Seconds(Duration::try_from_secs_f64(minutes * 60.0).unwrap_or_default().as_secs())
 }
 
-/// 1 is Monday.
+/// Returns the name of a weekday, where 1 is Monday.
 fn day_name(number: &Field) -> Option<String> {
     number
-        .read(|it| DAYS.get(usize::try_from(it.as_u64()?).ok()?.checked_sub(1)?))
+        .read(|value| DAYS.get(usize::try_from(value.as_u64()?).ok()?.checked_sub(1)?))
         .map(|day| (*day).to_owned())
 }
 
-/// The names of the teams that `what` belongs to.
+/// Returns the names of the teams that an object belongs to. `what` identifies the object in the report.
 fn team_names(out: &mut Builder, teams: &Field, what: &str) -> Vec<String> {
     let mut names = Vec::new();
     for team in items(teams) {
@@ -96,10 +98,10 @@ fn schedule_name(out: &Builder, id: &str) -> String {
     out.schedule_names(id).first().cloned().unwrap_or_default()
 }
 
-/// A schedule of either kind, without its layers.
+/// Translates a layer-based or shift-based schedule, without its layers.
 fn schedule_head(out: &mut Builder, schedule: &Field) -> Schedule {
     schedule.ignore(&["type", "name", "users", "escalation_policies", "http_cal_url", "web_cal_url"]);
-    // The proof reads these.
+    // These fields are read when the imported shifts are verified.
     schedule.ignore(&["final_schedule", "overrides_subschedule"]);
     let name = schedule_name(out, &id(schedule));
     Schedule {

@@ -7,7 +7,8 @@ use serde_json::Value;
 
 use super::Names;
 
-/// `None` if any part of it is not supported. `priorities` has the names of the source's priorities.
+/// Translates an orchestration, or returns `None` if any part of it is unsupported. `priorities` maps the source's
+/// priority IDs to names.
 pub(super) fn translate(path: &Value, priorities: &Names) -> Option<Orchestration> {
     let OrchestrationPathUpdate { sets, catch_all } = serde_json::from_value(path.clone()).ok()?;
     let mut orchestration = Orchestration { disabled: None, sets, catch_all };
@@ -19,7 +20,7 @@ pub(super) fn translate(path: &Value, priorities: &Names) -> Option<Orchestratio
     if !accepts_orchestration(&orchestration) {
         return None;
     }
-    // These are unset or meaningless here, and TOML cannot represent a null.
+    // The remaining unsupported actions are unset or have no effect in `pd`, and TOML cannot represent null.
     all_actions(&mut orchestration).for_each(|actions| actions.unsupported.clear());
     orchestration
         .sets
@@ -37,8 +38,8 @@ pub(super) fn translate(path: &Value, priorities: &Names) -> Option<Orchestratio
     Some(orchestration)
 }
 
-/// Removes the actions that could prevent a page, and returns whether there were any. A low severity may mean a low
-/// urgency.
+/// Removes the actions that could prevent a page, and returns whether there were any. A low severity counts,
+/// because it may result in low urgency.
 pub(super) fn take_silence(orchestration: &mut Orchestration) -> bool {
     let mut had_any = false;
     for actions in all_actions(orchestration) {

@@ -1,7 +1,7 @@
-//! Translates event orchestrations to event rules, and lists rulesets and the event rules of services.
+//! Translates event orchestrations to event rules. Rulesets and legacy service event rules are only reported.
 //!
-//! The keys of an orchestration or a ruleset get a service of their own, from which global rules route. What no rule takes
-//! pages an administrator, unless PagerDuty is known to have suppressed it.
+//! The keys of each orchestration or ruleset are added to a dedicated service, and global rules route events from
+//! there. Events that match no rule page an administrator, unless PagerDuty is known to have suppressed them.
 
 use std::collections::BTreeSet;
 
@@ -20,43 +20,48 @@ use crate::routes::{Preprocessing, RULES_MAX, UNCERTAIN_SUPPRESSION};
 
 const SEVERITIES: [&str; 4] = ["critical", "error", "warning", "info"];
 const PRIORITIES: [&str; 5] = ["P1", "P2", "P3", "P4", "P5"];
-/// Of a list of rules.
+/// Metadata fields on a list of rules.
 const RULE_LIST_METADATA: [&str; 5] = ["type", "parent", "created_by", "updated_by", "version"];
 
-/// The service here that has the keys of an orchestration or a ruleset.
+/// The `pd` service that holds the keys of an orchestration or a ruleset.
 pub(super) struct EntryPoint {
     pub(super) service: String,
-    /// The first of its integrations.
+    /// The name of the service's first integration.
     pub(super) integration: String,
-    /// The services that its rules there name, by their names here.
+    /// The `pd` names of the services that the source's rules route to.
     pub(super) routes_to: BTreeSet<String>,
     pub(super) routes_anywhere: bool,
 }
 
-/// Call it when the services are translated.
+/// Must be called after services have been translated.
 pub(super) fn translate(out: &mut Builder, account: &Account, names: &Names) -> Vec<EntryPoint> {
-    let priorities: Names =
-        account.priorities.iter().map(|it| (json::id(it), json::text(&it["name"]).to_owned())).collect();
+    let priorities: Names = account
+        .priorities
+        .iter()
+        .map(|priority| (json::id(priority), json::text(&priority["name"]).to_owned()))
+        .collect();
     let mut services = out.file.services.take().unwrap_or_default();
-    for given in &account.services {
-        let name = names.get(&json::id(given));
-        if let Some(service) = services.iter_mut().find(|it| Some(&it.name) == name) {
-            service_rules(out, given, service, &priorities);
+    for raw in &account.services {
+        let name = names.get(&json::id(raw));
+        if let Some(service) = services.iter_mut().find(|service| Some(&service.name) == name) {
+            service_rules(out, raw, service, &priorities);
         }
     }
     let mut router = Router { names, services, keys: BTreeSet::new() };
-    let mut entrances = Vec::new();
-    for given in &account.orchestrations {
-        entrances.extend(read(out, "event orchestrations", given, |out, it| router.orchestration(out, it)));
+    let mut entry_points = Vec::new();
+    for raw in &account.orchestrations {
+        entry_points
+            .extend(read(out, "event orchestrations", raw, |out, field| router.orchestration(out, field)));
     }
-    for given in &account.rulesets {
-        entrances.extend(read(out, "rulesets", given, |out, it| router.ruleset(out, it)));
+    for raw in &account.rulesets {
+        entry_points.extend(read(out, "rulesets", raw, |out, field| router.ruleset(out, field)));
     }
     out.file.services = Some(router.services);
-    entrances
+    entry_points
 }
 
-/// For a service that may get alerts here which it never got there.
+/// Removes suppression, delays and auto-resolve from a service that may receive alerts in `pd` that it never
+/// received in the source.
 pub(super) fn unsilence(out: &mut Builder, service: &mut Service) {
     let mut had_any = service.auto_resolve_timeout.take().is_some() | service.auto_pause.take().is_some();
     for rule in service.event_rules.iter_mut().flatten() {
@@ -68,18 +73,19 @@ pub(super) fn unsilence(out: &mut Builder, service: &mut Service) {
     }
 }
 
-/// Returns whether it had any. A low severity may mean a low urgency, which wakes nobody.
+/// Removes the actions that could silence an alert, and returns whether there were any. A low severity counts,
+/// because it may result in low urgency, which does not wake anyone.
 fn take_silence(rule: &mut Rule) -> bool {
     let had_any = std::mem::take(&mut rule.suppress)
         | std::mem::take(&mut rule.drop)
         | rule.pause.take().is_some()
-        | rule.severity.take_if(|it| it == "warning" || it == "info").is_some();
-    // A rule must do something.
+        | rule.severity.take_if(|severity| severity == "warning" || severity == "info").is_some();
+    // A rule must have at least one action.
     rule.stop |= had_any;
     had_any
 }
 
-/// The rules of the first set that are switched on, each with its title. Lists the others.
+/// Returns the enabled rules in the first set, each with its title. Reports all other rules as skipped.
 fn first_set<'a>(out: &mut Builder, owner: &str, path: &'a Field) -> Vec<(String, &'a Field)> {
     path.ignore(&RULE_LIST_METADATA);
     path.ignore(&METADATA_FIELDS);
@@ -108,22 +114,22 @@ fn condition(rule: &Field) -> Result<String, &'static str> {
     pcl::any_of(items(&rule["conditions"]).map(|condition| text(&condition["expression"])))
 }
 
-/// Keeps an orchestration that is fully supported. Of any other, the first set becomes event rules, of which the first
-/// that matches decides.
-fn service_rules(out: &mut Builder, given: &Value, service: &mut Service, priorities: &Names) {
-    let path = Field::from(given["orchestration"].clone());
-    if json::items(&given["rules"]).next().is_some() {
+/// Imports a service's orchestration as is if it is fully supported. Otherwise, its first set is converted to event
+/// rules, and the first matching rule wins.
+fn service_rules(out: &mut Builder, raw: &Value, service: &mut Service, priorities: &Names) {
+    let path = Field::from(raw["orchestration"].clone());
+    if json::items(&raw["rules"]).next().is_some() {
         out.skip(&service.name, "legacy service event rules (pd pages for their alerts)");
     }
-    // Other formats fill the fields that conditions read in another way here.
-    let takes_only_events = service
+    // For other integration types, `pd` populates the fields that conditions read differently than PagerDuty does.
+    let is_events_v2_only = service
         .integrations
         .iter()
         .flatten()
         .all(|integration| integration.kind.as_deref().is_none_or(|kind| kind == EVENTS_V2));
-    if given["active"] == true
-        && takes_only_events
-        && let Some(whole) = native_orchestration::translate(&given["orchestration"], priorities)
+    if raw["active"] == true
+        && is_events_v2_only
+        && let Some(whole) = native_orchestration::translate(&raw["orchestration"], priorities)
     {
         service.orchestration = Some(whole).filter(|whole| *whole != Orchestration::default());
         return;
@@ -132,30 +138,30 @@ fn service_rules(out: &mut Builder, given: &Value, service: &mut Service, priori
     if !path["catch_all"].is_default() {
         found.push(("all others".to_owned(), &path["catch_all"]));
     }
-    if given["active"] != true {
+    if raw["active"] != true {
         if !found.is_empty() {
             out.skip(&service.name, "inactive service orchestrations");
         }
         return;
     }
-    let (mut before, mut rules) =
-        (if takes_only_events { Preprocessing::Understood } else { Preprocessing::Incomplete }, Vec::new());
-    for (name, given) in found {
+    let mut before = if is_events_v2_only { Preprocessing::Understood } else { Preprocessing::Incomplete };
+    let mut rules = Vec::new();
+    for (name, source_rule) in found {
         let title = format!("{} / {name}", service.name);
         let room =
             if rules.len() < RULES_MAX { Ok(()) } else { Err("no room left under the service's rule limit") };
-        let when = match room.and_then(|()| condition(given)) {
+        let when = match room.and_then(|()| condition(source_rule)) {
             Ok(when) => Some(when).filter(|when| when != "true"),
-            Err(why) => {
-                given.mark_all_read();
-                out.skip(&title, &format!("orchestration rules with {why}"));
+            Err(reason) => {
+                source_rule.mark_all_read();
+                out.skip(&title, &format!("orchestration rules with {reason}"));
                 before = Preprocessing::Incomplete;
                 continue;
             }
         };
         let name = ellipsis(&name, NAME_CHARS_MAX).to_string();
-        let mut rule = Rule { name, when, stop: true, ..actions(&given["actions"], priorities) };
-        if !given.is_understood() {
+        let mut rule = Rule { name, when, stop: true, ..actions(&source_rule["actions"], priorities) };
+        if !source_rule.is_understood() {
             before = Preprocessing::Incomplete;
         }
         if before == Preprocessing::Incomplete && take_silence(&mut rule) {
@@ -167,17 +173,20 @@ fn service_rules(out: &mut Builder, given: &Value, service: &mut Service, priori
     service.event_rules = Some(rules).filter(|rules| !rules.is_empty());
 }
 
-/// Leaves unread what a rule here cannot do.
+/// Translates a rule's actions. Actions that a `pd` rule cannot perform are left unread.
 fn actions(actions: &Field, priorities: &Names) -> Rule {
     let priority =
         |id: &Value| priorities.get(id.as_str()?).filter(|name| PRIORITIES.contains(&name.as_str()));
-    let pause = |it: &Value| it.as_u64().filter(|seconds| (1..=PAUSE_MAX.as_secs()).contains(seconds));
-    // Braces would be a template here.
-    let note = |it: &Value| json::non_blank(it).filter(|note| !note.contains('{') && note.len() <= CHARS_MAX);
+    let pause = |value: &Value| value.as_u64().filter(|seconds| (1..=PAUSE_MAX.as_secs()).contains(seconds));
+    // `pd` would interpret braces as a template.
+    let note =
+        |value: &Value| json::non_blank(value).filter(|note| !note.contains('{') && note.len() <= CHARS_MAX);
     Rule {
         suppress: actions["suppress"] == true,
         pause: actions["suspend"].read(pause).map(DurationValue::Seconds),
-        severity: actions["severity"].one_of(&SEVERITIES.map(|it| (it, it))).map(str::to_owned),
+        severity: actions["severity"]
+            .one_of(&SEVERITIES.map(|severity| (severity, severity)))
+            .map(str::to_owned),
         priority: actions["priority"].read(priority).cloned(),
         note: actions["annotate"].read(note),
         ..Rule::default()
@@ -185,16 +194,16 @@ fn actions(actions: &Field, priorities: &Names) -> Rule {
 }
 
 struct Router<'a> {
-    /// Of the services.
+    /// The service names, keyed by ID in the source.
     names: &'a Names,
     services: Vec<Service>,
-    /// Those that an entrance has already.
+    /// The routing keys that have already been assigned to an entry point.
     keys: BTreeSet<String>,
 }
 
 impl Router<'_> {
-    fn orchestration(&mut self, out: &mut Builder, given: &Field) -> Option<EntryPoint> {
-        given.ignore(&[
+    fn orchestration(&mut self, out: &mut Builder, orchestration: &Field) -> Option<EntryPoint> {
+        orchestration.ignore(&[
             "team",
             "routes",
             "created_by",
@@ -202,10 +211,11 @@ impl Router<'_> {
             "version",
             "integrations.parameters.type",
         ]);
-        let keys =
-            items(&given["integrations"]).map(|it| (text(&it["label"]), &it["parameters"]["routing_key"]));
-        let (mut service, mut entrance) = self.entry_point(out, given, keys)?;
-        let (global, router) = (&given["global"], &given["router"]);
+        let keys = items(&orchestration["integrations"])
+            .map(|integration| (text(&integration["label"]), &integration["parameters"]["routing_key"]));
+        let (mut service, mut entry_point) = self.entry_point(out, orchestration, keys)?;
+        let global = &orchestration["global"];
+        let router = &orchestration["router"];
         let has_global =
             !first_set(out, &service.name, global).is_empty() || !global["catch_all"].is_default();
         if has_global {
@@ -227,11 +237,11 @@ impl Router<'_> {
         }
         for (title, route) in routes {
             let title = format!("{} / {title}", service.name);
-            if let Err(why) = self.route(out, &title, route, before, &mut entrance) {
+            if let Err(reason) = self.route(out, &title, route, before, &mut entry_point) {
                 route.mark_all_read();
                 out.skip(
                     &title,
-                    &format!("routes with {why} (their alerts take the next route, or page an admin)"),
+                    &format!("routes with {reason} (their alerts take the next route, or page an admin)"),
                 );
                 before = Preprocessing::Incomplete;
             }
@@ -247,27 +257,27 @@ impl Router<'_> {
             }
         }
         self.services.push(service);
-        Some(entrance)
+        Some(entry_point)
     }
 
-    /// Adds a global rule. The error is what keeps it from being one.
+    /// Adds a global rule for the route. The error explains why the route cannot be imported.
     fn route(
         &mut self,
         out: &mut Builder,
         title: &str,
         route: &Field,
         before: Preprocessing,
-        entrance: &mut EntryPoint,
+        entry_point: &mut EntryPoint,
     ) -> Result<(), &'static str> {
         if route["actions"]["dynamic_route_to"].is_object() {
-            entrance.routes_anywhere = true;
+            entry_point.routes_anywhere = true;
             return Err("a dynamic target service");
         }
         let name = self.names.get(text(&route["actions"]["route_to"]));
-        let target = self.services.iter_mut().find(|it| Some(&it.name) == name);
+        let target = self.services.iter_mut().find(|service| Some(&service.name) == name);
         let target = target.ok_or("a target service that was not imported")?;
-        entrance.routes_to.insert(target.name.clone());
-        let when = format!("service == {} and ({})", literal(&entrance.service), condition(route)?);
+        entry_point.routes_to.insert(target.name.clone());
+        let when = format!("service == {} and ({})", literal(&entry_point.service), condition(route)?);
         let when = Some(out.checked_global(when)?);
         if !route.is_understood() {
             return Err("unsupported fields");
@@ -278,7 +288,8 @@ impl Router<'_> {
             }
             unsilence(out, target);
         }
-        let (name, route) = (out.unique_name(Kind::EventRule, title), Some(target.name.clone()));
+        let name = out.unique_name(Kind::EventRule, title);
+        let route = Some(target.name.clone());
         out.file.event_rules.get_or_insert_default().push(Rule {
             name,
             when,
@@ -289,23 +300,24 @@ impl Router<'_> {
         Ok(())
     }
 
-    fn ruleset(&mut self, out: &mut Builder, given: &Field) -> Option<EntryPoint> {
-        given.ignore(&["type", "team", "creator", "updater"]);
-        let (service, entrance) =
-            self.entry_point(out, given, items(&given["routing_keys"]).map(|key| ("", key)))?;
+    fn ruleset(&mut self, out: &mut Builder, ruleset: &Field) -> Option<EntryPoint> {
+        ruleset.ignore(&["type", "team", "creator", "updater"]);
+        let (service, entry_point) =
+            self.entry_point(out, ruleset, items(&ruleset["routing_keys"]).map(|key| ("", key)))?;
         out.skip(&service.name, "ruleset rules (events sent to their keys page an admin)");
         self.services.push(service);
-        Some(EntryPoint { routes_anywhere: true, ..entrance })
+        Some(EntryPoint { routes_anywhere: true, ..entry_point })
     }
 
-    /// A service for these keys, each with its label. `None`: there is none that could be used.
+    /// Creates a service for these labeled keys, or returns `None` if none of the keys can be used.
     fn entry_point<'k>(
         &mut self,
         out: &mut Builder,
         owner: &Field,
         keys: impl Iterator<Item = (&'k str, &'k Field)>,
     ) -> Option<(Service, EntryPoint)> {
-        let (owner_name, mut integrations) = (non_blank(&owner["name"]).unwrap_or_default(), Vec::new());
+        let owner_name = non_blank(&owner["name"]).unwrap_or_default();
+        let mut integrations = Vec::new();
         for (label, key) in keys {
             let name = if label.trim().is_empty() { "Events" } else { label.trim() }.to_owned();
             match services::key(key) {
@@ -324,7 +336,7 @@ impl Router<'_> {
             return None;
         };
         let name = out.unique_name(Kind::Service, &owner_name);
-        let entrance = EntryPoint {
+        let entry_point = EntryPoint {
             service: name.clone(),
             integration,
             routes_to: BTreeSet::new(),
@@ -333,7 +345,7 @@ impl Router<'_> {
         let description = verbatim(&owner["description"]);
         Some((
             Service { name, description, integrations: Some(integrations), ..out.fallback_service() },
-            entrance,
+            entry_point,
         ))
     }
 }

@@ -12,7 +12,7 @@ use super::{Names, minutes, seconds, target, verbatim};
 use crate::builder::Builder;
 use crate::field::{Field, id, items, text};
 
-/// Roles in a team.
+/// The roles that a user can have in a team.
 const ROLES: [&str; 3] = ["manager", "responder", "observer"];
 const HANDOFFS: [(&str, &str); 3] =
     [("oncall", "shift_start"), ("offcall", "shift_end"), ("both", "handoff")];
@@ -23,25 +23,25 @@ pub(super) fn user(out: &mut Builder, user: &Field) -> User {
     let email = text(&user["email"]).to_owned();
     let what = format!("user `{email}`");
     out.emails.insert(id(user), email.clone());
-    let mut called = Names::new();
+    let mut method_names = Names::new();
     let mut methods: Vec<ContactMethod> = Vec::new();
-    for given in items(&user["contact_methods"]) {
-        match contact_method(given) {
+    for field in items(&user["contact_methods"]) {
+        match contact_method(field) {
             Ok(method) => {
-                called.insert(id(given), format!("{} {}", method.kind, method.address));
+                method_names.insert(id(field), format!("{} {}", method.kind, method.address));
                 if !methods.iter().any(|known| known.kind == method.kind && known.address == method.address) {
                     methods.push(method);
                 }
             }
-            Err(why) => {
-                given.mark_all_read();
-                out.note(&what, &why);
+            Err(reason) => {
+                field.mark_all_read();
+                out.note(&what, &reason);
             }
         }
     }
     let mut rules = Vec::new();
-    for (given, rule) in notification_rules(user) {
-        let method = called.get(&target(&given["contact_method"])).cloned();
+    for (field, rule) in notification_rules(user) {
+        let method = method_names.get(&target(&field["contact_method"])).cloned();
         match method.map(|contact_method| NotificationRule { contact_method, ..rule }) {
             Some(rule) if rules.contains(&rule) => {}
             Some(rule) => rules.push(rule),
@@ -61,7 +61,8 @@ pub(super) fn user(out: &mut Builder, user: &Field) -> User {
     }
 }
 
-/// Of all kinds, without their contact methods. Only `pd` has those for a change of status.
+/// Returns a user's notification rules of every kind, with the contact method left unset. Only a `pd` source has
+/// status change rules.
 fn notification_rules(user: &Field) -> impl Iterator<Item = (&Field, NotificationRule)> {
     let by_urgency = |rule: &Field| NotificationRule {
         urgency: text(&rule["urgency"]).to_owned(),
@@ -82,7 +83,7 @@ fn notification_rules(user: &Field) -> impl Iterator<Item = (&Field, Notificatio
 }
 
 fn contact_method(method: &Field) -> Result<ContactMethod, String> {
-    // Whether the source can send there, and what became of its messages.
+    // Delivery status in the source, not configuration.
     method.ignore(&[
         "enabled",
         "unverified",
@@ -92,33 +93,33 @@ fn contact_method(method: &Field) -> Result<ContactMethod, String> {
         "last_failed_at",
     ]);
     method.ignore(&["test_answered_at", "send_html_email"]);
-    let given = text(&method["type"]);
+    let type_name = text(&method["type"]);
     let label = text(&method["label"]).to_owned();
-    let kind = match Channel::from_contact_type(given) {
+    let kind = match Channel::from_contact_type(type_name) {
         Some(Channel::Push) => {
             return Err(format!("push contact method `{label}`, which works only with the vendor's app"));
         }
         Some(channel) => channel.name(),
         None => {
-            return Err(format!("contact method `{label}`, which has the unsupported type {given}"));
+            return Err(format!("contact method `{label}`, which has the unsupported type {type_name}"));
         }
     };
     let country_code = method["country_code"].read(|code| u16::try_from(Value::as_u64(code)?).ok());
-    let given = text(&method["address"]);
-    if placeholder_id(given).is_some() {
+    let raw_address = text(&method["address"]);
+    if placeholder_id(raw_address).is_some() {
         return Err(format!("contact method `{label}`, whose address is visible only with an admin token"));
     }
     let checked = match kind {
-        "email" => address::email(given).map(drop),
-        "sms" | "phone" => address::phone(given, country_code).map(drop),
-        "webhook" => address::url(given).map(drop),
+        "email" => address::email(raw_address).map(drop),
+        "sms" | "phone" => address::phone(raw_address, country_code).map(drop),
+        "webhook" => address::url(raw_address).map(drop),
         _ => Ok(()),
     };
     checked.map_err(|error| format!("contact method `{label}`: {error}"))?;
     Ok(ContactMethod {
         kind: kind.to_owned(),
         label,
-        address: given.to_owned(),
+        address: raw_address.to_owned(),
         country_code,
         send_short_email: method["send_short_email"] == true,
         secret: None,
@@ -156,7 +157,8 @@ pub(super) fn team(out: &mut Builder, team: &Field, names: &Names) {
     out.team(id(team), Team { name, description, parent, members: Some(members), test_before_shift });
 }
 
-/// At PagerDuty a team gives rights; here only the user's role does. Call it when teams and policies are translated.
+/// Adjusts user roles. In PagerDuty, team membership grants permissions, but in `pd` only the user's role does.
+/// Must be called after teams and policies have been translated.
 pub(super) fn adjust_roles(out: &mut Builder) {
     let mut users = out.file.users.take().unwrap_or_default();
     let members = out.file.teams.iter().flatten().flat_map(|team| team.members.iter().flatten());
@@ -165,8 +167,9 @@ pub(super) fn adjust_roles(out: &mut Builder) {
     let levels = out.file.escalation_policies.iter().flatten().flat_map(|policy| &policy.levels);
     let layers = out.file.schedules.iter().flatten().flat_map(|schedule| &schedule.layers);
     let paged = levels.flat_map(|level| &level.targets).filter_map(|target| target.user.as_ref());
-    let paged =
-        paged.chain(layers.flat_map(|layer| &layer.users)).chain(out.overrides.iter().map(|it| &it.user));
+    let paged = paged
+        .chain(layers.flat_map(|layer| &layer.users))
+        .chain(out.overrides.iter().map(|imported| &imported.user));
     let paged: BTreeSet<_> = paged.cloned().collect();
     for user in &mut users {
         let Some(role @ ("observer" | "restricted_access")) = user.role.as_deref() else { continue };

@@ -9,59 +9,63 @@ use serde_json::Value;
 
 use crate::json::{items, text, time};
 
-/// Limits of a layer: its users, and the length of its turns in seconds.
+/// Maximum number of users in a layer.
 const USERS_MAX: u64 = 100;
+/// Maximum shift length in a layer, in seconds.
 const TURN_MAX: u64 = 366 * DAY;
+/// Minimum shift length in a layer, in seconds.
 const TURN_MIN: u64 = 15 * 60;
 
 const UNREADABLE: &str = "an invalid recurrence rule";
 
-/// How shifts follow each other.
+/// The pattern in which shifts recur.
 enum ShiftPattern {
-    /// Without pauses; the length of each, in seconds.
+    /// Back-to-back shifts of this length, in seconds.
     Continuous(u64),
-    /// A part of every day.
+    /// One shift that covers part of each day.
     Daily,
-    /// On some days of every week, counted from the day of the first shift.
+    /// Shifts on certain days of each week, given as offsets from the weekday of the first shift.
     Weekly(Vec<u64>),
 }
 
-/// The layers of an event, in one group for each user who is on call at the same time.
+/// Returns an event's layers, with one group for each user who is on call at the same time.
 ///
 /// # Errors
-/// The feature of the event that layers do not have.
+/// Returns the name of the feature that layers do not support, if the event uses one.
 pub(super) fn layers(event: &Value, users: &[String], zone: &Zone) -> Result<Vec<Vec<Layer>>, &'static str> {
     let at = |name: &str| time(&event[name]["date_time"]);
     let (Some(first), Some(end)) = (at("start_time"), at("end_time")) else {
         return Err("invalid times");
     };
-    let begins = zone.civil(first);
-    // In civil time, so that a week has seven days when the clocks change, too.
-    let length = u64::try_from(zone.civil(end).duration_since(begins).as_secs()).unwrap_or_default();
+    let local_start = zone.civil(first);
+    // Measured in civil time, so that a week is seven days long even across a DST transition.
+    let length = u64::try_from(zone.civil(end).duration_since(local_start).as_secs()).unwrap_or_default();
     if length == 0 {
         return Err("shifts that end before they start");
     }
-    let pace = shift_pattern(&parse_recurrence(&event["recurrence"])?, begins, length)?;
+    let pattern = shift_pattern(&parse_recurrence(&event["recurrence"])?, local_start, length)?;
     let strategy = &event["assignment_strategy"];
-    let each = strategy["shifts_per_member"].as_u64().unwrap_or(1).max(1);
+    let shifts_per_member = strategy["shifts_per_member"].as_u64().unwrap_or(1).max(1);
     let together = text(&strategy["type"]) == "every_member_assignment_strategy";
-    let shifts = ShiftSeries { event, first, local_start: begins, length };
+    let shifts = ShiftSeries { event, first, local_start, length };
     if together || users.len() < 2 {
-        let alone = |user: &String| vec![shifts.build_layer(vec![user.clone()], WEEK, &pace, "")];
-        return Ok(users.iter().map(alone).collect());
+        let solo_layers = |user: &String| vec![shifts.build_layer(vec![user.clone()], WEEK, &pattern, "")];
+        return Ok(users.iter().map(solo_layers).collect());
     }
-    let turn = match &pace {
-        ShiftPattern::Continuous(length) => length.saturating_mul(each),
-        ShiftPattern::Daily => DAY.saturating_mul(each),
-        ShiftPattern::Weekly(days) => return shifts.layers_by_day(users, each, days).map(|it| vec![it]),
+    let turn = match &pattern {
+        ShiftPattern::Continuous(length) => length.saturating_mul(shifts_per_member),
+        ShiftPattern::Daily => DAY.saturating_mul(shifts_per_member),
+        ShiftPattern::Weekly(days) => {
+            return shifts.layers_by_day(users, shifts_per_member, days).map(|group| vec![group]);
+        }
     };
     if !(TURN_MIN..=TURN_MAX).contains(&turn) {
         return Err("shifts that are too short or too long");
     }
-    Ok(vec![vec![shifts.build_layer(users.to_vec(), turn, &pace, "")]])
+    Ok(vec![vec![shifts.build_layer(users.to_vec(), turn, &pattern, "")]])
 }
 
-/// A recurrence rule, as far as layers support it.
+/// The subset of a recurrence rule that layers support.
 struct Recurrence {
     /// An hour, a day or a week, in seconds.
     unit: u64,
@@ -78,7 +82,9 @@ fn parse_recurrence(recurrence: &Value) -> Result<Recurrence, &'static str> {
         (None, _) => return Err("shifts that do not recur"),
         (Some(_), Some(_)) => return Err("added or excluded dates"),
     };
-    let (mut unit, mut every, mut days) = (0, 1, Vec::new());
+    let mut unit = 0;
+    let mut every = 1;
+    let mut days = Vec::new();
     for part in line.trim().trim_start_matches("RRULE:").split(';').filter(|part| !part.is_empty()) {
         match part.split_once('=').ok_or(UNREADABLE)? {
             ("FREQ", "HOURLY") => unit = HOUR,
@@ -86,9 +92,10 @@ fn parse_recurrence(recurrence: &Value) -> Result<Recurrence, &'static str> {
             ("FREQ", "WEEKLY") => unit = WEEK,
             ("FREQ", "MONTHLY" | "YEARLY") => return Err("monthly or yearly shifts"),
             ("INTERVAL", number) => every = number.parse().map_err(|_| UNREADABLE)?,
-            ("BYDAY", named) => {
-                for name in named.split(',') {
-                    let day = ["MO", "TU", "WE", "TH", "FR", "SA", "SU"].iter().position(|it| *it == name);
+            ("BYDAY", names) => {
+                for name in names.split(',') {
+                    let day =
+                        ["MO", "TU", "WE", "TH", "FR", "SA", "SU"].iter().position(|code| *code == name);
                     days.push(day.ok_or("a day-of-month recurrence")? as u64);
                 }
             }
@@ -104,14 +111,18 @@ fn parse_recurrence(recurrence: &Value) -> Result<Recurrence, &'static str> {
     }
 }
 
-fn shift_pattern(rule: &Recurrence, begins: DateTime, length: u64) -> Result<ShiftPattern, &'static str> {
+fn shift_pattern(
+    rule: &Recurrence,
+    local_start: DateTime,
+    length: u64,
+) -> Result<ShiftPattern, &'static str> {
     let Recurrence { unit, interval: every, ref days } = *rule;
-    let first = u64::from(begins.weekday().to_monday_zero_offset().unsigned_abs());
+    let first = u64::from(local_start.weekday().to_monday_zero_offset().unsigned_abs());
     let mut days: Vec<u64> = days.iter().map(|day| (day + 7 - first) % 7).collect();
     days.sort_unstable();
     days.dedup();
-    let alone = days.is_empty() || (unit == WEEK && days == [0]);
-    if alone && length == unit * every {
+    let once_per_interval = days.is_empty() || (unit == WEEK && days == [0]);
+    if once_per_interval && length == unit * every {
         return Ok(ShiftPattern::Continuous(length));
     }
     if unit == HOUR || every > 1 {
@@ -130,7 +141,7 @@ fn shift_pattern(rule: &Recurrence, begins: DateTime, length: u64) -> Result<Shi
     })
 }
 
-/// The shifts of an event: the first, and how long each is.
+/// An event's recurring shifts, described by the first shift's start and the shift length.
 struct ShiftSeries<'e> {
     event: &'e Value,
     first: Timestamp,
@@ -139,17 +150,17 @@ struct ShiftSeries<'e> {
 }
 
 impl ShiftSeries<'_> {
-    fn build_layer(&self, users: Vec<String>, turn: u64, pace: &ShiftPattern, suffix: &str) -> Layer {
-        let Self { event, first, local_start: begins, length } = self;
-        let time = begins.time();
+    fn build_layer(&self, users: Vec<String>, turn: u64, pattern: &ShiftPattern, suffix: &str) -> Layer {
+        let Self { event, first, local_start, length } = self;
+        let time = local_start.time();
         let part = |number: i8| u64::from(number.unsigned_abs());
-        let weekday = |after: u64| (part(begins.weekday().to_monday_zero_offset()) + after) % 7;
+        let weekday = |after: u64| (part(local_start.weekday().to_monday_zero_offset()) + after) % 7;
         let restriction = |day: Option<u64>| Restriction {
             day: day.and_then(|day| DAYS.get(usize::try_from(day).ok()?)).map(|day| (*day).to_owned()),
             start: time.strftime("%H:%M:%S").to_string(),
             duration: DurationValue::Seconds((*length).min(WEEK)),
         };
-        let restrictions = match pace {
+        let restrictions = match pattern {
             ShiftPattern::Continuous(_) => Vec::new(),
             ShiftPattern::Daily => vec![restriction(None)],
             ShiftPattern::Weekly(days) => days.iter().map(|day| restriction(Some(weekday(*day)))).collect(),
@@ -169,23 +180,31 @@ impl ShiftSeries<'_> {
         }
     }
 
-    /// Turns change within a week: each day has its own order of users, which repeats after some weeks. Days with the
-    /// same order form one layer.
-    fn layers_by_day(&self, users: &[String], each: u64, days: &[u64]) -> Result<Vec<Layer>, &'static str> {
+    /// Builds layers for a rotation that hands off within the week. Each weekday has its own sequence of users,
+    /// which repeats after some number of weeks. Days with the same sequence share a layer.
+    fn layers_by_day(
+        &self,
+        users: &[String],
+        shifts_per_member: u64,
+        days: &[u64],
+    ) -> Result<Vec<Layer>, &'static str> {
         let next = days.iter().skip(1).copied().chain(days.first().map(|first| first + 7));
         if days.iter().zip(next).any(|(day, next)| (next - day) * DAY < self.length) {
             return Err("overlapping shifts");
         }
-        let (shifts, people) = (days.len() as u64, users.len() as u64);
-        let round = people.saturating_mul(each);
+        let shifts = days.len() as u64;
+        let people = users.len() as u64;
+        let round = people.saturating_mul(shifts_per_member);
         let weeks = round / gcd(round, shifts);
         if weeks > USERS_MAX {
             return Err("a cycle that takes years to repeat");
         }
         let mut orders: Vec<(Vec<String>, Vec<u64>)> = Vec::new();
-        for (place, day) in (0u64..).zip(days) {
-            let who = |week: u64| users.get(usize::try_from((week * shifts + place) / each % people).ok()?);
-            let order: Vec<String> = (0..weeks).filter_map(who).cloned().collect();
+        for (position, day) in (0u64..).zip(days) {
+            let user_in_week = |week: u64| {
+                users.get(usize::try_from((week * shifts + position) / shifts_per_member % people).ok()?)
+            };
+            let order: Vec<String> = (0..weeks).filter_map(user_in_week).cloned().collect();
             match orders.iter_mut().find(|(known, _)| *known == order) {
                 Some((_, days)) => days.push(*day),
                 None => orders.push((order, vec![*day])),
@@ -212,26 +231,26 @@ mod tests {
 
     use super::*;
 
-    /// A line for each layer: users, length of a turn in hours, and restrictions.
+    /// Describes each layer on one line: its users, its shift length in hours, and its restrictions.
     fn describe(
         rule: &str,
         (start, end): (&str, &str),
-        each: u64,
+        shifts_per_member: u64,
         users: &str,
     ) -> Result<Vec<String>, &'static str> {
         let event = json!({
             "name": "x", "effective_since": start, "recurrence": [rule],
             "start_time": {"date_time": start}, "end_time": {"date_time": end},
-            "assignment_strategy": {"type": "rotating_member_assignment_strategy", "shifts_per_member": each},
+            "assignment_strategy": {"type": "rotating_member_assignment_strategy", "shifts_per_member": shifts_per_member},
         });
         let users: Vec<String> = users.chars().map(String::from).collect();
         let found = layers(&event, &users, &Zone::named("Europe/Berlin").unwrap())?;
         let line = |layer: Layer| {
             let DurationValue::Seconds(turn) = layer.turn else { panic!("{layer:?}") };
-            let when = layer.restrictions.iter().map(|it| {
-                let DurationValue::Seconds(length) = it.duration else { panic!("{it:?}") };
-                let day = it.day.as_deref().map_or("day", |day| &day[..3]);
-                format!(" {day} {}+{}", &it.start[..5], length / HOUR)
+            let when = layer.restrictions.iter().map(|restriction| {
+                let DurationValue::Seconds(length) = restriction.duration else { panic!("{restriction:?}") };
+                let day = restriction.day.as_deref().map_or("day", |day| &day[..3]);
+                format!(" {day} {}+{}", &restriction.start[..5], length / HOUR)
             });
             format!("{} {}h{}", layer.users.concat(), turn / HOUR, when.collect::<String>())
         };
@@ -239,14 +258,14 @@ mod tests {
     }
 
     #[test]
-    fn rules_of_recurrence_become_layers() {
-        // A Monday; the clocks change on the Sunday in between.
+    fn recurrence_rules_translate_to_layers() {
+        // Starts on a Monday. DST begins on the following Sunday.
         let week = ("2026-03-23T09:00:00+01:00", "2026-03-30T09:00:00+02:00");
         let office = ("2026-01-05T08:00:00Z", "2026-01-05T16:00:00Z");
         let day = ("2026-01-05T08:00:00Z", "2026-01-06T08:00:00Z");
         let night = ("2026-01-05T21:00:00Z", "2026-01-06T05:00:00Z");
         let workdays = "RRULE:FREQ=WEEKLY;BYDAY=MO,TU,WE,TH,FR";
-        for (rule, shift, each, users, expected) in [
+        for (rule, shift, shifts_per_member, users, expected) in [
             ("RRULE:FREQ=WEEKLY", week, 1, "abc", &["abc 168h"] as &[&str]),
             ("FREQ=WEEKLY;BYDAY=MO", week, 2, "ab", &["ab 336h"]),
             ("RRULE:FREQ=DAILY", day, 3, "ab", &["ab 72h"]),
@@ -268,7 +287,7 @@ mod tests {
                 "ab",
                 &["ab 168h mon 09:00+8 tue 09:00+8 wed 09:00+8 thu 09:00+8 fri 09:00+8"],
             ),
-            // Monday, Wednesday and Friday belong to one user, and in the next week to the other.
+            // One user has Monday, Wednesday and Friday, and the other has them the next week.
             (
                 workdays,
                 office,
@@ -278,12 +297,12 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                describe(rule, shift, each, users),
-                Ok(expected.iter().map(|it| (*it).to_owned()).collect()),
+                describe(rule, shift, shifts_per_member, users),
+                Ok(expected.iter().map(|line| (*line).to_owned()).collect()),
                 "{rule}"
             );
         }
-        for (rule, shift, why) in [
+        for (rule, shift, reason) in [
             ("RRULE:FREQ=MONTHLY", week, "monthly or yearly"),
             ("RRULE:FREQ=WEEKLY;INTERVAL=2", week, "gaps between shifts"),
             ("RRULE:FREQ=WEEKLY;COUNT=4", week, "other than plain daily or weekly"),
@@ -291,7 +310,7 @@ mod tests {
             ("RRULE:every now and then", week, "invalid recurrence rule"),
         ] {
             let found = describe(rule, shift, 1, "ab").unwrap_err();
-            assert!(found.contains(why), "{rule}: {found}");
+            assert!(found.contains(reason), "{rule}: {found}");
         }
     }
 }

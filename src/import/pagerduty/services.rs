@@ -15,17 +15,17 @@ use crate::builder::Builder;
 use crate::field::{Field, id, items, number, text};
 use crate::json;
 
-/// The shortest window of a grouping by content that PagerDuty offers, in seconds.
+/// The shortest window that PagerDuty offers for content-based grouping, in seconds.
 const WINDOW_MIN: u64 = 300;
-/// Settings of integrations that only `pd` has.
+/// Integration settings that only `pd` has.
 const PD_ONLY_SETTINGS: [&str; 3] = ["templates", "responders", "scope"];
 
-/// What the ids of the source have become. Objects that are not carried over are missing.
+/// Maps IDs in the source to names in `pd`. Objects that were not imported are omitted.
 pub(super) struct Catalog {
     pub(super) services: Names,
     pub(super) policies: Names,
-    /// The names of the service and of the integration, where past alerts can be sent again as events. It also has those
-    /// without a key, to show that their alerts reach nobody.
+    /// The service name and integration name for each integration whose past alerts can be replayed as events.
+    /// Integrations without a key are included, so that the replay shows that their alerts reach no one.
     pub(super) integrations: BTreeMap<String, (String, String)>,
 }
 
@@ -41,26 +41,27 @@ pub(super) fn services(out: &mut Builder, account: &Account, catalog: &mut Catal
         settings.extend(read(out, "alert grouping settings", setting, grouping_setting));
     }
     let mut services = Vec::new();
-    for given in &account.services {
-        let found = read(out, "services", given, |out, it| {
-            // Another `pd` pauses every alert; its export says for how long.
-            let pause = &it["auto_pause_notifications_parameters"];
+    for raw in &account.services {
+        let found = read(out, "services", raw, |out, field| {
+            // A `pd` source pauses every alert, not just transient ones, and its export has the duration.
+            let pause = &field["auto_pause_notifications_parameters"];
             if pause["enabled"] == true && account.export.is_none() {
-                let why = "auto-pause for transient alerts (pd pages immediately for all alerts)";
-                out.skip(text(&it["name"]), why);
+                let reason = "auto-pause for transient alerts (pd pages immediately for all alerts)";
+                out.skip(text(&field["name"]), reason);
             }
             pause.ignore(&["timeout", "recommended_timeout"]);
-            service(out, it, catalog, &settings)
+            service(out, field, catalog, &settings)
         });
         let Some(service) = found else { continue };
-        let integration = |it| integration(out, &service.name, it, catalog);
-        let integrations = Some(json::items(&given["integrations"]).filter_map(integration).collect());
+        let integration = |raw_integration| integration(out, &service.name, raw_integration, catalog);
+        let integrations = Some(json::items(&raw["integrations"]).filter_map(integration).collect());
         services.push(Service { integrations, ..service });
     }
     out.file.services = Some(services);
 }
 
-/// Without its integrations and rules. `settings` are those for grouping, by the id of the service.
+/// Translates a service, without its integrations and rules. `settings` holds the alert grouping settings, keyed by
+/// service ID.
 fn service(
     out: &mut Builder,
     service: &Field,
@@ -68,7 +69,7 @@ fn service(
     settings: &BTreeMap<String, Option<Grouping>>,
 ) -> Option<Service> {
     service.ignore(&["type", "name", "last_incident_timestamp", "alert_creation"]);
-    // These are read on their own.
+    // These fields are translated separately.
     service.ignore(&["integrations", "orchestration", "active", "rules"]);
     let name = catalog.services.get(&id(service)).cloned().unwrap_or_default();
     let what = format!("service `{name}`");
@@ -79,8 +80,10 @@ fn service(
         return None;
     };
     let teams = team_names(out, &service["teams"], &what);
-    let owners = out.file.escalation_policies.iter().flatten().find(|it| it.name == policy);
-    if !teams.iter().all(|team| owners.is_some_and(|it| it.teams.iter().flatten().any(|it| it == team))) {
+    let owners = out.file.escalation_policies.iter().flatten().find(|imported| imported.name == policy);
+    if !teams.iter().all(|team| {
+        owners.is_some_and(|owner| owner.teams.iter().flatten().any(|owner_team| owner_team == team))
+    }) {
         out.skip(
             &name,
             "teams assigned to services (in pd, a service belongs to its escalation policy's teams)",
@@ -91,9 +94,10 @@ fn service(
     let constant = verbatim(&rule["urgency"]).unwrap_or_else(|| "high".to_owned());
     rule.ignore(&["during_support_hours.type", "outside_support_hours.type"]);
     let part = |name: &str| verbatim(&rule[name]["urgency"]).filter(|_| by_hours);
-    let (parameters, setting) = (&service["alert_grouping_parameters"], settings.get(&id(service)));
+    let parameters = &service["alert_grouping_parameters"];
+    let setting = settings.get(&id(service));
     if setting.is_some() || !parameters.is_default() {
-        // They say the same in an older form.
+        // These are legacy forms of the same settings.
         service.ignore(&["alert_grouping", "alert_grouping_timeout"]);
     }
     let grouping = match setting {
@@ -103,8 +107,8 @@ fn service(
         }
         None => grouping(out, &what, parameters, |timeout| seconds(timeout).map(|_| minutes(timeout))),
     };
-    let statuses =
-        ["disabled", "active", "warning", "critical", "maintenance"].map(|it| (it, it == "disabled"));
+    let statuses = ["disabled", "active", "warning", "critical", "maintenance"]
+        .map(|status| (status, status == "disabled"));
     Some(Service {
         description: verbatim(&service["description"]),
         disabled: service["status"].one_of(&statuses).unwrap_or_default(),
@@ -143,27 +147,30 @@ fn days(numbers: &Field) -> Vec<String> {
 }
 
 fn scheduled_urgency(service: &Field, edge: &str) -> Option<String> {
-    let fits = |it: &&Field| it["type"] == "urgency_change" && it["at"]["name"] == edge;
-    let action = items(&service["scheduled_actions"]).find(fits)?;
+    let is_match = |action: &&Field| action["type"] == "urgency_change" && action["at"]["name"] == edge;
+    let action = items(&service["scheduled_actions"]).find(is_match)?;
     action.ignore(&["at.type"]);
     verbatim(&action["to_urgency"])
 }
 
-/// Alerts that join an incident page nobody, so none may join here that might not have joined there. Services and settings
-/// differ only in the unit of the `timeout` of a grouping by time alone.
+/// Translates alert grouping. An alert that joins an existing incident pages no one, so `pd` must never group
+/// alerts that PagerDuty might have kept apart.
+///
+/// `timeout` parses the time-based grouping timeout, whose unit is the only difference between a service's
+/// parameters and a grouping setting.
 fn grouping(
     out: &mut Builder,
     what: &str,
-    given: &Field,
+    parameters: &Field,
     timeout: fn(&Field) -> Option<DurationValue>,
 ) -> Option<Grouping> {
-    let config = &given["config"];
-    let (window, recommended) =
-        (seconds(&config["time_window"]), seconds(&config["recommended_time_window"]));
+    let config = &parameters["config"];
+    let window = seconds(&config["time_window"]);
+    let recommended = seconds(&config["recommended_time_window"]);
     let any = config["aggregate"].one_of(&[("any", true), ("all", false)]).unwrap_or_default();
-    let (fields, timeout) =
-        (items(&config["fields"]).filter_map(verbatim).collect(), timeout(&config["timeout"]));
-    let grouping = match given["type"].as_str()? {
+    let fields = items(&config["fields"]).filter_map(verbatim).collect();
+    let timeout = timeout(&config["timeout"]);
+    let grouping = match parameters["type"].as_str()? {
         "time" => Grouping { fields: None, any: false, within: timeout },
         "content_based" => {
             let within = window.or(recommended).unwrap_or_else(|| {
@@ -173,7 +180,7 @@ fn grouping(
             Grouping { fields: Some(fields), any, within: Some(within) }
         }
         other => {
-            given.mark_all_read();
+            parameters.mark_all_read();
             out.note(what, &format!("{other} alert grouping (pd pages for each alert)"));
             return None;
         }
@@ -185,7 +192,8 @@ fn grouping(
     Some(grouping)
 }
 
-/// The grouping by the id of the service. One setting may join alerts of several services.
+/// Returns a setting's grouping for each of its services, by service ID. One setting can group alerts from several
+/// services.
 fn grouping_setting(out: &mut Builder, setting: &Field) -> Vec<(String, Option<Grouping>)> {
     setting.ignore(&["description"]);
     let what = format!("alert grouping setting `{}`", text(&setting["name"]));
@@ -200,29 +208,27 @@ fn grouping_setting(out: &mut Builder, setting: &Field) -> Vec<(String, Option<G
     services.map(|service| (target(service), grouping.clone())).collect()
 }
 
-fn integration(
-    out: &mut Builder,
-    service: &str,
-    given: &Value,
-    catalog: &mut Catalog,
-) -> Option<Integration> {
+fn integration(out: &mut Builder, service: &str, raw: &Value, catalog: &mut Catalog) -> Option<Integration> {
     let what = format!("service `{service}`");
-    let name = given["name"].as_str().or(given["summary"].as_str()).unwrap_or("Events").to_owned();
-    // Another `pd` has its own IDs for some vendors, but the same names.
-    let vendor = ["id", "summary"].iter().find_map(|field| Vendor::named(given["vendor"][field].as_str()?));
+    let name = raw["name"].as_str().or(raw["summary"].as_str()).unwrap_or("Events").to_owned();
+    // A `pd` source uses different IDs for some vendors, but the same names.
+    let vendor = ["id", "summary"].iter().find_map(|field| Vendor::named(raw["vendor"][field].as_str()?));
     if let Some(unknown) =
-        given["vendor"]["summary"].as_str().or(given["vendor"]["id"].as_str()).filter(|_| vendor.is_none())
+        raw["vendor"]["summary"].as_str().or(raw["vendor"]["id"].as_str()).filter(|_| vendor.is_none())
     {
         out.note(&what, &format!("the vendor `{unknown}` of integration `{name}`, which pd does not know; test the alert source"));
     }
     let vendor_type = vendor.map_or(EVENTS_V2, |vendor| vendor.kind.type_name());
     let vendor = vendor.map(|vendor| vendor.name.to_owned());
-    let is_email = given["integration_email"].is_string();
+    let is_email = raw["integration_email"].is_string();
     let is_setting = |field: &str| field.contains("email") || PD_ONLY_SETTINGS.contains(&field);
-    let (kind, key) = read(out, "integrations", given, |out, it| {
-        it.ignore(&["type", "name", "service", "vendor"]);
-        it.entries().filter(|(field, _)| is_setting(field)).for_each(|(_, setting)| setting.mark_all_read());
-        if it["signed"] == true {
+    let (kind, key) = read(out, "integrations", raw, |out, object| {
+        object.ignore(&["type", "name", "service", "vendor"]);
+        object
+            .entries()
+            .filter(|(field, _)| is_setting(field))
+            .for_each(|(_, setting)| setting.mark_all_read());
+        if object["signed"] == true {
             out.note(
                 &what,
                 &format!(
@@ -230,19 +236,20 @@ fn integration(
                 ),
             );
         }
-        let kind = text(&it["type"]);
-        (kind.strip_suffix("_reference").unwrap_or(kind).to_owned(), key(&it["integration_key"]))
+        let kind = text(&object["type"]);
+        (kind.strip_suffix("_reference").unwrap_or(kind).to_owned(), key(&object["integration_key"]))
     });
-    let fields = given.as_object().into_iter().flatten();
+    let fields = raw.as_object().into_iter().flatten();
     let fields =
         fields.filter(
             |(field, _)| {
                 if is_email { is_setting(field) } else { PD_ONLY_SETTINGS.contains(&field.as_str()) }
             },
         );
-    let settings = serde_json::from_value::<Settings>(fields.map(|(name, it)| (name, it.clone())).collect());
+    let settings =
+        serde_json::from_value::<Settings>(fields.map(|(name, value)| (name, value.clone())).collect());
     let settings = match settings {
-        Ok(settings) => Some(settings).filter(|it| !it.is_empty()),
+        Ok(settings) => Some(settings).filter(|settings| !settings.is_empty()),
         Err(error) => {
             out.note(&what, &format!("integration `{name}`: {error}"));
             return None;
@@ -258,13 +265,13 @@ fn integration(
     }
     let integration_kind = IntegrationKind::from_type_name(&kind);
     if !kind.is_empty() && integration_kind.type_name() != kind {
-        let why = format!(
+        let reason = format!(
             "the payload format of `{name}` ({kind}); test the alert source, which may need a webhook \
              integration with templates"
         );
-        out.note(&what, &why);
+        out.note(&what, &reason);
     } else if settings.is_none() && integration_kind != IntegrationKind::Opsgenie {
-        catalog.integrations.insert(json::id(given), (service.to_owned(), name.clone()));
+        catalog.integrations.insert(json::id(raw), (service.to_owned(), name.clone()));
     }
     if key.is_none() {
         out.note(
@@ -277,7 +284,7 @@ fn integration(
     Some(Integration { name, vendor, kind, key: Some(key?), settings, secret: None })
 }
 
-/// `None`: it is hidden, or no key here.
+/// Returns the routing key, or `None` if it is hidden or is not a valid `pd` routing key.
 pub(super) fn key(field: &Field) -> Option<String> {
     verbatim(field).filter(|key| key.parse::<RoutingKey>().is_ok())
 }
@@ -293,7 +300,8 @@ pub(super) fn window(out: &mut Builder, window: &Field, catalog: &Catalog) -> Op
             None => out.note(&what, "one of its services was not imported"),
         }
     }
-    // Only `pd` has conditions and recurring windows. One with a condition and no services covers them all.
+    // Only a `pd` source has conditions and recurring windows. A window with a condition and no services covers
+    // every service.
     let when = verbatim(&window["condition"]);
     if services.is_empty() && (when.is_none() || items(&window["services"]).len() > 0) {
         window.mark_all_read();
@@ -309,7 +317,7 @@ pub(super) fn window(out: &mut Builder, window: &Field, catalog: &Catalog) -> Op
         until: verbatim(&recurrence["until"]),
     });
     let [start, end] =
-        ["start_time", "end_time"].map(|it| verbatim(&window[it]).filter(|_| weekly.is_none()));
+        ["start_time", "end_time"].map(|name| verbatim(&window[name]).filter(|_| weekly.is_none()));
     window.ignore(&super::METADATA_FIELDS);
     if !window.is_understood() {
         out.note(

@@ -1,5 +1,6 @@
-//! Translates shift-based schedules. They may have several users on call at once, and a time zone for each rotation; a
-//! schedule of `pd` has one user at a time and one time zone. So one becomes several, and policies page them all.
+//! Translates shift-based schedules. These can have several users on call at the same time and a different time
+//! zone for each rotation, whereas a `pd` schedule has one on-call user and one time zone. A shift-based schedule
+//! may therefore be split into several schedules, all of which its policies page.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +16,7 @@ use crate::field::{self, Field};
 use crate::json::{id, items, text, time};
 use crate::layers::{Part, add_shifts, overlap};
 
-/// What this file and [`rotation`] read of a rotation's events and of overrides.
+/// The event fields that this module and [`rotation`] read.
 const EVENT_FIELDS: [&str; 12] = [
     "type",
     "name",
@@ -30,6 +31,7 @@ const EVENT_FIELDS: [&str; 12] = [
     "assignment_strategy.members.type",
     "assignment_strategy.members.user_id",
 ];
+/// The override fields that this module reads.
 const OVERRIDE_FIELDS: [&str; 7] = [
     "type",
     "rotation_id",
@@ -42,50 +44,54 @@ const OVERRIDE_FIELDS: [&str; 7] = [
 const STRATEGIES: [(&str, ()); 2] =
     [("rotating_member_assignment_strategy", ()), ("every_member_assignment_strategy", ())];
 
-/// Where the layers of a part come from. The parts without layers come after those that have an origin.
+/// Where a part's layers came from. Parts without layers have no origin and are listed after all parts that do.
 struct Origin {
     zone: String,
-    /// The ids of its rotations, each with the users that it has of it.
+    /// The ID of each rotation in the part, with the rotation's users who are in this part.
     rotations: Vec<(String, Vec<String>)>,
 }
 
-/// Adds the schedules that one becomes.
+/// Adds the `pd` schedules that a shift-based schedule is split into.
 pub(super) fn schedule(out: &mut Builder, schedule: &Value) {
     let head = read(out, "schedules", schedule, head);
-    let (what, own_zone) = (format!("schedule `{}`", head.name), head.time_zone.as_str());
-    let (mut parts, mut origins, mut single) = (Vec::new(), Vec::new(), BTreeSet::new());
+    let what = format!("schedule `{}`", head.name);
+    let schedule_zone = head.time_zone.as_str();
+    let mut parts = Vec::new();
+    let mut origins = Vec::new();
+    let mut unlayered = BTreeSet::new();
     for rotation in items(&schedule["rotations"]) {
-        match layer_groups(out, rotation, &what, own_zone) {
+        match layer_groups(out, rotation, &what, schedule_zone) {
             Ok(found) => {
                 for (zone, layers) in found {
                     add_layers(&mut parts, &mut origins, id(rotation), zone, layers);
                 }
             }
-            Err(why) => {
-                single.insert(id(rotation));
-                out.note(&what, &format!("{why}; the next year of shifts is imported as overrides"));
+            Err(reason) => {
+                unlayered.insert(id(rotation));
+                out.note(&what, &format!("{reason}; the next year of shifts is imported as overrides"));
             }
         }
     }
-    add_shifts(&mut parts, shifts(out, schedule, &single, &what));
+    add_shifts(&mut parts, shifts(out, schedule, &unlayered, &what));
     parts.resize_with(parts.len().max(1), Part::default);
-    overrides(out, schedule, &single, &mut parts, &origins, &what);
+    overrides(out, schedule, &unlayered, &mut parts, &origins, &what);
     let mut names = Vec::new();
     for (index, part) in parts.into_iter().enumerate() {
         let name = if index == 0 { head.name.clone() } else { out.free_name(Kind::Schedule, &head.name) };
-        let time_zone = origins.get(index).map_or(own_zone, |origin| &origin.zone).to_owned();
+        let time_zone = origins.get(index).map_or(schedule_zone, |origin| &origin.zone).to_owned();
         out.schedule_part(Schedule { name: name.clone(), time_zone, ..head.clone() }, part);
         names.push(name);
     }
     let more: Vec<String> = names.iter().skip(1).map(|name| format!("`{name}`")).collect();
     if !more.is_empty() {
-        let why = "the schedule has concurrent shifts or multiple time zones, so it was split into several schedules";
-        out.note(&what, &format!("{why}; policies also page {}", more.join(", ")));
+        let reason = "the schedule has concurrent shifts or multiple time zones, so it was split into several schedules";
+        out.note(&what, &format!("{reason}; policies also page {}", more.join(", ")));
     }
     out.name_schedule(id(schedule), names);
 }
 
-/// Leaves unread what no function here knows.
+/// Translates the schedule without its layers. Fields that this module does not handle are left unread, so that
+/// they are reported.
 fn head(out: &mut Builder, schedule: &Field) -> Schedule {
     schedule["overrides"].ignore(&OVERRIDE_FIELDS);
     schedule["rotations"].ignore(&["type"]);
@@ -96,15 +102,15 @@ fn head(out: &mut Builder, schedule: &Field) -> Schedule {
     schedule_head(out, schedule)
 }
 
-/// The layers of a rotation with their time zones, in one group for each user who is on call at the same time.
+/// Returns a rotation's layers and their time zones, with one group for each user who is on call at the same time.
 ///
 /// # Errors
-/// What layers cannot express.
+/// Returns an error that describes the feature if layers cannot express the rotation.
 fn layer_groups(
     out: &mut Builder,
     rotation: &Value,
     what: &str,
-    own_zone: &str,
+    schedule_zone: &str,
 ) -> Result<Vec<(String, Vec<Layer>)>, String> {
     let mut found = Vec::new();
     for event in items(&rotation["events"]) {
@@ -130,18 +136,18 @@ fn layer_groups(
             out.note(what, &format!("`{name}`, which has no users"));
             continue;
         }
-        let zone = event["start_time"]["time_zone"].as_str().unwrap_or(own_zone);
+        let zone = event["start_time"]["time_zone"].as_str().unwrap_or(schedule_zone);
         let Some(clock) = Zone::named(zone) else {
             return Err(format!("`{name}` uses the unknown time zone {zone}"));
         };
         let groups = rotation::layers(event, &users, &clock)
-            .map_err(|why| format!("`{name}` has {why}, which layers do not support"))?;
-        found.extend(groups.into_iter().map(|turns| (zone.to_owned(), turns)));
+            .map_err(|reason| format!("`{name}` has {reason}, which layers do not support"))?;
+        found.extend(groups.into_iter().map(|layers| (zone.to_owned(), layers)));
     }
     Ok(found)
 }
 
-/// Adds layers to the first schedule of this time zone in which nobody else is on call at that time.
+/// Adds layers to the first schedule in this time zone that has no overlapping layers.
 fn add_layers(
     parts: &mut Vec<Part>,
     origins: &mut Vec<Origin>,
@@ -162,58 +168,57 @@ fn add_layers(
     parts[index].layers.extend(layers);
 }
 
-/// Shifts without a rotation, and those of the rotations in `single`, which layers cannot express. Overrides are
-/// included. The year is requested in spans, so a shift that crosses a border comes twice.
-fn shifts(out: &mut Builder, schedule: &Value, single: &BTreeSet<String>, what: &str) -> Vec<Shift> {
+/// Returns the shifts that have no rotation or belong to a rotation that layers cannot express, including
+/// overrides. The year is requested in spans, so a shift that crosses a span boundary appears twice.
+fn shifts(out: &mut Builder, schedule: &Value, unlayered: &BTreeSet<String>, what: &str) -> Vec<Shift> {
     let mut found: Vec<Shift> = Vec::new();
-    let mut gone = false;
+    let mut has_missing_user = false;
     for shift in items(&schedule["final_schedule"]["computed_shift_assignments"]) {
         let source = &shift["source"];
         let replaced = items(&schedule["overrides"])
-            .find(|it| source["override_id"].is_string() && it["id"] == source["override_id"]);
+            .find(|entry| source["override_id"].is_string() && entry["id"] == source["override_id"]);
         let rotation = source["rotation_id"].as_str().or_else(|| replaced?["rotation_id"].as_str());
         let is_needed = text(&source["type"]).starts_with("custom_shift")
-            || rotation.is_some_and(|rotation| single.contains(rotation));
+            || rotation.is_some_and(|rotation| unlayered.contains(rotation));
         if !is_needed || text(&shift["member"]["type"]) == "empty_member" {
             continue;
         }
         let at = |name: &str| time(&shift[name]);
         match (out.emails.get(text(&shift["member"]["user_id"])), at("start_time"), at("end_time")) {
             (Some(user), Some(start), Some(end)) => found.push(Shift { start, end, user: user.clone() }),
-            _ => gone = true,
+            _ => has_missing_user = true,
         }
     }
-    if gone {
+    if has_missing_user {
         out.note(what, "shifts for a user who no longer exists");
     }
     found
 }
 
-/// Adds each override to the schedule that has the replaced user.
+/// Adds each override to the schedule that contains the user being replaced.
 fn overrides(
     out: &mut Builder,
     schedule: &Value,
-    single: &BTreeSet<String>,
+    unlayered: &BTreeSet<String>,
     parts: &mut [Part],
     origins: &[Origin],
     what: &str,
 ) {
-    for given in items(&schedule["overrides"]) {
-        let rotation = text(&given["rotation_id"]);
-        if rotation.is_empty() || single.contains(rotation) {
+    for entry in items(&schedule["overrides"]) {
+        let rotation = text(&entry["rotation_id"]);
+        if rotation.is_empty() || unlayered.contains(rotation) {
             continue;
         }
-        let replaced = out.emails.get(text(&given["overridden_member"]["user_id"]));
+        let replaced = out.emails.get(text(&entry["overridden_member"]["user_id"]));
         let has = |origin: &Origin, user: Option<&String>| {
-            origin
-                .rotations
-                .iter()
-                .any(|(of, users)| of == rotation && user.is_none_or(|user| users.contains(user)))
+            origin.rotations.iter().any(|(rotation_id, users)| {
+                rotation_id == rotation && user.is_none_or(|user| users.contains(user))
+            })
         };
         let part = origins.iter().position(|origin| replaced.is_some() && has(origin, replaced));
         let part = part.or_else(|| origins.iter().position(|origin| has(origin, None)));
-        let at = |name: &str| time(&given[name]);
-        let user = out.emails.get(text(&given["overriding_member"]["user_id"])).cloned();
+        let at = |name: &str| time(&entry[name]);
+        let user = out.emails.get(text(&entry["overriding_member"]["user_id"])).cloned();
         match (part.and_then(|part| parts.get_mut(part)), user, at("start_time"), at("end_time")) {
             (Some(part), Some(user), Some(start), Some(end)) => {
                 part.overrides.push(Shift { start, end, user })
@@ -226,18 +231,17 @@ fn overrides(
     }
 }
 
-/// Who PagerDuty says is on call, in a schedule of either kind.
+/// Returns the on-call shifts that PagerDuty computed for a layer-based or shift-based schedule.
 pub(super) fn rendered(out: &Builder, schedule: &Value) -> Option<Vec<Shift>> {
-    let (layered, other) = (
-        &schedule["final_schedule"]["rendered_schedule_entries"],
-        &schedule["final_schedule"]["computed_shift_assignments"],
-    );
+    let layered = &schedule["final_schedule"]["rendered_schedule_entries"];
+    let other = &schedule["final_schedule"]["computed_shift_assignments"];
     let shift = |start, end, user: &Value| {
         Shift::from_json(start, end, out.emails.get(user.as_str()?).map_or(text(user), String::as_str))
     };
-    let shifts = items(layered).filter_map(|it| shift(&it["start"], &it["end"], &it["user"]["id"]));
-    let shifts = shifts.chain(
-        items(other).filter_map(|it| shift(&it["start_time"], &it["end_time"], &it["member"]["user_id"])),
-    );
+    let shifts =
+        items(layered).filter_map(|entry| shift(&entry["start"], &entry["end"], &entry["user"]["id"]));
+    let shifts = shifts.chain(items(other).filter_map(|assignment| {
+        shift(&assignment["start_time"], &assignment["end_time"], &assignment["member"]["user_id"])
+    }));
     (layered.is_array() || other.is_array()).then(|| shifts.collect())
 }

@@ -1,4 +1,5 @@
-//! Made-up accounts in the shapes of PagerDuty's OpenAPI file, and what their alerts reach here.
+//! Imports fictional accounts in the format of PagerDuty's OpenAPI specification, and checks who their alerts reach
+//! in `pd`.
 #![allow(clippy::unwrap_used, reason = "a test may fail")]
 
 use pd_base::time::Timestamp;
@@ -27,7 +28,8 @@ fn user(name: &str, role: &str) -> Value {
     })
 }
 
-/// The services `web` and `db`, each with a policy of its name, and an orchestration that routes nothing.
+/// An account with the services `web` and `db`, each with a policy of the same name, and an orchestration that has
+/// no routes.
 fn account() -> Account {
     let policy = |name: &str| {
         json!({"id": name, "type": "escalation_policy", "name": name, "on_call_handoff_notifications": "if_has_services",
@@ -76,14 +78,14 @@ fn translate_with(change: impl FnOnce(&mut Account)) -> TranslatedAccount {
     translate(&account, NOW)
 }
 
-/// Each line of the list must have these words.
+/// Asserts that the list of skipped items has as many lines as `lines`, and contains each of them.
 #[track_caller]
 fn assert_skipped(found: &TranslatedAccount, lines: &[&str]) {
     let has = |words: &&str| found.skipped.iter().any(|line| line.contains(words));
     assert!(found.skipped.len() == lines.len() && lines.iter().all(has), "{lines:?}: {:#?}", found.skipped);
 }
 
-/// What becomes of a critical event by the real rules: its policy and urgency, or its hold.
+/// Runs a critical event through the real rules, and returns the incident's policy and urgency, or its hold.
 fn outcome(found: &TranslatedAccount, service: &str, summary: &str) -> String {
     let mut found = found.clone();
     let rehearsal = Rehearsal::settle(&mut found, NOW).unwrap_or_else(|| panic!("{:?}", found.skipped));
@@ -110,23 +112,24 @@ fn outcome(found: &TranslatedAccount, service: &str, summary: &str) -> String {
 }
 
 #[test]
-fn a_field_is_carried_over_or_means_nothing_or_is_listed() {
+fn every_field_is_imported_ignored_or_reported() {
     assert_skipped(&translate_with(|_| {}), &[]);
-    let found = translate_with(|it| {
-        it.users[0]["contact_methods"][0]["blacklisted"] = json!(true);
-        it.users[0]["quiet_hours"] = json!({"from": 22});
-        it.policies[0]["escalation_rules"][0]["escalation_rule_assignment_strategy"] =
+    let found = translate_with(|account| {
+        account.users[0]["contact_methods"][0]["blacklisted"] = json!(true);
+        account.users[0]["quiet_hours"] = json!({"from": 22});
+        account.policies[0]["escalation_rules"][0]["escalation_rule_assignment_strategy"] =
             json!({"type": "least_busy"});
-        it.services[0]["response_play"] = reference("play", "response_play");
-        it.services[0]["addons"] = json!([]);
-        it.services[0]["integrations"][0]["vendor"] = json!({"id": "PUNKNOW", "summary": "Acme Monitor"});
-        it.services[1]["integrations"][0]["type"] = json!("pingdom_inbound_integration");
-        it.services[1]["rules"] = json!([{"actions": {"suppress": {"value": true}}}]);
-        it.teams = vec![json!({"id": "T", "name": "secret", "default_role": "none"})];
-        it.services[1]["teams"] = json!([reference("T", "team")]);
-        it.shift_based =
+        account.services[0]["response_play"] = reference("play", "response_play");
+        account.services[0]["addons"] = json!([]);
+        account.services[0]["integrations"][0]["vendor"] =
+            json!({"id": "PUNKNOW", "summary": "Acme Monitor"});
+        account.services[1]["integrations"][0]["type"] = json!("pingdom_inbound_integration");
+        account.services[1]["rules"] = json!([{"actions": {"suppress": {"value": true}}}]);
+        account.teams = vec![json!({"id": "T", "name": "secret", "default_role": "none"})];
+        account.services[1]["teams"] = json!([reference("T", "team")]);
+        account.shift_based =
             vec![json!({"id": "S", "name": "shifts", "time_zone": "UTC", "rotations": [{"paused": true}]})];
-        it.others = vec![("incident_workflows", "call the boss".to_owned())];
+        account.others = vec![("incident_workflows", "call the boss".to_owned())];
     });
     assert_skipped(
         &found,
@@ -147,16 +150,16 @@ fn a_field_is_carried_over_or_means_nothing_or_is_listed() {
 }
 
 #[test]
-fn round_robin_is_carried_over_or_said_to_be_unknown() {
+fn round_robin_is_imported_or_reported_as_unknown() {
     for (strategy, is_round_robin, listed) in [
         (json!({"type": "round_robin"}), true, &[] as &[&str]),
         (json!("round_robin"), true, &[]),
         (json!({"type": "assign_to_everyone"}), false, &[]),
         (Value::Null, false, &["a level's round-robin setting"]),
     ] {
-        let found = translate_with(|it| {
-            it.users.push(user("bob", "user"));
-            let level = &mut it.policies[0]["escalation_rules"][0];
+        let found = translate_with(|account| {
+            account.users.push(user("bob", "user"));
+            let level = &mut account.policies[0]["escalation_rules"][0];
             level["targets"] = json!([reference("ann", "user"), reference("bob", "user")]);
             level["escalation_rule_assignment_strategy"] = strategy;
         });
@@ -166,8 +169,8 @@ fn round_robin_is_carried_over_or_said_to_be_unknown() {
 }
 
 #[test]
-fn whoever_responds_in_a_team_can_acknowledge() {
-    for (role, in_team, is_paged, here, listed) in [
+fn team_responders_get_a_role_that_can_acknowledge() {
+    for (role, in_team, is_paged, expected_role, listed) in [
         ("observer", "responder", true, "limited_user", &["team-level permissions"] as &[&str]),
         (
             "restricted_access",
@@ -180,28 +183,29 @@ fn whoever_responds_in_a_team_can_acknowledge() {
         ("observer", "observer", false, "observer", &[]),
         ("user", "responder", true, "user", &[]),
     ] {
-        let found = translate_with(|it| {
-            it.users.push(user("bob", role));
-            it.teams = vec![
+        let found = translate_with(|account| {
+            account.users.push(user("bob", role));
+            account.teams = vec![
                 json!({"id": "T", "name": "t", "members": [{"user": reference("bob", "user"), "role": in_team}]}),
             ];
-            it.policies[0]["escalation_rules"][0]["targets"][0]["id"] =
+            account.policies[0]["escalation_rules"][0]["targets"][0]["id"] =
                 json!(if is_paged { "bob" } else { "ann" });
         });
         assert_skipped(&found, listed);
-        assert_eq!(found.configuration.users.unwrap()[1].role.as_deref(), Some(here));
+        assert_eq!(found.configuration.users.unwrap()[1].role.as_deref(), Some(expected_role));
     }
 }
 
 #[test]
-fn what_pagerduty_decides_by_its_own_models_silences_nothing() {
-    let found = translate_with(|it| {
-        it.services[0]["auto_pause_notifications_parameters"] = json!({"enabled": true, "timeout": 300});
+fn unsupported_pause_grouping_and_maintenance_do_not_suppress() {
+    let found = translate_with(|account| {
+        account.services[0]["auto_pause_notifications_parameters"] = json!({"enabled": true, "timeout": 300});
         let config = json!({"aggregate": "all", "fields": ["source"], "time_window": 0});
-        it.grouping = vec![json!({"name": "clever", "type": "content_based_intelligent", "config": config,
+        account.grouping =
+            vec![json!({"name": "clever", "type": "content_based_intelligent", "config": config,
             "services": [{"id": "web", "name": "web"}]})];
-        it.services[1]["alert_grouping_parameters"] = json!({"type": "content_based", "config": config});
-        it.windows =
+        account.services[1]["alert_grouping_parameters"] = json!({"type": "content_based", "config": config});
+        account.windows =
             vec![json!({"description": "move", "services": [reference("web", "service")], "only": "disks",
             "start_time": "2030-01-01T00:00:00Z", "end_time": "2030-01-02T00:00:00Z"})];
     });
@@ -217,13 +221,17 @@ fn what_pagerduty_decides_by_its_own_models_silences_nothing() {
     );
     assert_eq!(outcome(&found, "web", "down"), "web high");
     let services = found.configuration.services.unwrap();
-    let window = services[1].grouping.as_ref().and_then(|it| it.within.as_ref()).map(crate::layers::seconds);
+    let window = services[1]
+        .grouping
+        .as_ref()
+        .and_then(|grouping| grouping.within.as_ref())
+        .map(crate::layers::seconds);
     assert_eq!((&services[0].grouping, window), (&None, Some(300)));
     assert_eq!(found.configuration.maintenance_windows, Some(Vec::new()));
 }
 
 #[test]
-fn conditions_mean_the_same_or_are_left_out() {
+fn conditions_are_translated_exactly_or_skipped() {
     for (condition, expected) in [
         ("event.summary matches part 'DISK'", Some(true)),
         ("event.summary matches part exactly 'DISK'", Some(false)),
@@ -249,7 +257,9 @@ fn conditions_mean_the_same_or_are_left_out() {
         ("(event.group exists", None),
     ] {
         let rules = json!([rule(condition, json!({"suppress": true}))]);
-        let found = translate_with(|it| it.services[0]["orchestration"] = path("service", rules, json!({})));
+        let found = translate_with(|account| {
+            account.services[0]["orchestration"] = path("service", rules, json!({}))
+        });
         let is_suppressed = outcome(&found, "web", "Disk full") == "suppressed";
         assert_eq!(
             (is_suppressed, found.skipped.len()),
@@ -260,8 +270,8 @@ fn conditions_mean_the_same_or_are_left_out() {
 }
 
 #[test]
-fn a_service_s_rules_silence_only_after_rules_that_were_understood() {
-    let fates = |first: Value, listed: &[&str]| {
+fn service_rules_do_not_suppress_after_an_unsupported_rule() {
+    let outcomes = |first: Value, listed: &[&str]| {
         let rules = json!([
             first,
             rule(
@@ -270,15 +280,15 @@ fn a_service_s_rules_silence_only_after_rules_that_were_understood() {
             ),
             rule("event.summary matches 'minor'", json!({"severity": "info"})),
         ]);
-        let found = translate_with(|it| {
-            it.services[0]["orchestration"] = path("service", rules, json!({"suppress": true}))
+        let found = translate_with(|account| {
+            account.services[0]["orchestration"] = path("service", rules, json!({"suppress": true}))
         });
         assert_skipped(&found, listed);
         ["real", "flaps", "minor", "other"].map(|summary| outcome(&found, "web", summary))
     };
     let real = "event.summary matches 'real'";
-    assert_eq!(fates(rule(real, json!({})), &[]), ["web high", "paused", "web low", "suppressed"]);
-    for (first, why) in [
+    assert_eq!(outcomes(rule(real, json!({})), &[]), ["web high", "paused", "web low", "suppressed"]);
+    for (first, reason) in [
         (
             rule("event.summary matches regex 're+al'", json!({})),
             "with a regular expression other than `word|word`: `web / 1. it`",
@@ -286,50 +296,55 @@ fn a_service_s_rules_silence_only_after_rules_that_were_understood() {
         (rule(real, json!({"suppress": true, "route_to": "next"})), "`sets.rules.actions.route_to`"),
         (rule(real, json!({"priority": "own"})), "`sets.rules.actions.priority`"),
     ] {
-        assert_eq!(fates(first, &[why, "pages immediately"]), ["web high"; 4]);
+        assert_eq!(outcomes(first, &[reason, "pages immediately"]), ["web high"; 4]);
     }
 }
 
 #[test]
-fn an_orchestration_s_key_goes_on_working() {
-    let fates = |change: &dyn Fn(&mut Value), listed: &[&str]| {
-        let found = translate_with(|it| {
+fn orchestration_routing_key_keeps_working() {
+    let outcomes = |change: &dyn Fn(&mut Value), listed: &[&str]| {
+        let found = translate_with(|account| {
             let routes = ["web", "db"]
                 .map(|to| rule(&format!("event.summary matches part '{to}'"), json!({"route_to": to})));
-            it.orchestrations[0]["router"]["sets"][0]["rules"] = json!(routes);
+            account.orchestrations[0]["router"]["sets"][0]["rules"] = json!(routes);
             let quiet = json!([rule("event.summary matches part 'test'", json!({"suppress": true}))]);
-            it.services[1]["orchestration"] = path("service", quiet, json!({}));
-            change(&mut it.orchestrations[0]);
+            account.services[1]["orchestration"] = path("service", quiet, json!({}));
+            change(&mut account.orchestrations[0]);
         });
         assert_skipped(&found, listed);
         ["web db", "db", "db test", "other"].map(|summary| outcome(&found, "all", summary))
     };
-    assert_eq!(fates(&|_| {}, &[]), ["web high", "db high", "suppressed", "suppressed"]);
-    let to_web = |it: &mut Value| it["router"]["catch_all"]["actions"]["route_to"] = json!("web");
-    assert_eq!(fates(&to_web, &[])[3], "web high");
-    let dynamic = |it: &mut Value| {
-        it["router"]["sets"][0]["rules"][0] = json!({"actions": {"dynamic_route_to": {"source": "a"}}})
+    assert_eq!(outcomes(&|_| {}, &[]), ["web high", "db high", "suppressed", "suppressed"]);
+    let to_web = |orchestration: &mut Value| {
+        orchestration["router"]["catch_all"]["actions"]["route_to"] = json!("web")
+    };
+    assert_eq!(outcomes(&to_web, &[])[3], "web high");
+    let dynamic = |orchestration: &mut Value| {
+        orchestration["router"]["sets"][0]["rules"][0] =
+            json!({"actions": {"dynamic_route_to": {"source": "a"}}})
     };
     let unsure = "pages immediately for these alerts): `all / unrouted`, `db`";
     assert_eq!(
-        fates(&dynamic, &["a dynamic target service", unsure]),
+        outcomes(&dynamic, &["a dynamic target service", unsure]),
         ["db high", "db high", "db high", "Not routed high"]
     );
-    let global = |it: &mut Value| it["global"]["catch_all"]["actions"]["severity"] = json!("info");
+    let global = |orchestration: &mut Value| {
+        orchestration["global"]["catch_all"]["actions"]["severity"] = json!("info")
+    };
     assert_eq!(
-        fates(&global, &["global orchestration rules", unsure]),
+        outcomes(&global, &["global orchestration rules", unsure]),
         ["web high", "db high", "db high", "Not routed high"]
     );
 
     let ruleset =
         json!({"id": "S", "name": "old", "type": "default_global", "routing_keys": [format!("R{:031}", 2)]});
-    let found = translate_with(|it| it.rulesets = vec![ruleset]);
+    let found = translate_with(|account| account.rulesets = vec![ruleset]);
     assert_skipped(&found, &["ruleset rules"]);
     assert_eq!(outcome(&found, "old", "down"), "Not routed high");
 }
 
 #[test]
-fn past_alerts_that_would_reach_others_are_found() {
+fn replay_finds_past_alerts_that_would_be_misrouted() {
     let incident = |summary: &str, integration: Option<&str>, (service, policy, urgency), log: &str| {
         json!({
             "service": reference(service, "service"), "escalation_policy": reference(policy, "escalation_policy"),
@@ -339,16 +354,16 @@ fn past_alerts_that_would_reach_others_are_found() {
                 "body": {"cef_details": {"source_origin": "db-1"}, "details": {"env": "prod"}}},
         })
     };
-    let mut found = translate_with(|it| {
-        it.orchestrations[0]["router"]["sets"][0]["rules"] = json!([
+    let mut found = translate_with(|account| {
+        account.orchestrations[0]["router"]["sets"][0]["rules"] = json!([
             rule(
                 "event.custom_details.env == 'prod' and event.summary matches 'routed'",
                 json!({"route_to": "db"})
             ),
             rule("event.source matches regex 'db-[0-9]'", json!({"route_to": "db"})),
         ]);
-        it.services[1]["integrations"][0]["integration_key"] = json!("(hidden)");
-        it.incidents = vec![
+        account.services[1]["integrations"][0]["integration_key"] = json!("(hidden)");
+        account.incidents = vec![
             incident("same", Some("web"), ("web", "web", "high"), ""),
             incident("routed", None, ("db", "db", "high"), ""),
             incident("lowered by hand", Some("web"), ("web", "web", "low"), "urgency_change_log_entry"),
@@ -362,7 +377,8 @@ fn past_alerts_that_would_reach_others_are_found() {
     });
     let rehearsal = Rehearsal::settle(&mut found, NOW).unwrap();
     let kinds = misrouted(&rehearsal, &found.alerts);
-    let kinds: Vec<_> = kinds.iter().map(|it| (it.example.as_str(), it.in_pd.as_str())).collect();
+    let kinds: Vec<_> =
+        kinds.iter().map(|mismatch| (mismatch.example.as_str(), mismatch.in_pd.as_str())).collect();
     assert_eq!(found.alerts.len(), 7);
     assert_eq!(
         kinds,
@@ -376,9 +392,10 @@ fn past_alerts_that_would_reach_others_are_found() {
 }
 
 #[test]
-fn what_another_pd_hides_or_has_beyond_this_release_is_listed() {
-    let with_export =
-        |export: Value| translate_with(|it| (it.export, it.orchestrations) = (Some(export), Vec::new()));
+fn hidden_or_unsupported_parts_of_pd_export_are_reported() {
+    let with_export = |export: Value| {
+        translate_with(|account| (account.export, account.orchestrations) = (Some(export), Vec::new()))
+    };
     let heartbeat = json!({"name": "backup", "service": "web", "period": "1d", "key": "(hidden PABC123)"});
     let found = with_export(json!({"heartbeats": [heartbeat]}));
     assert_skipped(&found, &["heartbeat keys"]);
@@ -394,41 +411,46 @@ fn what_another_pd_hides_or_has_beyond_this_release_is_listed() {
     assert_skipped(&found, &["global event rules: one of them", "pages immediately"]);
     assert_eq!(outcome(&found, "web", "down"), "web high");
 
-    let found = translate_with(|it| it.others = vec![("calendars", "leave".to_owned())]);
+    let found = translate_with(|account| account.others = vec![("calendars", "leave".to_owned())]);
     assert_skipped(&found, &["calendars: `leave`"]);
     assert_eq!(found.shifts_until, NOW, "absences must not make overrides of layers");
 }
 
-fn with_teams(team: Value, theirs: Value) -> Account {
+fn with_teams(team: Value, team_refs: Value) -> Account {
     let ann = json!({"id": "U1", "email": "ann@example.org", "name": "Ann"});
     let level =
         json!({"escalation_delay_in_minutes": 5, "targets": [{"id": "U1", "type": "user_reference"}]});
     Account {
         users: vec![ann],
         teams: vec![team, json!({"id": "T2", "name": "WEB"})],
-        schedules: vec![json!({"id": "S1", "name": "primary", "time_zone": "UTC", "teams": theirs})],
+        schedules: vec![json!({"id": "S1", "name": "primary", "time_zone": "UTC", "teams": team_refs})],
         overrides: vec![Vec::new()],
-        policies: vec![json!({"id": "E1", "name": "p", "escalation_rules": [level], "teams": theirs})],
+        policies: vec![json!({"id": "E1", "name": "p", "escalation_rules": [level], "teams": team_refs})],
         ..Account::default()
     }
 }
 
 #[test]
-fn teams_are_carried_with_their_members_and_what_is_theirs() {
+fn teams_are_imported_with_members_schedules_and_policies() {
     let member = |user: &str, role: &str| json!({"user": {"id": user}, "role": role});
-    let check = |members: Value, theirs: Value, expected: &[(&str, &str)], whose: &[&str], left: &[&str]| {
+    let check = |members: Value,
+                 team_refs: Value,
+                 expected: &[(&str, &str)],
+                 owners: &[&str],
+                 skipped: &[&str]| {
         let team = json!({"id": "T1", "name": "web", "description": "", "parent": null, "members": members});
-        let found = translate(&with_teams(team, theirs), Timestamp::EPOCH);
+        let found = translate(&with_teams(team, team_refs), Timestamp::EPOCH);
         let teams = found.configuration.teams.unwrap();
         let members = teams[0].members.as_ref().unwrap().iter();
-        let members: Vec<_> = members.map(|it| (&*it.user, it.role.as_deref().unwrap())).collect();
+        let members: Vec<_> =
+            members.map(|member| (&*member.user, member.role.as_deref().unwrap())).collect();
         assert_eq!((&*teams[0].name, &teams[0].description, members), ("web", &None, expected.to_vec()));
         let schedules = found.configuration.schedules.unwrap().remove(0).teams.unwrap();
-        let whose: Vec<String> = whose.iter().map(|it| (*it).to_owned()).collect();
+        let owners: Vec<String> = owners.iter().map(|name| (*name).to_owned()).collect();
         let policies = found.configuration.escalation_policies.unwrap().remove(0).teams.unwrap();
-        assert_eq!((schedules, policies), (whose.clone(), whose));
-        assert_eq!(found.skipped.len(), left.len() + 1, "{:?}", found.skipped);
-        for words in left {
+        assert_eq!((schedules, policies), (owners.clone(), owners));
+        assert_eq!(found.skipped.len(), skipped.len() + 1, "{:?}", found.skipped);
+        for words in skipped {
             assert!(found.skipped.iter().any(|line| line.contains(words)), "{words}: {:?}", found.skipped);
         }
     };
@@ -449,8 +471,8 @@ fn teams_are_carried_with_their_members_and_what_is_theirs() {
             "escalation policy `p`: one of its teams was not imported",
         ],
     );
-    let within = json!({"id": "T1", "name": "web", "parent": {"id": "T2"}, "members": []});
-    let found = translate(&with_teams(within, json!([])), Timestamp::EPOCH);
+    let subteam = json!({"id": "T1", "name": "web", "parent": {"id": "T2"}, "members": []});
+    let found = translate(&with_teams(subteam, json!([])), Timestamp::EPOCH);
     assert_eq!(found.configuration.teams.unwrap()[0].parent.as_deref(), Some("WEB (2)"));
 }
 
@@ -459,10 +481,10 @@ fn a_fully_supported_orchestration_stays_an_orchestration() {
     let found = translate_with(|account| {
         let route =
             rule("event.source == 'db-1'", json!({"route_to": "db", "priority": "first", "variables": []}));
-        let mut whole = path("service", json!([route]), json!({"escalation_policy": null}));
+        let mut orchestration = path("service", json!([route]), json!({"escalation_policy": null}));
         let quiet = rule("event.summary matches 'test'", json!({"suppress": true}));
-        whole["sets"].as_array_mut().unwrap().push(json!({"id": "db", "rules": [quiet]}));
-        account.services[0]["orchestration"] = whole;
+        orchestration["sets"].as_array_mut().unwrap().push(json!({"id": "db", "rules": [quiet]}));
+        account.services[0]["orchestration"] = orchestration;
     });
     assert_skipped(&found, &[]);
     assert_eq!(["test", "real"].map(|summary| outcome(&found, "web", summary)), ["suppressed", "web high"]);

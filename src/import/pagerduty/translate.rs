@@ -1,6 +1,7 @@
 //! Translates an account to configuration, and lists what cannot be translated.
 //!
-//! Users, policies and services have the same shape here, so they are added as they are, without the builder's repairs.
+//! Users, policies and services have the same shape in `pd`, so they are added unchanged, without the builder's
+//! adjustments.
 
 use std::collections::BTreeSet;
 
@@ -21,12 +22,13 @@ use crate::{ImportedOverride, SourceId, SourceSchedule, TranslatedAccount, json}
 
 const STRATEGIES: [(&str, bool); 2] = [("round_robin", true), ("assign_to_everyone", false)];
 
-/// Translates an account; skips what ended before `now`.
+/// Translates an account, skipping anything that ended before `now`.
 pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
     let mut builder = Builder::new(now);
     let out = &mut builder;
     report_unimported(out, account);
-    let (known, missing) = (account.schedules.iter().chain(&account.shift_based), missing_schedules(account));
+    let known = account.schedules.iter().chain(&account.shift_based);
+    let missing = missing_schedules(account);
     let teams = names(out, Kind::Team, "team", &account.teams);
     for (id, name) in names(out, Kind::Schedule, "schedule", known.clone().chain(&missing)) {
         out.name_schedule(id, vec![name]);
@@ -35,31 +37,36 @@ pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
     let services = names(out, Kind::Service, "service", &account.services);
     let export = pd_export::export(out, account);
 
-    // A kind without objects is an empty list in the file, not left out.
-    (out.file.teams, out.file.schedules) = (Some(Vec::new()), Some(Vec::new()));
-    out.file.users = Some(account.users.iter().map(|it| read(out, "users", it, people::user)).collect());
-    account.teams.iter().for_each(|it| read(out, "teams", it, |out, it| people::team(out, it, &teams)));
-    account.schedules.iter().for_each(|it| read(out, "schedules", it, schedule));
-    account.shift_based.iter().for_each(|it| shifts::schedule(out, it));
-    missing.iter().for_each(|it| empty_schedule(out, it));
+    // A kind with no objects is written as an empty list instead of being omitted.
+    out.file.teams = Some(Vec::new());
+    out.file.schedules = Some(Vec::new());
+    out.file.users = Some(account.users.iter().map(|raw| read(out, "users", raw, people::user)).collect());
+    account
+        .teams
+        .iter()
+        .for_each(|raw| read(out, "teams", raw, |out, field| people::team(out, field, &teams)));
+    account.schedules.iter().for_each(|raw| read(out, "schedules", raw, schedule));
+    account.shift_based.iter().for_each(|raw| shifts::schedule(out, raw));
+    missing.iter().for_each(|raw| empty_schedule(out, raw));
     overrides(out, account);
-    let policy = |it| read(out, "escalation policies", it, |out, it| policy(out, it, &mut policies));
+    let policy = |raw| read(out, "escalation policies", raw, |out, field| policy(out, field, &mut policies));
     out.file.escalation_policies = Some(account.policies.iter().filter_map(policy).collect());
     if account.export.is_none() {
         people::adjust_roles(out);
     }
     let mut catalog = Catalog::new(services, policies);
     services::services(out, account, &mut catalog);
-    let window = |it| read(out, "maintenance windows", it, |out, it| services::window(out, it, &catalog));
+    let window =
+        |raw| read(out, "maintenance windows", raw, |out, field| services::window(out, field, &catalog));
     out.file.maintenance_windows = Some(account.windows.iter().filter_map(window).collect());
-    let entrances = orchestrations::translate(out, account, &catalog.services);
+    let entry_points = orchestrations::translate(out, account, &catalog.services);
     if let Some(export) = export {
         pd_export::add(out, export);
     }
     super::catalog::translate(out, account, &catalog, &teams);
-    history::alerts(out, &account.incidents, &catalog, &entrances);
+    history::alerts(out, &account.incidents, &catalog, &entry_points);
 
-    // Absences would be taken for layers that are wrong, and these replaced by overrides.
+    // Time off from calendars would make the layers look wrong, and they would be replaced with overrides.
     let has_absences = account.others.iter().any(|(kind, _)| *kind == "calendars");
     if has_absences {
         out.shifts_until = now;
@@ -72,66 +79,68 @@ pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
     TranslatedAccount { schedules: compared.collect(), ..builder.finish() }
 }
 
-/// What could not be read, and the objects of which only the names were.
+/// Reports the lists that could not be read in full, and the objects for which only the name was read.
 fn report_unimported(out: &mut Builder, account: &Account) {
     for list in &account.truncated {
         out.note(list, "the API returns only the first 10,000 results");
     }
-    for (list, why) in &account.rejected {
-        out.note(list, &format!("the API rejected the request: {why}"));
+    for (list, reason) in &account.rejected {
+        out.note(list, &format!("the API rejected the request: {reason}"));
     }
     for (kind, name) in &account.others {
         out.skip(name, &kind.replace('_', " "));
     }
 }
 
-/// Schedules that policies name but the API did not return, each once.
+/// Returns the schedules that policies refer to but the API did not return, without duplicates.
 fn missing_schedules(account: &Account) -> Vec<Value> {
     let known = account.schedules.iter().chain(&account.shift_based);
     let mut known: BTreeSet<String> = known.map(json::id).collect();
     let rules = account.policies.iter().flat_map(|policy| json::items(&policy["escalation_rules"]));
     let targets = rules.flat_map(|rule| json::items(&rule["targets"]));
-    let named =
-        targets.filter(|it| json::text(&it["type"]).starts_with("schedule") && it["summary"].is_string());
+    let named = targets.filter(|target| {
+        json::text(&target["type"]).starts_with("schedule") && target["summary"].is_string()
+    });
     named
         .filter(|target| known.insert(json::id(target)))
         .map(|target| json!({"id": target["id"], "name": target["summary"]}))
         .collect()
 }
 
-/// Configuration files refer to objects by name, so each needs one of its own.
+/// Assigns each object a unique name, because configuration files refer to objects by name.
 pub(super) fn names<'a>(
     out: &mut Builder,
     kind: Kind,
     noun: &str,
-    all: impl IntoIterator<Item = &'a Value>,
+    objects: impl IntoIterator<Item = &'a Value>,
 ) -> Names {
     let named = |object: &Value| {
         let original = json::text(&object["name"]).trim();
         let name = out.free_name(kind, original);
         if name != original {
-            let why = format!("duplicate name; one was renamed to `{name}`");
-            out.note(&format!("{noun} `{original}`"), &why);
+            let reason = format!("duplicate name; one was renamed to `{name}`");
+            out.note(&format!("{noun} `{original}`"), &reason);
         }
         out.source_ids.insert(SourceId { kind, name: name.clone(), id: json::id(object) });
         (json::id(object), name)
     };
-    all.into_iter().map(named).collect()
+    objects.into_iter().map(named).collect()
 }
 
-/// An empty schedule, of which only the name is known: it keeps its policies, and their services, valid.
+/// Adds an empty schedule when only its name is known, so that the policies that use it, and their services, stay
+/// valid.
 fn empty_schedule(out: &mut Builder, schedule: &Value) {
     let name = schedule_name(out, &json::id(schedule));
-    let why = "the API did not return this schedule, so it is created empty, with nobody on call";
-    out.note(&format!("schedule `{name}`"), why);
+    let reason = "the API did not return this schedule, so it is created empty, with nobody on call";
+    out.note(&format!("schedule `{name}`"), reason);
     out.schedule_part(Schedule { name, time_zone: "UTC".to_owned(), ..Schedule::default() }, Part::default());
 }
 
 fn schedule(out: &mut Builder, schedule: &Field) {
     let head = schedule_head(out, schedule);
-    // The API lists the highest first.
+    // The API lists the highest-priority layer first.
     let layers =
-        items(&schedule["schedule_layers"]).rev().filter_map(|it| layer(out, it, &head.name)).collect();
+        items(&schedule["schedule_layers"]).rev().filter_map(|field| layer(out, field, &head.name)).collect();
     out.schedule_part(head, Part { layers, overrides: Vec::new() });
 }
 
@@ -176,7 +185,7 @@ fn layer(out: &mut Builder, layer: &Field, schedule: &str) -> Option<Layer> {
     })
 }
 
-/// One that is not carried over is removed from `names`.
+/// Translates an escalation policy. A policy that cannot be imported is removed from `names`.
 fn policy(out: &mut Builder, policy: &Field, names: &mut Names) -> Option<Policy> {
     policy.ignore(&["type", "name", "services"]);
     let name = names.get(&id(policy)).cloned().unwrap_or_default();
@@ -210,8 +219,8 @@ fn level(out: &mut Builder, rule: &Field, what: &str) -> Option<Level> {
         }
         targets.extend(found);
     }
-    for more in targets.split_off(targets.len().min(TARGETS_MAX)) {
-        let named = more.user.or(more.schedule).unwrap_or_default();
+    for excess in targets.split_off(targets.len().min(TARGETS_MAX)) {
+        let named = excess.user.or(excess.schedule).unwrap_or_default();
         out.note(what, &format!("target `{named}`, because a level can have at most {TARGETS_MAX} targets"));
     }
     for channel in items(&rule["channels"]) {
@@ -223,7 +232,7 @@ fn level(out: &mut Builder, rule: &Field, what: &str) -> Option<Level> {
         out.note(what, "a level without targets");
         return None;
     }
-    // The specification has a word here, the provider for Terraform an object.
+    // This is a string in the OpenAPI specification, but an object in the Terraform provider.
     let strategy = &rule["escalation_rule_assignment_strategy"];
     let round_robin = strategy["type"].one_of(&STRATEGIES).or_else(|| strategy.one_of(&STRATEGIES));
     if strategy.is_default() && items(&rule["targets"]).len() > 1 {
@@ -241,15 +250,15 @@ fn level(out: &mut Builder, rule: &Field, what: &str) -> Option<Level> {
     })
 }
 
-/// Those of schedules with layers, which come before the others.
+/// Adds the overrides of layer-based schedules, ahead of all other overrides.
 fn overrides(out: &mut Builder, account: &Account) {
     let mut found = Vec::new();
     for (schedule, overrides) in account.schedules.iter().zip(&account.overrides) {
         let name = schedule_name(out, &json::id(schedule));
-        for given in overrides {
-            let (user, start, end) = read(out, "overrides", given, |_, it| {
-                it.ignore(&["type"]);
-                (target(&it["user"]), text(&it["start"]).to_owned(), text(&it["end"]).to_owned())
+        for raw in overrides {
+            let (user, start, end) = read(out, "overrides", raw, |_, field| {
+                field.ignore(&["type"]);
+                (target(&field["user"]), text(&field["start"]).to_owned(), text(&field["end"]).to_owned())
             });
             match out.emails.get(&user).cloned() {
                 Some(user) => found.push(ImportedOverride { schedule: name.clone(), user, start, end }),

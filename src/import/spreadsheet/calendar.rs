@@ -1,4 +1,4 @@
-//! Reads a rota that is kept as calendar events, with titles such as `On call: Ann (primary)`.
+//! Reads a rota from calendar events with titles such as `On call: Ann (primary)`.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use super::rota::{Builder, Entry};
 use super::slot::Slot;
 use super::unused::has_word;
 
-/// Words in a title that name neither a person nor a schedule, the longest first.
+/// Filler phrases in a title, which name neither a person nor a schedule. Longer phrases come first.
 const FILLERS: [&str; 9] =
     ["is on call", "on call for", "on call", "on-call", "oncall", "on duty", "shift", "duty", "pager"];
 
@@ -31,7 +31,7 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
         .schedules
         .iter()
         .find(|(name, _)| options.schedule.as_deref().map(fold) == Some(fold(name)));
-    let home = options
+    let default_zone = options
         .zone
         .as_ref()
         .or(chosen.map(|(_, zone)| zone))
@@ -41,7 +41,7 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
     if options.row_length.is_some() || options.end_date.is_some() || !options.hours.is_empty() {
         return Err(Problems::of_file("--per, --end-date and --hours apply only to tables; remove them"));
     }
-    let all = read_shift_events(&text, &home, builder.now).map_err(Problems::of_file)?;
+    let all = read_shift_events(&text, &default_zone, builder.now).map_err(Problems::of_file)?;
     let (events, unselected): (Vec<_>, Vec<_>) = all.into_iter().partition(|event| is_selected(&event.title));
     if !unselected.is_empty() {
         builder.skipped.insert(format!("ignored events that --match does not select: {}", unselected.len()));
@@ -61,7 +61,7 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
     if tentative > 0 {
         builder.notes.insert(format!("tentative events that count as shifts: {tentative}"));
     }
-    // Confluence titles every shift with the duty, and names the person only as the attendee.
+    // Confluence uses the duty as every shift's title, and names the person only as an attendee.
     let has_one_title = events.iter().all(|event| fold(&event.title) == fold(&events[0].title));
     let is_duty_calendar = has_one_title || options.title_filter.is_some();
     for event in events {
@@ -69,8 +69,10 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
             builder.problems.add(Place::File, format!("event {} {error}", quote(&event.title)));
             continue;
         }
-        let Some(last) =
-            event.spans(&home).pop().filter(|last| last.end.plus(handoff(&event, builder)) > builder.now)
+        let Some(last) = event
+            .spans(&default_zone)
+            .pop()
+            .filter(|last| last.end.plus(handoff(&event, builder)) > builder.now)
         else {
             builder.count_ended(1);
             continue;
@@ -78,7 +80,7 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
         let (person, label) = match interpret_title(&event, is_duty_calendar, builder) {
             Ok(found) => found,
             Err(message) => {
-                builder.problems.add(Place::Event(home.civil(last.start).date()), message);
+                builder.problems.add(Place::Event(default_zone.civil(last.start).date()), message);
                 continue;
             }
         };
@@ -92,7 +94,8 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
             |at| if handoff.is_zero() { at } else { zone.instant(zone.civil(at).saturating_add(handoff)) };
         for span in event.spans(&zone) {
             let place = Place::Event(zone.civil(span.start).date());
-            let (start, end) = (at_handoff(span.start), at_handoff(span.end));
+            let start = at_handoff(span.start);
+            let end = at_handoff(span.end);
             builder
                 .add(schedule, Entry { start, end, person: &person, place, source: &|| event.title.clone() });
         }
@@ -100,18 +103,18 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
     Ok(())
 }
 
-/// How long after midnight an all-day event starts and ends.
+/// Returns how long after midnight an all-day event starts and ends. This is zero for other events.
 fn handoff(event: &ShiftEvent, builder: &Builder<'_>) -> Duration {
     Duration::from_secs(builder.options.handoff.filter(|_| event.is_all_day).unwrap_or(0).into())
 }
 
-/// The person, and the schedule if the title names one.
+/// Returns the person on call for an event, and the schedule if the title names one.
 fn interpret_title(
     event: &ShiftEvent,
     is_duty_calendar: bool,
     builder: &Builder<'_>,
 ) -> Result<(String, Option<String>), String> {
-    // Feeds of `pd` end with the schedule's name, which may itself contain punctuation or a filler word.
+    // Titles in `pd`'s own feeds end with the schedule name, which may itself contain punctuation or a filler word.
     let mut schedules = builder.account.schedules.iter().map(|(name, _)| name);
     let suffixed = schedules.find_map(|name| Some((event.title.strip_suffix(&format!("({name})"))?, name)));
     let mut label = suffixed.map(|(_, name)| name.clone());
@@ -131,14 +134,14 @@ fn interpret_title(
             others.push(part);
         }
     }
-    // `Ann primary` has no punctuation.
+    // Handle titles such as `Ann primary`, which have no punctuation to split on.
     if let ([], [part], None) = (&people[..], &others[..], &label) {
         let splits =
             [part.split_once(' '), part.rsplit_once(' ').map(|(person, schedule)| (schedule, person))];
-        let fits = |(schedule, person): &(&str, &str)| {
+        let is_valid_split = |(schedule, person): &(&str, &str)| {
             builder.is_schedule_name(schedule) && builder.directory.knows(person)
         };
-        if let Some((schedule, person)) = splits.into_iter().flatten().find(fits) {
+        if let Some((schedule, person)) = splits.into_iter().flatten().find(is_valid_split) {
             return Ok((person.to_owned(), Some(schedule.to_owned())));
         }
     }
@@ -171,7 +174,8 @@ fn interpret_title(
     }
 }
 
-/// Whether a part of a title, such as `Canceled`, `not` or `nights`, says that the person is not on call for the whole event.
+/// Whether part of a title, such as `Canceled`, `not` or `nights`, indicates that the person is not on call for the
+/// whole event.
 fn changes_shift(part: &str, builder: &Builder<'_>) -> bool {
     has_word(part, &["canceled", "cancelled", "declined", "not", "no"])
         || is_leave_title(part)

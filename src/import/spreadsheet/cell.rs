@@ -1,18 +1,20 @@
-//! Finds every way to read a cell as a point in time or as a range. Each reading accounts for all of the cell's text.
+//! Finds every possible interpretation (reading) of a cell as a point in time or a range. Each reading must account
+//! for all of the cell's text.
 
 use jiff::civil::Weekday;
 
 use super::dates::{WrittenDate, from_serial, parse_date};
 use super::times::{Clocks, Hours, Notation, TimeOfDay, split_offset};
 
-/// No range is this long, and the work grows with the square of the length.
+/// Maximum length of a cell that is parsed. No real range is this long, and parsing time is quadratic in the
+/// length.
 const TEXT_BYTES_MAX: usize = 120;
 const RANGE_SEPARATORS: [&str; 12] =
     ["-", "–", "—", "~", "→", "->", " to ", " until ", " till ", " through ", " thru ", " bis "];
-/// Words before a date that repeat what its column is.
+/// Prefixes before a date that only indicate that the column holds weeks.
 const WEEK_PREFIXES: [&str; 5] = ["w/c ", "wc ", "week of ", "week commencing ", "week starting "];
 
-/// What a text says about a point in time.
+/// The parts of a point in time that appear in a cell's text.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub(super) struct WrittenTime {
     pub(super) date: Option<WrittenDate>,
@@ -27,7 +29,7 @@ impl WrittenTime {
         self.date.is_some() || self.weekday.is_some()
     }
 
-    /// The `10` of `Feb 4-10` means nothing without the other half.
+    /// Whether the date has no month. The `10` in `Feb 4-10` is meaningless without the other half of the range.
     fn lacks_month(&self) -> bool {
         self.date.is_some_and(|date| !date.has_month())
     }
@@ -36,7 +38,7 @@ impl WrittenTime {
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) struct Reading {
     pub(super) start: WrittenTime,
-    /// `None`: the cell is not a range.
+    /// `None` if the cell is not a range.
     pub(super) end: Option<WrittenTime>,
 }
 
@@ -47,7 +49,8 @@ impl Reading {
 }
 
 impl Hours {
-    /// Parses `09:00-17:00` or `6-10pm`. `None` also for `9-5`, which could be either half of the day.
+    /// Parses a range such as `09:00-17:00` or `6-10pm`. Returns `None` for invalid text, and for `9-5`, which
+    /// could be either half of the day.
     pub fn parse(text: &str) -> Option<Self> {
         let reading = readings(text).into_iter().find(Reading::is_hours)?;
         let end = reading.end.filter(|end| end.offset.or(reading.start.offset).is_none())?.time?;
@@ -57,7 +60,7 @@ impl Hours {
     }
 }
 
-/// Empty if the text is not understood.
+/// Returns every reading of the text, or an empty list if it cannot be parsed.
 pub(super) fn readings(text: &str) -> Vec<Reading> {
     if text.len() > TEXT_BYTES_MAX {
         return Vec::new();
@@ -71,8 +74,9 @@ pub(super) fn readings(text: &str) -> Vec<Reading> {
     }
     for separator in RANGE_SEPARATORS {
         for (index, _) in text.match_indices(separator) {
-            let (left, right) = (&text[..index], &text[index + separator.len()..]);
-            // Other hyphens show that this one is part of a date, unless it is between two times.
+            let left = &text[..index];
+            let right = &text[index + separator.len()..];
+            // If the text has other hyphens, this one is part of a date, unless it separates two times.
             let is_spaced = left.ends_with(' ') || right.starts_with(' ');
             let only_hours = separator == "-" && !is_spaced && text.matches('-').count() > 1;
             if only_hours && left.rsplit_once(' ').is_none_or(|(_, time)| time.contains('-')) {
@@ -91,7 +95,8 @@ pub(super) fn readings(text: &str) -> Vec<Reading> {
     found
 }
 
-/// Whether a minus after the time starts a UTC offset, because only programs and offsets are written this way.
+/// Whether a minus sign after the time starts a UTC offset rather than a range. Only machine-generated timestamps
+/// and offsets are written in these forms.
 fn is_timestamp(text: &str) -> bool {
     let Some((time, offset)) = text.rsplit_once('-') else { return false };
     let has_iso_separator =
@@ -106,7 +111,8 @@ fn is_timestamp(text: &str) -> bool {
 #[derive(Clone, Copy, Debug)]
 struct Half {
     time: WrittenTime,
-    /// A plain number after a date is an hour only in a range of hours, as in `4 Jan 2027 6-10pm`.
+    /// Whether this reading is valid only as the start of a range. A bare number after a date is an hour only in a
+    /// range of hours, as in `4 Jan 2027 6-10pm`.
     needs_end: bool,
 }
 
@@ -131,7 +137,8 @@ fn halves(text: &str) -> Vec<Half> {
         found.push(whole(time));
     }
     for (index, _) in text.match_indices([' ', 't']) {
-        let (day, clock) = (&text[..index], &text[index + 1..]);
+        let day = &text[..index];
+        let clock = &text[index + 1..];
         // The `T` of ISO 8601 follows a digit.
         let is_boundary = text[index..].starts_with(' ') || day.ends_with(|c: char| c.is_ascii_digit());
         let Some(time) = time_with_offset(clock).filter(|_| is_boundary) else { continue };
@@ -155,13 +162,14 @@ fn time_with_offset(text: &str) -> Option<WrittenTime> {
     Some(WrittenTime { time: Some(TimeOfDay::parse(time)?), offset, ..WrittenTime::default() })
 }
 
-/// The range, if its halves belong together.
+/// Combines two halves into a range, or returns `None` if they are incompatible.
 fn range(start: Half, end: Half) -> Option<Reading> {
-    let (mut first, last) = (start.time, end.time);
+    let mut first = start.time;
+    let last = end.time;
     if end.needs_end || (start.needs_end && last.has_day()) {
         return None;
     }
-    let fits = match (first.date, last.date) {
+    let is_compatible = match (first.date, last.date) {
         _ if !last.has_day() => first.time.is_some() && !first.lacks_month(),
         (Some(from), Some(to)) if first.lacks_month() => !from.has_year() && to.has_month(),
         (Some(from), Some(_)) if last.lacks_month() => {
@@ -173,7 +181,7 @@ fn range(start: Half, end: Half) -> Option<Reading> {
     if let (Some(from), Some(to), false) = (first.time, last.time, last.has_day()) {
         first.time = Some(from.before(to));
     }
-    // In `09:00-17:00 UTC`, the zone is that of both times.
+    // In `09:00-17:00 UTC`, the zone applies to both times.
     first.offset = first.offset.or(last.offset);
-    fits.then_some(Reading { start: first, end: Some(last) })
+    is_compatible.then_some(Reading { start: first, end: Some(last) })
 }

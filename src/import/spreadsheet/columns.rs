@@ -1,4 +1,4 @@
-//! Decides what each column of a rota holds: times, people, the schedule's name, or nothing that is read.
+//! Determines whether each column of a rota holds times, people or the schedule name, or is unused.
 
 use jiff::civil::Weekday;
 use pd_base::zone::Zone;
@@ -16,7 +16,7 @@ use super::slot::{Slot, weekday_run};
 use super::table::{Row, Table};
 use super::unused::{self, has_word};
 
-/// The columns with dates and times, the most specific first.
+/// The fields that hold dates and times, ordered from most to least specific.
 const TIME_FIELDS: [Field; 9] = [
     Field::Start,
     Field::StartTime,
@@ -29,17 +29,17 @@ const TIME_FIELDS: [Field; 9] = [
     Field::EndTime,
 ];
 
-/// A place in each row that names a person.
+/// A column, or group of columns, that names a person in each row.
 pub(super) struct PersonColumn {
     cells: PersonCells,
-    /// The days and hours that the header restricts it to.
+    /// The days and hours that the column's header restricts its shifts to.
     pub(super) slot: Slot,
-    /// `None`: the schedule is named elsewhere.
+    /// The schedule that the header names, or `None` if the schedule is named elsewhere.
     pub(super) schedule: Option<String>,
 }
 
 enum PersonCells {
-    /// The first of these columns that has a value.
+    /// Email and name columns. The first one that has a value is used.
     Named {
         email: Option<usize>,
         name: Option<usize>,
@@ -49,7 +49,7 @@ enum PersonCells {
 }
 
 impl PersonColumn {
-    /// The person's name or address, and the column that it is in.
+    /// Returns the person's name or email address, and the index of its column.
     pub(super) fn read(&self, row: &Row) -> (String, usize) {
         match &self.cells {
             PersonCells::Single(column) => (row.cell(*column).to_owned(), *column),
@@ -60,10 +60,10 @@ impl PersonColumn {
         }
     }
 
-    /// The name in the row, whether or not it also has an email address.
+    /// Returns the name in the row and the index of its column, whether or not the row also has an email address.
     pub(super) fn name(&self, row: &Row) -> Option<(String, usize)> {
         let PersonCells::Named { name, parts, .. } = &self.cells else { return None };
-        // In `Vorname;Name`, the name is the last name.
+        // With the headers `Vorname;Name`, the `Name` column holds the last name.
         let mut columns: Vec<usize> = parts.clone();
         if let Some(name) = *name {
             columns.retain(|part| !row.cell(name).contains(row.cell(*part)));
@@ -82,13 +82,13 @@ pub(super) struct Columns<'t> {
     pub(super) shift: Option<usize>,
     pub(super) zone: Option<usize>,
     pub(super) in_headers: HeaderOptions,
-    /// Whether the column of weeks has their last days.
+    /// Whether the week column holds the last day of each week instead of the first.
     pub(super) is_week_ending: bool,
-    /// Those with values that are not read.
+    /// The columns that have values but are not read.
     pub(super) unused: Vec<Column>,
 }
 
-/// What the headers of the time columns say about the whole file.
+/// Settings for the whole file that are specified in the time columns' headers.
 #[derive(Default)]
 pub(super) struct HeaderOptions {
     pub(super) start_zone: Option<Zone>,
@@ -121,7 +121,9 @@ impl<'t> Columns<'t> {
             problems.check(table.header.row.place(column.index), in_headers.add(field, remarks));
         }
         let mut index = |field| header.column(field, &mut problems).map(|column| column.index);
-        let (schedule, shift, zone) = (index(Field::Schedule), index(Field::Shift), index(Field::TimeZone));
+        let schedule = index(Field::Schedule);
+        let shift = index(Field::Shift);
+        let zone = index(Field::TimeZone);
         let people = people_columns(table, &header, builder, &mut problems);
         let is_read = |column: &Column| match column.field {
             Some(Field::Notes | Field::Phone) => false,
@@ -135,7 +137,7 @@ impl<'t> Columns<'t> {
                 .any(|people| matches!(people.cells, PersonCells::Single(index) if index == column.index)),
         };
         let mut unused = table.unused_columns(&header, is_read);
-        // Next to columns of schedules, an email address is contact information.
+        // If there is a column for each schedule, an email column is only contact information.
         for column in unused.iter_mut().filter(|column| column.field == Some(Field::Email)) {
             column.field = Some(Field::Notes);
         }
@@ -175,7 +177,7 @@ impl HeaderOptions {
     }
 }
 
-/// Corrects the headers that have several meanings, going by the values below them.
+/// Resolves ambiguous headers based on the values in their columns.
 fn with_fields_from_values(table: &Table, builder: &Builder<'_>) -> Header {
     let mut header = table.header.clone();
     let has_schedule = header.has(Field::Schedule);
@@ -196,21 +198,21 @@ fn with_fields_from_values(table: &Table, builder: &Builder<'_>) -> Header {
     let is_date = |value: &str| readings(value).iter().any(|reading| reading.start.date.is_some());
     let name_columns = header.columns.iter().filter(|column| column.field == Some(Field::Name)).count();
     for column in &mut header.columns {
-        let most = |fits: &dyn Fn(&str) -> bool| {
-            table.values(column.index).filter(|value| fits(value)).count() * 2
+        let most = |predicate: &dyn Fn(&str) -> bool| {
+            table.values(column.index).filter(|value| predicate(value)).count() * 2
                 > table.values(column.index).count()
         };
         column.field = match column.field {
-            // Next to `Night`, a column called `Day` holds people instead of weekdays.
+            // Alongside `Night`, a `Day` column holds people instead of weekdays.
             Some(Field::Weekday | Field::Shift) if most(&|value| builder.directory.knows(value)) => None,
             Some(Field::Date) if has_word(&column.name, &["weekend"]) && !most(&is_date) => None,
-            // `Week #` next to `Week commencing`.
+            // For example, `Week #` alongside `Week commencing`.
             Some(Field::Week) if has_start && most(&|value| value.len() <= 2) => Some(Field::Notes),
             Some(Field::WeekEnding) if has_start => Some(Field::End),
             Some(Field::WeekEnding) if table.header.has(Field::Date) => Some(Field::Notes),
             Some(Field::Week) if !has_start && table.header.has(Field::WeekEnding) => Some(Field::Notes),
             Some(Field::WeekEnding) => Some(Field::Week),
-            // These only count the days.
+            // A column of day numbers, not weekdays.
             Some(Field::Weekday)
                 if has_date && most(&|value| value.len() <= 3 && value.parse::<u16>().is_ok()) =>
             {
@@ -221,11 +223,11 @@ fn with_fields_from_values(table: &Table, builder: &Builder<'_>) -> Header {
             Some(Field::Shift) if !has_schedule && most(&|value| builder.is_role(value)) => {
                 Some(Field::Schedule)
             }
-            // Next to an end, these are the length of the shift.
+            // If there is an end column, `Hours` is the length of the shift.
             Some(Field::Hours) if has_end && !most(&|value| value.contains(['-', '–'])) => {
                 Some(Field::Notes)
             }
-            // `On call (day)` and `On call (night)`.
+            // For example, `On call (day)` and `On call (night)`.
             Some(Field::Name) if name_columns > 1 && !column.remark.is_empty() => None,
             field => field,
         };
@@ -249,7 +251,7 @@ fn read_remarks(
     let mut remarks = Remarks::parse(&column.remark);
     let place = table.header.row.place(column.index);
     if let Some(zone) = &builder.options.zone {
-        if remarks.zone.take().is_some_and(|own| own.name() != zone.name()) {
+        if remarks.zone.take().is_some_and(|header_zone| header_zone.name() != zone.name()) {
             builder
                 .notes
                 .insert(format!("--zone replaces the time zone in the header {}", quote(&column.header)));
@@ -257,7 +259,7 @@ fn read_remarks(
     } else if let Some(error) = remarks.zone_error.take() {
         problems.add(place, error);
     }
-    // By mapping the column, the user has said what it holds.
+    // If the user mapped the column explicitly, unrecognized remarks in its header do not matter.
     if let Some(text) = remarks.unrecognized.first().filter(|_| column.name == column.header) {
         if builder.options.zone.is_some() && !text.contains(char::is_numeric) {
             builder
@@ -313,7 +315,7 @@ fn people_columns(
     people
 }
 
-/// The columns whose header names a schedule, a day or a shift.
+/// Returns the columns whose header names a schedule, a day or a shift.
 fn schedule_columns(
     table: &Table,
     header: &Header,
@@ -323,7 +325,7 @@ fn schedule_columns(
     let headers: Vec<&str> = header.columns.iter().map(|column| column.header.as_str()).collect();
     let mut found: Vec<PersonColumn> = Vec::new();
     for (column, weekday) in header.columns.iter().zip(weekday_run(&headers)) {
-        // Users may be called April or Jan.
+        // A month column can appear to hold users, because a user may be named April or Jan.
         let has_users = || {
             !has_word(&column.name, &["month", "monat"])
                 && table.values(column.index).any(|value| builder.directory.knows(value))

@@ -1,4 +1,4 @@
-//! Decides from all dates of a file whether the day or the month comes first.
+//! Infers from all the dates in a file whether the day or the month comes first.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,8 @@ use super::dates::{DateOrder, PartialDate, WrittenDate};
 use super::problems::{Problems, quote};
 use super::row_period::{Boundary, WrittenPeriod};
 
-/// The only order that fits the most dates. `None` after reporting that several do.
+/// Returns the date order that is valid for the most dates. If the best orders disagree about a date, reports a
+/// problem and returns `None`.
 pub(super) fn detect(
     periods: &[WrittenPeriod<'_>],
     this_year: i16,
@@ -45,19 +46,20 @@ pub(super) fn detect(
     orders.first().copied()
 }
 
-/// The date in this order if it exists and falls on the weekday, and whether its year is written.
+/// Reads a date in the given order, and returns it along with whether its year was written. Returns `None` if the
+/// date does not exist or does not fall on the written weekday.
 fn read(written: WrittenTime, order: DateOrder, this_year: i16) -> Option<(Date, bool)> {
     let date = written.date?.in_order(order)?;
-    // The years around this one include a leap year.
+    // A four-year range always includes a leap year.
     let mut years = date.year.map_or(this_year - 1..=this_year + 2, |year| year..=year);
-    let fits = |date: &Date| written.weekday.is_none_or(|weekday| date.weekday() == weekday);
-    let found = years.find_map(|year| date.in_year(year).filter(fits))?;
-    // 04/01/27 is not a shift in 2004.
+    let matches_weekday = |date: &Date| written.weekday.is_none_or(|weekday| date.weekday() == weekday);
+    let found = years.find_map(|year| date.in_year(year).filter(matches_weekday))?;
+    // Do not read 04/01/27 as a shift in 2004.
     let is_plausible = order != DateOrder::YearFirst || (found.year() - this_year).abs() <= 2;
     is_plausible.then_some((found, date.year.is_some()))
 }
 
-/// The orders that fit the most dates, the likeliest first.
+/// Returns the orders that are valid for the most dates, most likely first.
 fn best_orders(dates: &[Boundary<'_>], this_year: i16) -> Vec<DateOrder> {
     let counts = DateOrder::ALL.map(|order| {
         (order, dates.iter().filter(|boundary| read(boundary.written, order, this_year).is_some()).count())
@@ -65,7 +67,7 @@ fn best_orders(dates: &[Boundary<'_>], this_year: i16) -> Vec<DateOrder> {
     let most = counts.iter().map(|(_, count)| *count).max().unwrap_or_default();
     let mut orders: Vec<_> =
         counts.iter().filter(|(_, count)| *count == most).map(|(order, _)| *order).collect();
-    // Where dates are written with dots, the day comes before the month.
+    // Locales that write dates with dots put the day before the month.
     let is_dotted = |boundary: &Boundary<'_>| {
         matches!(boundary.written.date, Some(WrittenDate::Numbers { is_dotted: true, .. }))
     };
@@ -75,7 +77,8 @@ fn best_orders(dates: &[Boundary<'_>], this_year: i16) -> Vec<DateOrder> {
     orders
 }
 
-/// A spreadsheet that expects the other order converts 04/01 to the wrong date, and leaves 13/01 as text.
+/// Reports a file in which only some dates were converted to date cells. A spreadsheet that expects the opposite
+/// order converts 04/01 to the wrong date, and leaves 13/01 as text.
 pub(super) fn check_half_converted(
     periods: &[WrittenPeriod<'_>],
     is_workbook: bool,

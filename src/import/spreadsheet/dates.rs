@@ -1,9 +1,11 @@
-//! Dates as people and spreadsheets write them. A text is a date only if all of it matches one of the known patterns.
+//! Parses dates as people and spreadsheets write them. Text is a date only if all of it matches one of the known
+//! patterns.
 
 use jiff::ToSpan as _;
 use jiff::civil::{Date, ISOWeekDate, Weekday};
 
-/// In English, German, French and Spanish. Three or more letters of a name are enough if they fit only one month.
+/// Month names in English, German, French and Spanish. A prefix of three or more letters is accepted if it matches
+/// only one month.
 const MONTHS: [&str; 12] = [
     "january januar janvier enero",
     "february februar février febrero",
@@ -59,12 +61,12 @@ pub(super) struct PartialDate {
 }
 
 impl PartialDate {
-    /// `None`: no such date exists.
+    /// Returns `None` if no such date exists.
     fn new(year: Option<i16>, month: Option<i16>, day: i16) -> Option<Self> {
         let year = year.map(|year| if year < 100 { 2000 + year } else { year });
         let month = month.map(i8::try_from).transpose().ok()?;
         let day = i8::try_from(day).ok()?;
-        // January of a leap year has every day that any month has.
+        // Missing parts default to January and a leap year, so that any possible day is accepted.
         let date = Date::new(year.unwrap_or(2000), month.unwrap_or(1), day).ok()?;
         (1970..2200).contains(&date.year()).then_some(Self { year, month, day })
     }
@@ -73,11 +75,11 @@ impl PartialDate {
         Date::new(year, self.month?, self.day).ok()
     }
 
-    /// Whether the parts that both have are the same.
+    /// Whether the two dates match in every part that both of them have.
     pub(super) fn agrees_with(self, other: Self) -> bool {
         self.day == other.day
-            && self.month.zip(other.month).is_none_or(|(own, other)| own == other)
-            && self.year.zip(other.year).is_none_or(|(own, other)| own == other)
+            && self.month.zip(other.month).is_none_or(|(this, other)| this == other)
+            && self.year.zip(other.year).is_none_or(|(this, other)| this == other)
     }
 }
 
@@ -87,12 +89,12 @@ impl From<Date> for PartialDate {
     }
 }
 
-/// A date before the order of its numbers is known.
+/// A date as it was written, before the order of its numbers is known.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) enum WrittenDate {
-    /// Its spelling shows which number is the day.
+    /// A date whose format shows which number is the day.
     Ordered(PartialDate),
-    /// A date cell that was saved as a number, which does not show whether it means the day or its midnight.
+    /// A date cell that was saved as a number, which does not distinguish a whole day from that day's midnight.
     Serial(Date),
     Numbers {
         first: i16,
@@ -124,9 +126,9 @@ impl WrittenDate {
     }
 }
 
-/// The date, and the seconds after midnight, of one of Excel's serial numbers.
+/// Converts an Excel serial number to a date and the number of seconds after midnight.
 pub(super) fn from_serial(serial: f64) -> Option<(Date, u32)> {
-    // To the minute, because a CSV file has only a few decimals.
+    // Round to the minute, because a CSV file keeps only a few decimal places.
     let minutes = SERIALS.contains(&serial).then(|| (serial * 1440.0).round() as i64)?;
     let date = jiff::civil::date(1899, 12, 30).checked_add((minutes / 1440).days()).ok()?;
     Some((date, u32::try_from(minutes % 1440 * 60).ok()?))
@@ -136,12 +138,12 @@ pub(super) fn from_serial(serial: f64) -> Option<(Date, u32)> {
 #[derive(Clone, Copy, Debug)]
 struct Token<'a> {
     text: &'a str,
-    /// `-`, `/` or `.`, and otherwise a space.
+    /// `-`, `/` or `.`, or a space if the token follows none of these.
     separator: char,
 }
 
 impl Token<'_> {
-    /// The number, if it has one of these counts of digits.
+    /// Parses the token as a number, if its digit count is one of `lengths`.
     fn number(self, lengths: &[usize]) -> Option<i16> {
         self.text.parse().ok().filter(|_| lengths.contains(&self.text.len()))
     }
@@ -164,7 +166,7 @@ pub(super) fn parse_date(text: &str) -> Option<(Option<WrittenDate>, Option<Week
         return Some((Some(WrittenDate::Ordered(monday.into())), None));
     }
     let tokens = tokenize(text)?;
-    // `mar` is Tuesday in French and Spanish, but only next to a month.
+    // `mar` is Tuesday in French and Spanish, but it is read that way only if the text also has a month.
     let months = tokens.iter().filter(|token| token.month().is_some()).count();
     let weekday_of =
         |token: &Token<'_>| weekday(token.text, 2).filter(|_| token.month().is_none() || months > 1);
@@ -220,7 +222,8 @@ fn match_pattern(tokens: &[Token<'_>], ends_with_dot: bool) -> Option<WrittenDat
     }
 }
 
-/// `None`: the text has a character that no date has, or a dash or slash that joins nothing.
+/// Splits text into tokens. Returns `None` if the text has a character that cannot appear in a date, or a leading
+/// or trailing dash or slash.
 fn tokenize(text: &str) -> Option<Vec<Token<'_>>> {
     let mut tokens: Vec<Token<'_>> = Vec::new();
     let mut separator = ' ';
@@ -250,18 +253,19 @@ fn tokenize(text: &str) -> Option<Vec<Token<'_>>> {
     (!matches!(separator, '-' | '/')).then_some(tokens)
 }
 
-/// The only weekday with a name that starts with this lowercase word.
+/// Returns the weekday whose name starts with this lowercase word, if there is exactly one.
 pub(super) fn weekday(word: &str, letters_min: usize) -> Option<Weekday> {
     Weekday::from_monday_one_offset(find_name(&WEEKDAYS, word, letters_min)?).ok()
 }
 
-/// Whether a name of the weekday starts with this lowercase word, as `t` does for Tuesday and Thursday.
+/// Whether one of the weekday's names starts with this lowercase word. For example, `t` abbreviates both Tuesday
+/// and Thursday.
 pub(super) fn abbreviates(word: &str, weekday: Weekday) -> bool {
     let names = WEEKDAYS[usize::from(weekday.to_monday_zero_offset().unsigned_abs())];
     !word.is_empty() && names.split(' ').any(|name| name.starts_with(word))
 }
 
-/// The number, from 1, of the only entry with a name that starts with `word`.
+/// Returns the 1-based index of the entry with a name that starts with `word`, if there is exactly one.
 fn find_name(entries: &[&str], word: &str, letters_min: usize) -> Option<i8> {
     if word.len() < letters_min || !word.starts_with(char::is_alphabetic) {
         return None;
@@ -272,7 +276,7 @@ fn find_name(entries: &[&str], word: &str, letters_min: usize) -> Option<i8> {
     found.next().is_none().then_some(number)
 }
 
-/// The first date on this weekday that is not before `date`.
+/// Returns the first date on or after `date` that falls on `weekday`.
 pub(super) fn on_or_after(date: Date, weekday: Weekday) -> Date {
     date.saturating_add(weekday.since(date.weekday()).days())
 }

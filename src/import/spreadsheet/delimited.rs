@@ -10,7 +10,8 @@ use super::table::{CELLS_MAX, COLUMNS_MAX, ROWS_MAX, Row, clean, too_many_cells}
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
 /// How much of a file is examined to find its separator.
 const SAMPLE_BYTES: usize = 64 << 10;
-/// Appended as a last line. An unclosed quote swallows it, along with all rows in between.
+/// A sentinel that is appended as the last line to detect an unclosed quote, which would swallow it along with all
+/// the rows in between.
 const END_MARK: &str = "\0";
 
 pub(super) fn read(
@@ -40,7 +41,8 @@ pub(super) fn read(
     parse(&text, SEPARATORS.into_iter().rev().max_by_key(score).unwrap_or(b','))
 }
 
-/// What `pd schedule show` prints into a pipe has no header, and a line for each shift of each layer.
+/// Reads the piped output of `pd schedule show`, which has no header and one line per shift in each layer. Returns
+/// `None` if the text is in another format.
 fn read_schedule_show(text: &str) -> Option<Result<Vec<Row>, Problems>> {
     let is_shift =
         |line: &str| ["final\t", "overrides\t", "layer "].iter().any(|part| line.starts_with(part));
@@ -72,7 +74,7 @@ fn parse(text: &str, separator: u8) -> Result<Vec<Row>, Problems> {
     problems.into_result(all)
 }
 
-/// The rows that are not empty.
+/// Returns the non-empty rows.
 fn rows(text: &str, separator: u8) -> impl Iterator<Item = Row> {
     let reader = csv::ReaderBuilder::new()
         .has_headers(false)
@@ -82,7 +84,7 @@ fn rows(text: &str, separator: u8) -> impl Iterator<Item = Row> {
     let mut number = 0;
     // Reading from memory with flexible row lengths cannot fail.
     reader.into_byte_records().map_while(Result::ok).filter_map(move |record| {
-        // The reader skips blank lines, but a spreadsheet numbers them.
+        // The reader skips blank lines, but they count toward a spreadsheet's row numbers.
         let start = record.position().and_then(|position| usize::try_from(position.byte()).ok()).unwrap_or(0);
         number += 1 + text.as_bytes()[start..].iter().take_while(|byte| **byte == b'\n').count();
         let cells = record.iter().take(COLUMNS_MAX + 1).map(|cell| clean(&String::from_utf8_lossy(cell)));

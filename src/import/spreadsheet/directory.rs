@@ -1,4 +1,4 @@
-//! Finds the user whom a cell names.
+//! Looks up the user that a cell refers to.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,13 +9,13 @@ use super::problems::quote;
 use super::rota::KnownUser;
 use super::workbook::STRUCK_THROUGH;
 
-/// What people write for a shift that nobody has.
+/// Placeholders that people write for an unassigned shift.
 const NOBODY: [&str; 12] =
     ["", "-", "--", "–", "—", "?", "n/a", "none", "nobody", "tbd", "tbc", "unassigned"];
 
 pub(super) struct Directory<'a> {
     users: &'a [KnownUser],
-    /// Each way to refer to a user, with the indexes of all users that it fits.
+    /// Every way to refer to a user, mapped to the indexes of all the users that it matches.
     spellings: BTreeMap<String, BTreeSet<usize>>,
 }
 
@@ -30,7 +30,7 @@ impl<'a> Directory<'a> {
         Self { users, spellings }
     }
 
-    /// Whether the text fits at least one user.
+    /// Whether the text matches at least one user.
     pub(super) fn knows(&self, text: &str) -> bool {
         self.spellings.contains_key(&key(text))
     }
@@ -39,19 +39,19 @@ impl<'a> Directory<'a> {
         NOBODY.contains(&fold(text).as_str()) && !self.knows(text)
     }
 
-    /// `None`: the text fits no user, or several.
+    /// Returns the user that the text refers to, or `None` if it matches no user or several.
     pub(super) fn find(&self, text: &str) -> Option<&'a KnownUser> {
         let found = self.spellings.get(&key(text)).filter(|found| found.len() == 1)?;
         self.users.get(*found.first()?)
     }
 
-    /// The user whose name the text may be a misspelling of. This is slow.
+    /// Returns the user whose name is closest to the text, in case it is misspelled. This is slow.
     pub(super) fn similar(&self, text: &str) -> Option<&'a KnownUser> {
         let typed: String = key(text).chars().take(100).collect();
         self.find(nearest(&typed, self.spellings.keys().map(String::as_str))?)
     }
 
-    /// Why [`Self::find`] has no result.
+    /// Explains why [`Self::find`] returned `None` for this text.
     pub(super) fn explain(&self, text: &str) -> String {
         if let Some(name) = text.strip_prefix(STRUCK_THROUGH) {
             return format!("{} is crossed out; replace the name, or remove the formatting", quote(name));
@@ -74,7 +74,7 @@ impl<'a> Directory<'a> {
     }
 }
 
-/// Of `Ann <ann@example.org>`, only the address counts.
+/// Normalizes text for lookup. In `Ann <ann@example.org>`, only the address is used.
 fn key(text: &str) -> String {
     let address = text.split_once('<').and_then(|(_, rest)| rest.strip_suffix('>'));
     fold(address.unwrap_or(text)).trim_start_matches("mailto:").trim_end_matches('.').to_owned()
@@ -84,13 +84,13 @@ fn spellings_of(user: &KnownUser) -> Vec<String> {
     let email = fold(&user.email);
     let name = key(&user.name);
     let mut spellings = vec![email.split('@').next().unwrap_or_default().to_owned()];
-    if let (Some((first, _)), Some((given, last))) = (name.split_once(' '), name.rsplit_once(' ')) {
+    if let (Some((first, _)), Some((given_names, last))) = (name.split_once(' '), name.rsplit_once(' ')) {
         let initial = |word: &str| word.chars().take(1).collect::<String>();
         spellings.extend([
             first.to_owned(),
             last.to_owned(),
-            format!("{last}, {given}"),
-            format!("{last} {given}"),
+            format!("{last}, {given_names}"),
+            format!("{last} {given_names}"),
             format!("{first} {}", initial(last)),
             format!("{}. {last}", initial(first)),
         ]);

@@ -6,7 +6,7 @@ use super::remarks::is_zone_name;
 use super::table::Row;
 use super::unused::how_to_ignore;
 
-/// The header must be among this many rows with content.
+/// Maximum number of non-empty rows that are searched for the header.
 pub(super) const TITLE_ROWS_MAX: usize = 30;
 
 /// What a column holds.
@@ -16,7 +16,7 @@ pub(super) enum Field {
     FirstName,
     LastName,
     Email,
-    /// A login name, which stands in for a missing name or email address.
+    /// A login name, which is used in place of a missing name or email address.
     Login,
     Phone,
     CountryCode,
@@ -38,17 +38,18 @@ pub(super) enum Field {
     StartTime,
     End,
     EndTime,
-    /// A start time, or hours.
+    /// A start time or a range of hours.
     Time,
     Hours,
     Notes,
 }
 
-/// The columns of one kind of table.
+/// The column names that are recognized in one kind of table.
 pub(super) struct Vocabulary {
-    /// Headers are lowercase, without spaces or punctuation, and separated by spaces.
+    /// The recognized headers for each field, as a space-separated list. Each header is lowercase, with spaces and
+    /// punctuation removed.
     fields: &'static [(Field, &'static str)],
-    /// A header row has at least one of these.
+    /// A header row must have at least one of these fields.
     required: &'static [Field],
     expected: &'static str,
 }
@@ -165,11 +166,11 @@ fn split_remark(header: &str) -> (&str, &str) {
 #[derive(Clone, Debug)]
 pub(super) struct Column {
     pub(super) index: usize,
-    /// As it is in the file.
+    /// The header as it appears in the file.
     pub(super) header: String,
     /// The header, after renaming.
     pub(super) name: String,
-    /// The end of the header that is not its name.
+    /// Any text that follows the name in the header, such as `(Tokyo)`.
     pub(super) remark: String,
     pub(super) field: Option<Field>,
 }
@@ -191,12 +192,13 @@ impl Column {
 #[derive(Clone, Debug)]
 pub(super) struct Header {
     pub(super) row: Row,
-    /// Without those that have no header or are ignored on request.
+    /// The columns, excluding those that have no header or that the user chose to ignore.
     pub(super) columns: Vec<Column>,
 }
 
 impl Header {
-    /// The first of the rows with the most known headers. A title may contain one too, as in `Date: | 4 Jan`.
+    /// Returns the row with the most recognized headers, preferring the earliest. One match is not enough, because
+    /// a title row may also contain one, as in `Date: | 4 Jan`.
     pub(super) fn find(rows: &[Row], vocabulary: &Vocabulary, options: &TableOptions) -> Option<Self> {
         let candidates = rows.iter().take(TITLE_ROWS_MAX).map(|row| Self::from_row(row, vocabulary, options));
         let candidates =
@@ -229,7 +231,7 @@ impl Header {
         self.columns.iter().any(|column| column.field == Some(field))
     }
 
-    /// The column that holds this field. A second one is a problem.
+    /// Returns the column that holds this field, and reports a problem if there is more than one.
     pub(super) fn column(&self, field: Field, problems: &mut Problems) -> Option<&Column> {
         let mut columns = self.columns.iter().filter(|column| column.field == Some(field));
         let first = columns.next()?;

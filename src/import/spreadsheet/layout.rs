@@ -1,4 +1,5 @@
-//! Turns the rows of a rota into shifts: a row per shift, or a row per day or week with a column per schedule or day.
+//! Converts the rows of a rota to shifts. A table has either one row per shift, or one row per day or week with a
+//! column for each schedule or day.
 
 use std::collections::BTreeSet;
 
@@ -52,7 +53,7 @@ pub(super) fn read(table: &Table, builder: &mut Builder<'_>) -> Result<(), Probl
         year: options.year.or(columns.in_headers.year),
         first: None,
     };
-    // With a column for each weekday, a row is a week, whatever its date column is called.
+    // If there is a column for each weekday, each row is a week, regardless of the date column's name.
     let has_weekdays = columns.people.iter().filter(|people| people.slot.days.len() == 1).count() > 2;
     let conventions = Conventions {
         handoff: options.handoff,
@@ -73,7 +74,7 @@ pub(super) fn read(table: &Table, builder: &mut Builder<'_>) -> Result<(), Probl
     Ok(())
 }
 
-/// Also returns the rows that are headings or footnotes.
+/// Parses the period in each row. Rows that are headings or footnotes are returned separately.
 fn written_periods<'t>(
     table: &'t Table,
     columns: &Columns<'t>,
@@ -119,7 +120,7 @@ fn stated(periods: &[WrittenPeriod<'_>], columns: &Columns<'_>, builder: &Builde
     }
 }
 
-/// Without dates there are no shifts, but the names can still be checked.
+/// Checks only the names, for when the dates cannot be read and no shifts can be built.
 fn check_people(periods: &[WrittenPeriod<'_>], columns: &Columns<'_>, builder: &mut Builder<'_>) {
     for period in periods {
         for people in &columns.people {
@@ -129,7 +130,7 @@ fn check_people(periods: &[WrittenPeriod<'_>], columns: &Columns<'_>, builder: &
     }
 }
 
-/// In the order in which the schedules first appear.
+/// Groups periods by schedule, in the order in which the schedules first appear.
 fn group_by_schedule<'t>(
     periods: Vec<WrittenPeriod<'t>>,
     columns: &Columns<'_>,
@@ -153,7 +154,8 @@ fn group_by_schedule<'t>(
     groups
 }
 
-/// In a week that starts on Monday, a first column `Sun` could be the day before, or the last day.
+/// Reports ambiguous weekday columns. In a week that starts on Monday, a leading `Sun` column could be the day
+/// before the week or its last day.
 fn check_weekday_order(period: &Period<'_>, columns: &Columns<'_>, builder: &mut Builder<'_>) {
     let first_day = period.start.civil.weekday();
     let mut offsets = columns.people.iter().filter_map(|people| match people.slot.days[..] {
@@ -167,7 +169,7 @@ fn check_weekday_order(period: &Period<'_>, columns: &Columns<'_>, builder: &mut
     }
 }
 
-/// Adds the shifts that one cell of a row gives to a person. An error comes with its column.
+/// Adds the shifts that one cell assigns to a person. An error includes the index of the offending column.
 fn add_shifts(
     period: &Period<'_>,
     people: &PersonColumn,
@@ -183,7 +185,7 @@ fn add_shifts(
     let mut schedule = people.schedule.clone();
     if let Some((label, column)) = label.zip(columns.schedule) {
         schedule = Some(options.table.renamed(label).to_owned());
-        // Where rows have no times, the schedule `Night` is not on call all day.
+        // If rows have no times, a schedule name such as `Night` restricts the hours.
         if period.times == Times::Unstated && schedule.as_deref() != Some("") {
             slot = slot.and(&Slot::parse(label, &options.hours).map_err(|message| (column, message))?);
             slot_column = column;
@@ -218,7 +220,8 @@ fn add_shifts(
         None => zones(row, columns, builder.zone(schedule))?,
     };
     for (start, end) in shifts {
-        let (start, end) = (instant(start, &start_zone), instant(end, &end_zone));
+        let start = instant(start, &start_zone);
+        let end = instant(end, &end_zone);
         if end <= start {
             let column =
                 columns.times.iter().find(|column| column.field == Field::End).or(columns.times.first());
@@ -236,7 +239,7 @@ fn add_shifts(
     Ok(())
 }
 
-/// The zones of a row's start and end.
+/// Returns the time zones for a row's start and end.
 fn zones(row: &Row, columns: &Columns<'_>, schedule_zone: &Zone) -> Result<(Zone, Zone), (usize, String)> {
     let in_row = match columns.zone.filter(|column| !row.cell(*column).is_empty()) {
         Some(column) => {
@@ -246,8 +249,10 @@ fn zones(row: &Row, columns: &Columns<'_>, schedule_zone: &Zone) -> Result<(Zone
         }
         None => None,
     };
-    // Next to `Start (UTC)`, a time zone column is about the person.
-    let (start, end) = (columns.in_headers.start_zone.as_ref(), columns.in_headers.end_zone.as_ref());
+    // A zone in a header, as in `Start (UTC)`, takes precedence, because the time zone column then describes the
+    // person.
+    let start = columns.in_headers.start_zone.as_ref();
+    let end = columns.in_headers.end_zone.as_ref();
     let default = in_row.as_ref().unwrap_or(schedule_zone);
     Ok((start.or(end).unwrap_or(default).clone(), end.or(start).unwrap_or(default).clone()))
 }
@@ -256,7 +261,8 @@ fn instant(time: LocalTime, zone: &Zone) -> Timestamp {
     time.offset.and_then(Zone::fixed).as_ref().unwrap_or(zone).instant(time.civil)
 }
 
-/// The email address decides who is on call, so a row whose name and address belong to different users is rejected.
+/// The email address determines who is on call, so a row whose name and address belong to different users is
+/// rejected.
 fn check_agreement(people: &PersonColumn, row: &Row, builder: &Builder<'_>) -> Result<(), (usize, String)> {
     let (person, person_column) = people.read(row);
     let display_name = person.split_once('<').map(|(name, _)| (name.trim().to_owned(), person_column));

@@ -1,7 +1,7 @@
 //! Reads people and rotas from CSV, xlsx and iCalendar files.
 //!
-//! Every part of a file is used or reported. Anything that could be read in two ways goes into [`Problems`], with the
-//! option that settles it.
+//! Every part of a file is either used or reported. Anything ambiguous is added to [`Problems`], along with the
+//! option that resolves it.
 //!
 //! `delimited` and `workbook` turn a file into a `table` of text cells, in which `header` finds the columns. `people`
 //! reads a row at a time. A rota takes several steps, which `layout` runs in this order:
@@ -52,9 +52,10 @@ pub const FILE_BYTES_MAX: usize = 32 << 20;
 /// How to find the table in a file.
 #[derive(Clone, Debug, Default)]
 pub struct TableOptions {
-    /// The worksheet to read, if several could be meant.
+    /// The worksheet to read, if there are several candidates.
     pub sheet: Option<String>,
-    /// Headers, schedule names or team names in the file, and what to read them as. An empty name ignores them.
+    /// Pairs of a header, schedule name or team name in the file and the name to use instead. An empty replacement
+    /// means that it is ignored.
     pub renames: Vec<(String, String)>,
 }
 

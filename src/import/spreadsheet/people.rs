@@ -16,7 +16,7 @@ use super::{TableOptions, fold};
 /// Maximum number of people in a file.
 const PEOPLE_MAX: usize = 5_000;
 
-/// Each role in the API, and its other names.
+/// Each API role and its aliases.
 const ROLES: [(&str, &[&str]); 8] = [
     ("owner", &["account_owner"]),
     ("admin", &["administrator", "global_admin"]),
@@ -29,7 +29,7 @@ const ROLES: [(&str, &[&str]); 8] = [
 ];
 
 const TEAM_ROLES: [&str; 3] = ["manager", "responder", "observer"];
-/// Remarks in a header that say nothing about whose address it is.
+/// Header remarks that do not suggest that the address belongs to someone else.
 const HARMLESS_REMARKS: [&str; 14] = [
     "required",
     "optional",
@@ -46,7 +46,7 @@ const HARMLESS_REMARKS: [&str; 14] = [
     "international",
     "iana",
 ];
-/// A column with one of these words is not a way to reach the person.
+/// A column whose header has one of these words does not hold the person's own contact details.
 const OTHER_CONTACTS: [&str; 6] = ["manager", "supervisor", "emergency", "assistant", "fax", "office"];
 const STATUS_HEADERS: [&str; 6] = ["active", "enabled", "disabled", "suspended", "deleted", "deactivated"];
 const INACTIVE: [&str; 10] = [
@@ -62,14 +62,14 @@ const INACTIVE: [&str; 10] = [
     "former",
 ];
 
-/// One row. `None` stands for an empty cell or a missing column.
+/// A person read from one row. `None` means that the cell is empty or the column is missing.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Person {
     pub email: String,
     pub name: Option<String>,
-    /// With `+` and the country code.
+    /// The phone number, including `+` and the country code.
     pub phone: Option<String>,
-    /// A member ID.
+    /// The Slack member ID.
     pub slack: Option<String>,
     pub time_zone: Option<String>,
     pub role: Option<String>,
@@ -86,23 +86,23 @@ pub struct Membership {
 #[derive(Clone, Debug, Default)]
 pub struct Options {
     pub table: TableOptions,
-    /// For phone numbers that have none.
+    /// The country code for phone numbers that do not include one.
     pub country_code: Option<u16>,
-    /// The names of the teams that exist.
+    /// The names of existing teams.
     pub teams: Vec<String>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct People {
     pub people: Vec<Person>,
-    /// What was ignored.
+    /// Notes about the parts of the file that were ignored.
     pub notes: Vec<String>,
 }
 
 /// Reads a CSV or xlsx file.
 ///
 /// # Errors
-/// Everything that is invalid or ambiguous.
+/// Returns a list of everything in the file that is invalid or ambiguous.
 pub fn read(bytes: &[u8], options: &Options) -> Result<People, Problems> {
     let table = Table::read(bytes, &PEOPLE, &options.table)?;
     let rows = &table.rows;
@@ -114,7 +114,7 @@ pub fn read(bytes: &[u8], options: &Options) -> Result<People, Problems> {
     let header = with_fields_from_values(&table);
     let columns = Columns::from_header(&header, &mut problems);
     let mut people: Vec<Person> = Vec::new();
-    // The first row of each address, and its index in `people`.
+    // Maps each email address to its first row number and its index in `people`.
     let mut seen: BTreeMap<String, (usize, usize)> = BTreeMap::new();
     let mut teams = TeamNames::default();
     let mut assumed_code_zone = AssumedCodeZone::default();
@@ -129,7 +129,7 @@ pub fn read(bytes: &[u8], options: &Options) -> Result<People, Problems> {
         let (first_row, index) = *seen.entry(fold(&person.email)).or_insert((row.number, people.len()));
         match people.get_mut(index) {
             None => people.push(person),
-            // Some lists have a row for each team of a person.
+            // Some lists have one row for each of a person's teams.
             Some(first) if *first == (Person { teams: first.teams.clone(), ..person.clone() }) => {
                 first.teams.extend(person.teams);
             }
@@ -162,7 +162,8 @@ pub fn read(bytes: &[u8], options: &Options) -> Result<People, Problems> {
     problems.into_result(People { people, notes })
 }
 
-/// A team may share an on-call phone, but more often a row was copied.
+/// Returns a note if two people have the same phone number. A team may share an on-call phone, but more often a row
+/// was copied.
 fn shared_phone_note(people: &[Person]) -> Option<String> {
     let mut owners: BTreeMap<&str, &str> = BTreeMap::new();
     people.iter().find_map(|person| {
@@ -171,7 +172,7 @@ fn shared_phone_note(people: &[Person]) -> Option<String> {
     })
 }
 
-/// Corrects the headers that have several meanings, going by the values below them.
+/// Resolves ambiguous headers based on the values in their columns.
 fn with_fields_from_values(table: &Table) -> Header {
     let mut header = table.header.clone();
     let has_email = header.has(Field::Email);
@@ -201,7 +202,8 @@ fn with_fields_from_values(table: &Table) -> Header {
     header
 }
 
-/// What a column that is not read seems to hold, if that affects who can be paged and how, and a name to read it under.
+/// Checks whether an unread column appears to affect who can be paged or how. If so, returns a description of its
+/// contents and the column name to map it to, if any.
 fn influence(
     column: &Column,
     values: &[&str],
@@ -250,7 +252,7 @@ struct Columns {
     last_name: Option<usize>,
     phone: Option<usize>,
     country_code: Option<usize>,
-    /// From a header such as `Mobile (+44)`.
+    /// The country code from a header such as `Mobile (+44)`.
     code_in_header: Option<u16>,
     slack: Option<usize>,
     time_zone: Option<usize>,
@@ -272,7 +274,7 @@ impl Columns {
             let is_harmless = fold(remark)
                 .split([' ', ',', '/'])
                 .all(|word| word.is_empty() || HARMLESS_REMARKS.contains(&word));
-            // By mapping the column, the user has said what it holds.
+            // If the user mapped the column explicitly, unrecognized remarks in its header do not matter.
             if code.is_none() && !is_harmless && column.name == column.header {
                 problems.add(header.row.place(column.index), unused::explain_remark(column, remark));
             }
@@ -296,7 +298,8 @@ impl Columns {
     }
 
     fn read(&self, row: &Row, options: &Options, problems: &mut Problems) -> Option<Person> {
-        // A number with its own + needs no code, so that the column may hold something else, such as `GB`.
+        // A number that starts with + needs no country code, so the country code cell may hold something else, such
+        // as `GB`.
         let has_national_number = self.phone.is_some_and(|column| phones::is_national(row.cell(column)));
         let parse_code = |cell: &str| match phones::country_code(cell) {
             Err(_) if !has_national_number => Ok(None),
@@ -335,7 +338,7 @@ impl Columns {
             [self.name, self.first_name, self.last_name].map(|column| read_cell(row, column, problems, text));
         match (first_name, last_name) {
             (Some(first), Some(last)) => name.or(Some(format!("{first} {last}"))),
-            // In `Vorname;Name`, the name is the last name.
+            // With the headers `Vorname;Name`, the `Name` column holds the last name.
             (Some(first), None) => Some(match name {
                 Some(name) if name.contains(&first) => name,
                 Some(last) => format!("{first} {last}"),
@@ -350,7 +353,7 @@ impl Columns {
         }
     }
 
-    /// `--country-code`, if the row's phone number needs it.
+    /// Returns the `--country-code` value if the row's phone number relies on it.
     fn assumed_code(&self, row: &Row, options: &Options) -> Option<u16> {
         let has_own_code = self.code_in_header.is_some()
             || self.country_code.is_some_and(|column| !row.cell(column).is_empty());
@@ -365,7 +368,7 @@ impl Columns {
     }
 }
 
-/// `None` if there is no such column, the cell is empty, or a problem was reported.
+/// Parses a cell. Returns `None` if there is no such column, the cell is empty, or a problem was reported.
 fn read_cell<T>(
     row: &Row,
     column: Option<usize>,
@@ -413,7 +416,7 @@ fn team_role(cell: &str) -> Result<String, String> {
     Err(format!("{} is not a team role; use manager, responder or observer", quote(cell)))
 }
 
-/// The ID in `U012AB3CD`, `<@U012AB3CD>` or a link to a profile.
+/// Extracts the member ID from `U012AB3CD`, `<@U012AB3CD>` or a profile link.
 fn slack_id(cell: &str) -> Result<String, String> {
     let is_id = |word: &&str| {
         word.len() >= 9

@@ -1,4 +1,4 @@
-//! Works out the time that each row covers, given the other rows of its schedule.
+//! Determines the period that each row covers, using the other rows in its schedule as context.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ pub enum RowLength {
     Week,
 }
 
-/// Whether a shift covers its end date, if that has no time.
+/// Whether a shift includes its end date when that date has no time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum EndDate {
     Included,
@@ -43,21 +43,21 @@ pub(super) struct Period<'a> {
     pub(super) times: Times,
 }
 
-/// What a row says about the times of its shifts.
+/// How a row specifies the times of its shifts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Times {
-    /// At most a handoff time.
+    /// The row specifies at most a handoff time.
     Unstated,
-    /// It is one shift, and states when it starts and ends.
+    /// The row is a single shift with an explicit start and end.
     Exact,
-    /// It is a shift with these hours on each of its days.
+    /// The row has a shift with these hours on each of its days.
     Daily(Hours),
 }
 
-/// What the options and the headers say about all rows.
+/// Settings from the options and headers that apply to all rows.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Conventions {
-    /// Seconds after midnight, for dates without a time.
+    /// The handoff time for dates without a time, in seconds after midnight.
     pub(super) handoff: Option<u32>,
     pub(super) row_length: Option<RowLength>,
     pub(super) end_date: Option<EndDate>,
@@ -65,7 +65,7 @@ pub(super) struct Conventions {
 
 type Error = (Place, String);
 
-/// Reports the times that could be before or after noon.
+/// Reports times that could be either a.m. or p.m.
 pub(super) fn check_clocks(periods: &[WrittenPeriod<'_>], problems: &mut Problems) {
     let clocks = Clocks::detect(
         periods.iter().flat_map(WrittenPeriod::boundaries).filter_map(|boundary| boundary.written.time),
@@ -86,7 +86,7 @@ pub(super) fn check_clocks(periods: &[WrittenPeriod<'_>], problems: &mut Problem
     }
 }
 
-/// The periods of rows that belong to the same schedules. Adds what was assumed to `notes`.
+/// Resolves the periods of rows that belong to the same schedules. Any assumptions are added to `notes`.
 pub(super) fn resolve<'a>(
     rows: &[Dated<'a>],
     conventions: Conventions,
@@ -99,7 +99,7 @@ pub(super) fn resolve<'a>(
     for row in rows {
         match resolver.period(row) {
             Ok(period) => periods.push(period),
-            // What all rows have in common is reported once.
+            // Report a problem that affects many rows only once.
             Err((place, message)) => {
                 if reported.insert(message.clone()) {
                     problems.add(place, message);
@@ -116,23 +116,25 @@ pub(super) fn resolve<'a>(
 
 struct Resolver {
     conventions: Conventions,
-    /// Whether any row has a time other than midnight. If none has, midnight may be a spreadsheet's filler.
+    /// Whether any row has a time other than midnight. If none does, midnight may just be a filler that the
+    /// spreadsheet added.
     has_times: bool,
     starts: BTreeMap<DateTime, Option<i32>>,
     start_dates: BTreeSet<Date>,
-    /// What the rows show about end dates.
+    /// Whether end dates are included, as inferred from the rows.
     end_date: Option<EndDate>,
     spacing: Spacing,
     notes: BTreeSet<&'static str>,
 }
 
-/// How far apart the dates of rows are.
+/// The spacing between the rows' dates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Spacing {
-    /// On consecutive or scattered days.
+    /// The rows fall on consecutive or scattered days.
     Daily,
     Weekly,
-    /// Every Saturday, every other week or every month: a row could be that day, or last until the next one.
+    /// A pattern such as every Saturday, every other week or every month, where a row could cover one day or last
+    /// until the next row.
     Unclear,
 }
 
@@ -158,7 +160,8 @@ impl Resolver {
         self.conventions.handoff.unwrap_or(0)
     }
 
-    /// `None`: the cell means a day rather than a moment.
+    /// Returns the boundary's time in seconds after midnight, or `None` if the cell means a whole day rather than a
+    /// point in time.
     fn time_of(&self, boundary: &Boundary<'_>) -> Option<u32> {
         let written = boundary.written;
         let Some(time) = written.time else {
@@ -216,7 +219,7 @@ impl Resolver {
         self.conventions.row_length.map_or(is_in_week_column, |length| length == RowLength::Week)
     }
 
-    /// Whether the row's times are hours on each of several days.
+    /// Whether the row's times are daily hours that repeat over several days.
     fn repeats_daily(&self, row: &Dated<'_>, start_time: Option<u32>, end_time: u32) -> Result<bool, Error> {
         let Some(end_date) = row.end else { return Ok(self.is_week(row)) };
         let is_one_night = end_date == row.start.saturating_add(1.day())
@@ -239,19 +242,20 @@ impl Resolver {
         Err((place, message))
     }
 
-    /// The end of a row whose end date has no time.
+    /// Returns the end of a row whose end date has no time.
     fn end_on(&mut self, row: &Dated<'_>, date: Date) -> Result<DateTime, Error> {
         let handoff_date = self.day_after_last(row, date)?;
-        let like_start = at(handoff_date, self.time_of(&row.period.start).unwrap_or(self.handoff()));
-        // `Fri 18:00` to `Sun` ends with Sunday, unless the next shift starts on Monday at 18:00.
-        let is_handoff = handoff_date == date || self.starts.contains_key(&like_start);
-        Ok(if is_handoff { like_start } else { at(handoff_date, self.handoff()) })
+        let at_start_time = at(handoff_date, self.time_of(&row.period.start).unwrap_or(self.handoff()));
+        // `Fri 18:00` to `Sun` ends at the end of Sunday, unless the next shift starts on Monday at 18:00.
+        let is_handoff = handoff_date == date || self.starts.contains_key(&at_start_time);
+        Ok(if is_handoff { at_start_time } else { at(handoff_date, self.handoff()) })
     }
 
     fn day_after_last(&mut self, row: &Dated<'_>, end: Date) -> Result<Date, Error> {
         let boundary = row.period.end.unwrap_or(row.period.start);
-        // Both Monday to Monday and a stated midnight suggest that the shift is over when that day begins.
-        let is_doubtful = end.weekday() == row.start.weekday()
+        // Both a Monday-to-Monday range and an explicit midnight suggest that the shift ends at the start of that
+        // day.
+        let is_ambiguous = end.weekday() == row.start.weekday()
             || boundary.written.time.is_some_and(|time| time.seconds == 0);
         match self.conventions.end_date.or(self.end_date) {
             Some(EndDate::Excluded) => {
@@ -262,7 +266,7 @@ impl Resolver {
                 }
                 Ok(end)
             }
-            None if is_doubtful && end > row.start => {
+            None if is_ambiguous && end > row.start => {
                 let message = "the shift could end at the start or at the end of this day; add --end-date excluded or \
                                --end-date included";
                 Err((boundary.place, message.to_owned()))
@@ -276,7 +280,7 @@ impl Resolver {
         }
     }
 
-    /// The end of a row that states none.
+    /// Infers the end of a row that does not specify one.
     fn implied_end(&mut self, row: &Dated<'_>, start: LocalTime) -> Result<LocalTime, Error> {
         let after = |length: jiff::Span| LocalTime { civil: start.civil.saturating_add(length), ..start };
         let place = row.period.start.place;
@@ -326,7 +330,8 @@ impl Resolver {
     }
 }
 
-/// Monday to Sunday includes the end date. Monday to Monday does not, which shows in the next row starting that day.
+/// Infers whether end dates are included. Monday to Sunday includes the end date. Monday to Monday does not, which
+/// is evident because the next row starts on that day.
 fn infer_end_date(rows: &[Dated<'_>], starts: &BTreeSet<Date>) -> Option<EndDate> {
     let ranges = || rows.iter().filter_map(|row| Some((row.start, row.end?)));
     let continues_that_day = ranges().filter(|(_, end)| starts.contains(end)).count();
@@ -346,7 +351,7 @@ fn spacing(dates: &BTreeSet<Date>) -> Spacing {
     // Some rows may be missing.
     let is_same_weekday = gaps.iter().all(|days| days % 7 == 0);
     let is_regular = gaps.len() > 1 && *shortest > 1 && gaps.iter().all(|days| days == shortest);
-    // One mistyped date must not turn weeks into days.
+    // A single mistyped date must not make weekly rows look daily.
     let is_nearly_weekly = gaps.len() > 1
         && usize::try_from(gaps.iter().sum::<i32>()).is_ok_and(|days| days / gaps.len() >= 6)
         && (gaps.contains(&7) || gaps.iter().all(|days| (5..=9).contains(days)));

@@ -4,19 +4,20 @@ use pd_base::address;
 
 use super::problems::quote;
 
-/// Where the country code of a national number comes from.
+/// The source of a national number's country code.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum CountryCode {
-    /// A cell or a header, which is about this number.
+    /// From a cell or header, so it is specific to this number.
     InFile(u16),
-    /// `--country-code`, which may not fit every row.
+    /// From `--country-code`, which may not be right for every row.
     Assumed(u16),
 }
 
 /// The calling codes of countries that span several time zones.
 const CODES_WITH_SEVERAL_ZONES: [u16; 6] = [1, 7, 52, 55, 61, 62];
 
-/// The time zone of the first person whose number needed `--country-code`. One code cannot fit two countries.
+/// The time zone of the first person whose number relied on `--country-code`. Used to detect people in different
+/// countries, which one code cannot cover.
 #[derive(Debug, Default)]
 pub(super) struct AssumedCodeZone(Option<String>);
 
@@ -46,7 +47,8 @@ pub(super) fn is_national(cell: &str) -> bool {
     address::phone(cell, None).is_ok_and(|number| number.country_code.is_none())
 }
 
-/// Spreadsheets take phone numbers for quantities: they drop the `+` or the leading zero, and round the rest.
+/// Parses a phone number and rejects one that looks mangled. Spreadsheets treat phone numbers as numeric values:
+/// they drop the `+` or the leading zero, and round the rest.
 pub(super) fn phone(cell: &str, country_code: Option<CountryCode>) -> Result<String, String> {
     const FIX: &str = "format the column as text, and enter the number with + and its country code";
     let quoted = quote(cell);
@@ -60,8 +62,8 @@ pub(super) fn phone(cell: &str, country_code: Option<CountryCode>) -> Result<Str
         return Err(format!("the spreadsheet converted this phone number to {quoted}; {FIX}"));
     }
     let number = address::phone(cell, None)?;
-    if let Some((own, CountryCode::InFile(code))) = number.country_code.zip(country_code)
-        && own != code
+    if let Some((number_code, CountryCode::InFile(code))) = number.country_code.zip(country_code)
+        && number_code != code
     {
         return Err(format!("{quoted} contradicts the country code {code}; correct one of them"));
     }
@@ -95,7 +97,8 @@ pub(super) fn phone(cell: &str, country_code: Option<CountryCode>) -> Result<Str
         .and_then(check_length)
 }
 
-/// Finds a missing or extra digit where all numbers have the same length: in North America, and for UK mobile phones.
+/// Detects a missing or extra digit in numbers that have a fixed length: North American numbers and UK mobile
+/// numbers.
 fn check_length(number: String) -> Result<String, String> {
     match number
         .strip_prefix("+1")

@@ -1,4 +1,4 @@
-//! Rejects rotas that can be read but are unlikely to be meant, which usually comes from a mistyped year.
+//! Rejects rotas that parse but are unlikely to be what the author intended, usually because of a mistyped year.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,20 +9,20 @@ use pd_base::zone::Zone;
 use super::problems::{Place, Problems};
 use super::rota::Shift;
 
-/// A longer distance between two shifts is pointed out.
+/// A gap between two shifts that is longer than this produces a note.
 const USUAL_DAYS: u64 = 90;
-/// A wrong year moves a shift by nearly 365 days.
+/// A distance longer than this suggests a wrong year, which moves a shift by about 365 days.
 const FAR_DAYS: u64 = 300;
 const YEAR: Duration = Duration::from_hours(365 * 24);
 
-/// A row or event of a schedule, whether or not it has ended or names a person.
+/// The period that a row or event covers in a schedule, even if it has ended or names no one.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Covered {
     pub(super) start: Timestamp,
     pub(super) end: Timestamp,
     pub(super) place: Place,
     pub(super) is_empty: bool,
-    /// The month in which it starts, in the schedule's time zone.
+    /// The month in which the period starts, in the schedule's time zone.
     pub(super) month: i8,
 }
 
@@ -39,7 +39,8 @@ fn days(from: Timestamp, to: Timestamp) -> u64 {
     to.since(from).as_secs() / 86_400
 }
 
-/// Sorts the shifts, and joins those of one user that overlap. Only one user can be on call for a schedule.
+/// Sorts the shifts and merges overlapping shifts of the same user. Other overlaps are reported, because a schedule
+/// has only one user on call.
 pub(super) fn without_overlaps(mut shifts: Vec<Shift>, zone: &Zone, problems: &mut Problems) -> Vec<Shift> {
     shifts.sort_by_key(|shift| (shift.start, shift.place));
     let mut kept: Vec<Shift> = Vec::new();
@@ -59,7 +60,8 @@ pub(super) fn without_overlaps(mut shifts: Vec<Shift>, zone: &Zone, problems: &m
     kept
 }
 
-/// The import would replace every override between two shifts, however far apart they are.
+/// Checks for unusually long gaps and shifts. A gap matters because the import would replace every override between
+/// two shifts, however far apart they are.
 pub(super) fn check_distances(shifts: &[Shift], problems: &mut Problems, notes: &mut BTreeSet<String>) {
     for (earlier, later) in shifts.iter().zip(shifts.iter().skip(1)) {
         let days = days(earlier.end, later.start);
@@ -89,7 +91,8 @@ pub(super) fn check_distances(shifts: &[Shift], problems: &mut Problems, notes: 
     }
 }
 
-/// `year` is the one that the user has confirmed.
+/// Checks that the first shift is not implausibly far in the future. `year` is the year that the user confirmed
+/// with `--year`.
 pub(super) fn check_first_shift(
     shift: &Shift,
     zone: &Zone,
@@ -116,10 +119,11 @@ pub(super) fn check_first_shift(
     }
 }
 
-/// The start and end of the time in which the file replaces overrides. Rows that have ended count too, so that the range
-/// has no hole if the current row was removed.
+/// Returns the range in which the file replaces overrides. Rows that have ended are included, so that the range has
+/// no hole if the current row was removed.
 pub(super) fn range(rows: &[Covered]) -> (Timestamp, Timestamp) {
-    // A month's grid leaves the other months' days in its first and last week empty. They belong to other files.
+    // A monthly grid leaves the days of adjacent months empty in its first and last week. Those days belong to
+    // other files.
     let filled = || rows.iter().filter(|cell| !cell.is_empty);
     let filled_rows: BTreeSet<usize> = filled().filter_map(Covered::row).collect();
     let filled_months: BTreeSet<_> = filled().map(|cell| (cell.row(), cell.month)).collect();
@@ -133,7 +137,8 @@ pub(super) fn range(rows: &[Covered]) -> (Timestamp, Timestamp) {
     (start, end)
 }
 
-/// In a sorted file, a row with a mistyped month would stretch the range over another file's shifts, and remove them.
+/// Reports an outlier in an otherwise sorted file. A row with a mistyped month would stretch the range over another
+/// file's shifts and remove them.
 pub(super) fn check_stray_row(cells: &[Covered], now: Timestamp, problems: &mut Problems) {
     let rows: Vec<Covered> = cells
         .chunk_by(|cell, next| cell.row() == next.row())
@@ -166,16 +171,17 @@ pub(super) fn check_stray_row(cells: &[Covered], now: Timestamp, problems: &mut 
     }
 }
 
-/// A row with last year's number would be skipped as ended, and leave a gap. `rows` are in the order of the file.
+/// Reports a row that was mistakenly dated last year, which would otherwise be skipped as ended and leave a gap.
+/// `rows` must be in file order.
 pub(super) fn check_ended_rows(rows: &[Covered], now: Timestamp, problems: &mut Problems) {
     let starts: BTreeSet<Timestamp> = rows.iter().map(|row| row.start).collect();
     let pairs = rows.iter().zip(rows.iter().skip(1));
     for (row, neighbor) in pairs.flat_map(|(first, second)| [(first, second), (second, first)]) {
-        let meant = row.start.plus(YEAR);
+        let intended = row.start.plus(YEAR);
         let is_next_to_neighbor =
-            days(meant.min(neighbor.start), meant.max(neighbor.start)) <= 366 - FAR_DAYS;
-        // Rows that are sorted by name jump back too, but leave no gap.
-        let is_taken = starts.range(meant..=meant.plus(Duration::from_hours(24))).next().is_some();
+            days(intended.min(neighbor.start), intended.max(neighbor.start)) <= 366 - FAR_DAYS;
+        // Rows that are sorted by name also jump back in time, but leave no gap.
+        let is_taken = starts.range(intended..=intended.plus(Duration::from_hours(24))).next().is_some();
         if row.end <= now && row.end.plus(YEAR) > now && is_next_to_neighbor && !is_taken {
             let message = format!(
                 "the shift is about a year before the one next to it ({}); correct the year, or remove the row",

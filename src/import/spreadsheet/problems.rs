@@ -1,4 +1,4 @@
-//! Collects what is wrong with a file, so that all of it is reported at once.
+//! Collects the problems in a file, so that they can all be reported together.
 
 use std::fmt;
 
@@ -10,12 +10,12 @@ const QUOTED_CHARS_MAX: usize = 60;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Place {
     File,
-    /// Rows count from 1 and columns from 0.
+    /// Rows are numbered from 1 and columns from 0.
     Cell {
         row: usize,
         column: usize,
     },
-    /// An event of a calendar, by the date on which it starts.
+    /// A calendar event, identified by its start date.
     Event(jiff::civil::Date),
 }
 
@@ -29,7 +29,7 @@ impl fmt::Display for Place {
     }
 }
 
-/// Why a file is rejected.
+/// The reasons why a file is rejected.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Problems {
     listed: Vec<(Place, String)>,
@@ -37,7 +37,7 @@ pub struct Problems {
 }
 
 impl Problems {
-    /// One line for each problem, in the order of the file.
+    /// Returns one line per problem, in file order.
     pub fn lines(&self) -> Vec<String> {
         let mut listed: Vec<_> = self.listed.iter().collect();
         listed.sort_by_key(|(place, _)| *place);
@@ -63,7 +63,8 @@ impl Problems {
         }
     }
 
-    /// For a cause that many rows share, and that one change fixes.
+    /// Adds a problem unless the same message is already listed. Use this when many rows share a cause that one
+    /// change would fix.
     pub(super) fn add_once(&mut self, place: Place, message: String) {
         if self.listed.iter().all(|(_, listed)| *listed != message) {
             self.add(place, message);
@@ -74,7 +75,7 @@ impl Problems {
         self.listed.is_empty()
     }
 
-    /// The value, or `None` after adding the error.
+    /// Returns the value, or records the error and returns `None`.
     pub(super) fn check<T>(&mut self, place: Place, result: Result<T, impl Into<String>>) -> Option<T> {
         result.map_err(|error| self.add(place, error)).ok()
     }
@@ -89,13 +90,13 @@ impl Problems {
     }
 }
 
-/// A value from the file, for a message.
+/// Quotes a value from the file for use in a message, truncating it if it is long.
 pub(super) fn quote(text: &str) -> String {
     let shown: String = text.chars().take(QUOTED_CHARS_MAX).collect();
     format!("`{shown}{}`", if shown.len() < text.len() { "…" } else { "" })
 }
 
-/// `A` for 0, `AA` for 26.
+/// Converts a column index to spreadsheet letters: `A` for 0, `AA` for 26.
 pub(super) fn column_letters(column: usize) -> String {
     let prefix = if column < 26 { String::new() } else { column_letters(column / 26 - 1) };
     prefix + &('A'..='Z').nth(column % 26).map(String::from).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! Reads the text in the header of a date or time column, such as `(Tokyo)`, `(dd/mm/yyyy)` or `(inclusive)`.
+//! Parses remarks in the header of a date or time column, such as `(Tokyo)`, `(dd/mm/yyyy)` or `(inclusive)`.
 
 use pd_base::address;
 use pd_base::zone::Zone;
@@ -10,7 +10,7 @@ use super::periods::EndDate;
 use super::problems::quote;
 use super::times::Clocks;
 
-/// These say nothing that the cells do not show.
+/// Remarks that add nothing to what the cells already show.
 const HARMLESS: [&str; 20] = [
     "local",
     "local time",
@@ -42,7 +42,7 @@ const ZONE_ABBREVIATIONS: [&str; 34] = [
 #[derive(Clone, Debug, Default)]
 pub(super) struct Remarks {
     pub(super) zone: Option<Zone>,
-    /// Why something that looks like a time zone is not one.
+    /// The error for a remark that looks like a time zone but is not a valid one.
     pub(super) zone_error: Option<String>,
     pub(super) order: Option<DateOrder>,
     pub(super) year: Option<i16>,
@@ -73,7 +73,7 @@ impl Remarks {
         remarks
     }
 
-    /// Whether the text is understood.
+    /// Applies one remark, and returns whether it was recognized.
     fn add(&mut self, text: &str) -> bool {
         let folded = fold(text);
         if HARMLESS.contains(&folded.as_str()) {
@@ -115,7 +115,7 @@ impl Remarks {
     }
 }
 
-/// The order in `dd/mm/yyyy`, `M/D/YY` or `TT.MM.JJJJ`.
+/// Returns the date order of a format such as `dd/mm/yyyy`, `M/D/YY` or `TT.MM.JJJJ`.
 fn date_format(text: &str) -> Option<DateOrder> {
     let mut letters: Vec<char> = text.chars().filter(|c| !"/-. ".contains(*c)).collect();
     letters.dedup();
@@ -139,14 +139,14 @@ fn weekdays_or_times(text: &str) -> Option<Reading> {
     (halves().all(|half| half.date.is_none()) && !is_ambiguous && !is_number).then_some(reading)
 }
 
-/// Whether the word is `UTC`, `PST`, `UTC+2` or `Europe/Berlin`.
+/// Whether the word is a time zone name, such as `UTC`, `PST`, `UTC+2` or `Europe/Berlin`.
 pub(super) fn is_zone_name(word: &str) -> bool {
     let letters = word.split(['+', '-']).next().unwrap_or_default();
     let is_abbreviation = ZONE_ABBREVIATIONS.contains(&letters) || letters.eq_ignore_ascii_case("utc");
     is_abbreviation || (word.contains('/') && Zone::named(word).is_some())
 }
 
-/// The time zone that free text mentions, as in `All times are Pacific Time`.
+/// Returns the time zone mentioned in free text, as in `All times are Pacific Time`.
 pub(super) fn mentioned_zone(text: &str) -> Option<String> {
     let words: Vec<&str> =
         text.split(|c: char| c.is_whitespace() || "()[],;:.".contains(c)).take(200).collect();
@@ -159,7 +159,7 @@ pub(super) fn mentioned_zone(text: &str) -> Option<String> {
     {
         return Some(city.to_owned());
     }
-    // `Tokyo time`, `times in Tokyo` and `time zone: Tokyo`.
+    // Match phrases such as `Tokyo time`, `times in Tokyo` and `time zone: Tokyo`.
     let is_about_time =
         words.iter().any(|word| ["time", "times", "timezone", "tz"].contains(&fold(word).as_str()));
     let is_place = |word: &&&str| {

@@ -15,7 +15,7 @@ use super::slot::Slot;
 use super::table::{ROWS_MAX, Table, check_size};
 use super::{DateOrder, EndDate, Hours, RowLength, TableOptions, calendar, fold, layout};
 
-/// Headers that name a schedule even if it does not exist yet and none of their users do.
+/// Headers that are treated as schedule names even if neither the schedule nor any of the column's users exist yet.
 const ROLES: [&str; 11] = [
     "primary",
     "secondary",
@@ -30,8 +30,9 @@ const ROLES: [&str; 11] = [
     "level 3",
 ];
 
-/// The number of rows whose meaning is shown, and of shifts for each of them.
+/// Maximum number of rows that are shown as examples of how the file was read.
 const EXAMPLES_MAX: usize = 3;
+/// Maximum number of shifts that are shown for each example.
 const EXAMPLE_SHIFTS_MAX: usize = 7;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -41,7 +42,7 @@ pub struct KnownUser {
     pub email: String,
 }
 
-/// What exists on the server.
+/// The users and schedules that exist on the server.
 #[derive(Clone, Debug)]
 pub struct Account {
     pub users: Vec<KnownUser>,
@@ -54,18 +55,18 @@ pub struct Account {
 #[derive(Clone, Debug, Default)]
 pub struct Options {
     pub table: TableOptions,
-    /// The schedule for a file that names none, or to use instead of the only one that it names.
+    /// The schedule to use if the file names none, or in place of the only one that it names.
     pub schedule: Option<String>,
-    /// The time zone of the file's times, instead of each schedule's.
+    /// The time zone of the file's times. Overrides each schedule's time zone.
     pub zone: Option<Zone>,
     pub date_order: Option<DateOrder>,
     /// When shifts without a time start, in seconds after midnight.
     pub handoff: Option<u32>,
     pub row_length: Option<RowLength>,
     pub end_date: Option<EndDate>,
-    /// The year of the file's first date. It also confirms a rota that starts far from today.
+    /// The year of the file's first date. Setting it also confirms a rota that starts far in the future.
     pub year: Option<i16>,
-    /// The daily hours of named shifts, and under `None`, those of all other rows.
+    /// The daily hours of each named shift. An entry without a name applies to all other rows.
     pub hours: Vec<(Option<String>, Hours)>,
     /// Only calendar events whose title contains this text are shifts.
     pub title_filter: Option<String>,
@@ -73,20 +74,20 @@ pub struct Options {
 
 #[derive(Clone, Debug)]
 pub struct Rota {
-    /// Without those whose shifts have all ended.
+    /// The schedules in the file, excluding those whose shifts have all ended.
     pub schedules: Vec<ScheduleShifts>,
     /// The number of shifts that were skipped because they have ended.
     pub ended: usize,
-    /// What was assumed or ignored.
+    /// Notes about what was assumed or ignored.
     pub notes: Vec<String>,
     /// The first rows that have not ended.
     pub examples: Vec<Example>,
 }
 
-/// A row or an event, and what it was read as.
+/// A row or event, and the shifts that it was read as.
 #[derive(Clone, Debug)]
 pub struct Example {
-    /// Such as `row 2`.
+    /// The location in the file, such as `row 2`.
     pub place: String,
     pub text: String,
     pub shifts: Vec<ExampleShift>,
@@ -99,7 +100,7 @@ pub struct ExampleShift {
     pub zone: Zone,
     pub start: Timestamp,
     pub end: Timestamp,
-    /// `None`: the schedule's layers decide.
+    /// `None` if the shift is unassigned and left to the schedule's layers.
     pub user: Option<KnownUser>,
 }
 
@@ -108,10 +109,10 @@ pub struct ScheduleShifts {
     pub name: String,
     /// The zone in which the file's times were read.
     pub zone: Zone,
-    /// The range that the file covers, including rows that name nobody.
+    /// The range that the file covers, including rows that name no one.
     pub start: Timestamp,
     pub end: Timestamp,
-    /// In order, without overlaps.
+    /// The shifts in chronological order, without overlaps.
     pub shifts: Vec<Shift>,
 }
 
@@ -126,7 +127,8 @@ pub struct Shift {
 /// Reads a CSV, xlsx or iCalendar file.
 ///
 /// # Errors
-/// Everything that is invalid or ambiguous. People in shifts that have ended are not checked: they may have left.
+/// Returns a list of everything in the file that is invalid or ambiguous. People in shifts that have ended are not
+/// checked, because they may have left.
 pub fn read(bytes: &[u8], account: &Account, options: &Options, now: Timestamp) -> Result<Rota, Problems> {
     check_size(bytes)?;
     let mut builder = Builder {
@@ -157,13 +159,13 @@ pub fn read(bytes: &[u8], account: &Account, options: &Options, now: Timestamp) 
     builder.finish()
 }
 
-/// A row or an event whose person has not been looked up.
+/// A row or event whose person has not been looked up yet.
 pub(super) struct Entry<'a> {
     pub(super) start: Timestamp,
     pub(super) end: Timestamp,
     pub(super) person: &'a str,
     pub(super) place: Place,
-    /// The row or the title, as it is written.
+    /// Returns the original text of the row or event title.
     pub(super) source: &'a dyn Fn() -> String,
 }
 
@@ -177,22 +179,22 @@ pub(super) struct Builder<'a> {
     pub(super) notes: BTreeSet<String>,
     /// Notes about the parts of the file that were skipped.
     pub(super) skipped: BTreeSet<String>,
-    /// Whether `--schedule` is only for shifts without a label, as with the columns `On call` and `Backup`.
+    /// Whether `--schedule` applies only to shifts without a label, as with the columns `On call` and `Backup`.
     pub(super) keeps_labels: bool,
     schedules: Vec<ScheduleShifts>,
-    /// By index in `schedules`, in the order of the file.
+    /// The periods covered in each schedule, in file order, keyed by index in `schedules`.
     covered: BTreeMap<usize, Vec<Covered>>,
     examples: BTreeMap<(Place, String), Example>,
-    /// The index in `schedules` for each label in the file; `None` if its shifts are not imported.
+    /// The index in `schedules` for each label in the file, or `None` if the label's shifts are not imported.
     labels: BTreeMap<Option<String>, Option<usize>>,
-    /// Each is reported once.
+    /// Unknown names that have been reported, so that each is reported only once.
     unknown_people: BTreeSet<String>,
     ended: usize,
     unassigned: usize,
 }
 
 impl<'a> Builder<'a> {
-    /// Whether the name is one such as `Primary`.
+    /// Whether the name is an on-call role such as `Primary`.
     pub(super) fn is_role(&self, name: &str) -> bool {
         ROLES.contains(&fold(name).as_str())
     }
@@ -208,7 +210,7 @@ impl<'a> Builder<'a> {
             || self.options.table.renames.iter().any(|(from, to)| fold(from) == folded || fold(to) == folded)
     }
 
-    /// The schedule that a header names. `None`: it names only days or hours, as `Mon` and `Night` do.
+    /// Returns the schedule that a header names, or `None` if it names only days or hours, as `Mon` and `Night` do.
     pub(super) fn schedule_of(&self, slot: &Slot, header: &str) -> Option<String> {
         let is_only_slot = slot.label.is_empty() && (self.options.schedule.is_some() || slot.days.len() == 1);
         if self.existing_schedule(header).is_some() && !is_only_slot {
@@ -217,7 +219,8 @@ impl<'a> Builder<'a> {
         (!slot.label.is_empty()).then(|| self.options.table.renamed(&slot.label).to_owned())
     }
 
-    /// The index of the schedule that is called `label` after renaming. `None` if it is ignored or a problem was reported.
+    /// Returns the index of the schedule whose name after renaming is `label`, or `None` if it is ignored or a
+    /// problem was reported.
     pub(super) fn schedule(&mut self, label: Option<&str>) -> Option<usize> {
         let key = label.map(fold);
         if let Some(known) = self.labels.get(&key) {
@@ -281,7 +284,7 @@ impl<'a> Builder<'a> {
     pub(super) fn add(&mut self, schedule: usize, entry: Entry<'_>) {
         let Entry { start, end, person, place, .. } = entry;
         let covered = self.covered.entry(schedule).or_default();
-        // A row can stand for a shift on each of many days.
+        // One row can expand to a shift on each of many days, so the row limit alone does not bound this.
         if covered.len() == ROWS_MAX {
             return self
                 .problems
@@ -341,7 +344,7 @@ impl<'a> Builder<'a> {
     pub(super) fn find_user(&mut self, person: &str, place: Place) -> Option<&'a KnownUser> {
         let user = self.directory.find(person);
         if user.is_none() && !self.directory.is_nobody(person) && self.unknown_people.insert(fold(person)) {
-            // Finding a suggestion is slow.
+            // Finding a suggestion is slow, so skip it if the message would not be listed.
             let message =
                 if self.problems.is_full() { String::new() } else { self.directory.explain(person) };
             self.problems.add(place, message);
@@ -415,7 +418,7 @@ impl<'a> Builder<'a> {
             (0, _, None) => "all shifts have ended; check that this is the current calendar".to_owned(),
             _ => "no upcoming shift names a person; fill in the names".to_owned(),
         };
-        // What was skipped is often the cause.
+        // The skipped parts of the file are often the cause.
         for note in &self.skipped {
             message = format!("{message}; {note}");
         }

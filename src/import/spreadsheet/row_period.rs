@@ -1,4 +1,4 @@
-//! Puts the start and the end of a row together from its cells, before the other rows are considered.
+//! Assembles a row's start and end from its cells, without considering the other rows.
 
 use super::cell::{Reading, WrittenTime, readings};
 use super::dates::{DateOrder, WrittenDate};
@@ -14,40 +14,41 @@ pub(super) struct TimeColumn<'a> {
     pub(super) field: Field,
     pub(super) index: usize,
     pub(super) header: &'a str,
-    /// What its header says about every row, as in `Week (Mon-Fri)`.
+    /// The days or times in the header, which apply to every row, as in `Week (Mon-Fri)`.
     pub(super) in_header: Option<Reading>,
-    /// Whether the rest of the table shows that a cell such as `2027-01-04 18:00-08:00` is a range.
+    /// Whether an ambiguous cell such as `2027-01-04 18:00-08:00` is a range, or `None` if the rest of the table
+    /// does not show this.
     pub(super) has_ranges: Option<bool>,
 }
 
-/// A start or an end.
+/// The start or end of a period.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Boundary<'a> {
     pub(super) written: WrittenTime,
-    /// The cell with the date, or else the first one.
+    /// The cell that has the date, or else the first cell.
     pub(super) place: Place,
     pub(super) text: &'a str,
-    /// The cell with the time.
+    /// The location and text of the cell that has the time.
     pub(super) time_cell: (Place, &'a str),
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WrittenPeriod<'a> {
     pub(super) row: &'a Row,
-    /// Whether the date is in a column for weeks, days or starts.
+    /// The kind of column that the date came from: a week, a date or a start.
     pub(super) source: Field,
     pub(super) start: Boundary<'a>,
     pub(super) end: Option<Boundary<'a>>,
-    /// Whether its times are written as a range of hours, apart from its dates.
+    /// Whether the times are written as a range of hours, separately from the dates.
     pub(super) has_hours: bool,
-    /// Whether the start's date is that of its week, and its weekday says which day of that week is meant.
+    /// Whether the start date identifies a week, and the weekday selects a day within that week.
     pub(super) is_day_of_week: bool,
 }
 
 type Error = (Place, String);
 
 impl<'a> WrittenPeriod<'a> {
-    /// `columns` are ordered from the most specific to the least.
+    /// Reads a row's period. `columns` must be ordered from most to least specific.
     pub(super) fn read(row: &'a Row, columns: &[TimeColumn<'a>]) -> Result<Self, Error> {
         let mut start: Option<Boundary<'a>> = None;
         let mut end = None;
@@ -56,7 +57,7 @@ impl<'a> WrittenPeriod<'a> {
         let mut is_day_of_week = false;
         for column in columns {
             let place = row.place(column.index);
-            // Next to a date, the week is only a number or a label.
+            // If the row already has a date, the week is only a number or a label.
             if row.cell(column.index).is_empty() || (column.field == Field::Week && source.is_some()) {
                 continue;
             }
@@ -109,7 +110,7 @@ impl<'a> WrittenPeriod<'a> {
 }
 
 impl TimeColumn<'_> {
-    /// The only plausible reading of the row's cell.
+    /// Returns the reading of this column's cell, or an error unless exactly one is plausible.
     fn read(&self, row: &Row, has_date: bool) -> Result<Reading, Error> {
         let text = row.cell(self.index);
         let is_number = text.len() <= 3 && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -145,7 +146,8 @@ impl TimeColumn<'_> {
     }
 }
 
-/// Whether the cells of a column that can be read in only one way are all ranges, or all times with a UTC offset.
+/// Returns `Some(true)` if a column's unambiguous cells are all ranges, `Some(false)` if they are all times with a
+/// UTC offset, and `None` otherwise.
 pub(super) fn has_ranges(rows: &[Row], column: usize) -> Option<bool> {
     // Only a date followed by a time and a dash has both readings.
     let cells = || rows.iter().map(|row| row.cell(column));
@@ -160,14 +162,15 @@ pub(super) fn has_ranges(rows: &[Row], column: usize) -> Option<bool> {
     kinds.all(|kind| kind == first).then_some(first)
 }
 
-/// Adds what another cell says about the same boundary.
-fn combine<'a>(boundary: &mut Option<Boundary<'a>>, more: Boundary<'a>) -> Result<(), Error> {
+/// Merges the information from another cell into the same boundary.
+fn combine<'a>(boundary: &mut Option<Boundary<'a>>, other: Boundary<'a>) -> Result<(), Error> {
     let Some(known) = boundary else {
-        *boundary = Some(more);
+        *boundary = Some(other);
         return Ok(());
     };
-    let (old, new) = (known.written, more.written);
-    // Spreadsheets save a date cell with the time 00:00, which yields to a time in another cell.
+    let old = known.written;
+    let new = other.written;
+    // Spreadsheets save a date cell with the time 00:00, so a time in another cell takes precedence.
     let is_implied =
         |written: WrittenTime| written.date.is_some() && written.time.is_some_and(|time| time.seconds == 0);
     let old_time = old.time.filter(|_| !is_implied(old) || new.time.is_none());
@@ -183,18 +186,19 @@ fn combine<'a>(boundary: &mut Option<Boundary<'a>>, more: Boundary<'a>) -> Resul
         && old.offset.zip(new.offset).is_none_or(|(old, new)| old == new);
     if !agrees {
         return Err((
-            more.place,
-            format!("{} contradicts {}; correct or remove one", quote(more.text), quote(known.text)),
+            other.place,
+            format!("{} contradicts {}; correct or remove one", quote(other.text), quote(known.text)),
         ));
     }
     if old.date.is_none() && new.date.is_some() {
-        (known.place, known.text) = (more.place, more.text);
+        known.place = other.place;
+        known.text = other.text;
     }
     if old_time.is_none() {
-        known.time_cell = more.time_cell;
+        known.time_cell = other.time_cell;
     }
     let mut time = old_time.or(new_time);
-    // In a cell of its own, `00:00:00` is a real time.
+    // In a cell without a date, `00:00:00` is a real time rather than a filler.
     let source = if old_time.is_some() { old } else { new };
     if let Some(time) =
         time.as_mut().filter(|time| time.notation == Notation::Filler && source.date.is_none())

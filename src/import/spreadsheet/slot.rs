@@ -1,4 +1,5 @@
-//! The days and hours that a header or a shift's name stands for, such as `Mon`, `Weekend` or `Night (20:00-08:00)`.
+//! Parses the days and hours that a header or shift name denotes, such as `Mon`, `Weekend` or
+//! `Night (20:00-08:00)`.
 
 use jiff::ToSpan as _;
 use jiff::civil::Weekday;
@@ -13,7 +14,7 @@ use super::remarks::is_zone_name;
 use super::times::{DAY_SECONDS, Hours, parse_time_of_day};
 use super::unused::has_word;
 
-/// Each team has its own hours for these.
+/// Names for parts of the day. Their hours vary from team to team, so they cannot be assumed.
 const PARTS_OF_DAY: [&str; 26] = [
     "weeknight",
     "weeknights",
@@ -51,31 +52,32 @@ const OFFICE_HOURS: [(&str, Office); 6] = [
     ("ooh", Office::Closed),
 ];
 const WHOLE_DAY: [&str; 7] = ["all day", "full day", "whole day", "24h", "24 hours", "24 hrs", "24/7"];
-/// Words that name no schedule.
+/// Words that are not part of a schedule name.
 const FILLERS: [&str; 9] = ["shift", "on", "call", "on-call", "oncall", "duty", "cover", "only", "-"];
-/// With one of these, a header means the opposite of its days or hours.
+/// Words that invert the meaning of a header's days or hours.
 const NEGATIONS: [&str; 11] =
     ["no", "not", "non", "except", "excl", "excluding", "outside", "without", "but", "before", "after"];
-/// With this many weekdays side by side, even `M`, `T`, `W` are days.
+/// Minimum number of consecutive weekday headers for abbreviations as short as `M`, `T`, `W` to count as days.
 const WEEKDAY_RUN_MIN: usize = 5;
-/// A shift that starts before this time of day belongs to the night before.
+/// A shift that starts before this time of day belongs to the previous night.
 const NIGHT_END: u32 = 4 * 3600;
-/// Bounds the work for one row.
+/// Maximum number of days in one row, which bounds the work per row.
 const DAYS_MAX: usize = 800;
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Slot {
-    /// Empty for all days.
+    /// The days that the slot covers. Empty if it covers every day.
     pub(super) days: Vec<Weekday>,
     pub(super) hours: SlotHours,
     pub(super) office: Option<Office>,
-    /// The zone of the hours, if the text names one.
+    /// The time zone of the hours, if the text names one.
     pub(super) zone: Option<String>,
     /// The rest of the text, which may name a schedule.
     pub(super) label: String,
 }
 
-/// In a row for several days, the whole weekend is out of hours.
+/// Whether a slot covers business hours or after hours. In a row that spans several days, the whole weekend counts
+/// as after hours.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Office {
     Open,
@@ -87,18 +89,19 @@ pub(super) enum SlotHours {
     #[default]
     Unrestricted,
     Known(Hours),
-    /// The name of a shift whose hours the file does not give.
+    /// The name of a shift whose hours the file does not specify.
     Unknown(String),
 }
 
-/// The values of `--hours`: a shift's name, or none for all rows, and its hours.
+/// The values of `--hours`, as pairs of a shift name and its hours. An entry without a name applies to all rows.
 pub(super) type NamedHours = [(Option<String>, Hours)];
 
 impl Slot {
-    /// Reads a header or a schedule's name.
+    /// Parses a header or a schedule name.
     ///
     /// # Errors
-    /// It mentions a time that is not understood.
+    /// Returns an error if the text mentions a time that cannot be parsed, or qualifies its days or hours with an
+    /// unrecognized word.
     pub(super) fn parse(text: &str, named: &NamedHours) -> Result<Self, String> {
         let mut slot = Self::default();
         let mut rest = text.replace(['(', ')', '[', ']'], " ");
@@ -115,7 +118,8 @@ impl Slot {
         let folded = fold(&rest).replace('-', " ");
         let name = folded.trim_end_matches(" shift");
         if let Some((phrase, office)) = OFFICE_HOURS.iter().find(|(phrase, _)| name == *phrase) {
-            (part_of_day, rest) = (Some((*phrase).to_owned()), String::new());
+            part_of_day = Some((*phrase).to_owned());
+            rest = String::new();
             slot.office = Some(*office);
         } else if WHOLE_DAY.contains(&folded.as_str()) {
             rest = String::new();
@@ -124,8 +128,8 @@ impl Slot {
             Words::classify(&rest, !slot.days.is_empty());
         slot.days.extend(days);
         let part_of_day = part_of_day.or(named_part);
-        let given = find_hours(named, text).or_else(|| find_hours(named, part_of_day.as_deref()?));
-        if let Some(hours) = given {
+        let configured = find_hours(named, text).or_else(|| find_hours(named, part_of_day.as_deref()?));
+        if let Some(hours) = configured {
             slot.hours = SlotHours::Known(hours);
         } else if let (SlotHours::Unrestricted, Some(name)) = (&slot.hours, part_of_day) {
             slot.hours = SlotHours::Unknown(name);
@@ -148,7 +152,7 @@ impl Slot {
         Ok(Self { label: words.join(" "), ..slot })
     }
 
-    /// Reads a cell of a `Shift` column, where any other name is a shift with hours of its own.
+    /// Parses a cell in a `Shift` column, where an unrecognized name is treated as a shift with unknown hours.
     pub(super) fn parse_shift(text: &str, named: &NamedHours) -> Result<Self, String> {
         let mut slot = Self::parse(text, named)?;
         let is_whole_day = WHOLE_DAY.contains(&fold(text).replace('-', " ").as_str());
@@ -159,22 +163,24 @@ impl Slot {
         Ok(slot)
     }
 
-    /// In `Evening (16:00-00:00)`, `Night (00:00-08:00)`, the night is on the next date. Returns whether that applies.
+    /// Moves the hours to the next date if they continue the previous slot past midnight, and returns whether they
+    /// do. For example, after `Evening (16:00-00:00)`, `Night (00:00-08:00)` falls on the next date.
     pub(super) fn continue_after_midnight(&mut self, previous: &Self) -> bool {
-        let (SlotHours::Known(own), SlotHours::Known(before)) = (&mut self.hours, &previous.hours) else {
+        let (SlotHours::Known(hours), SlotHours::Known(before)) = (&mut self.hours, &previous.hours) else {
             return false;
         };
-        let continues = own.start < before.start
-            && own.start == before.end % DAY_SECONDS
-            && own.start < NIGHT_END
-            && own.start < own.end;
+        let continues = hours.start < before.start
+            && hours.start == before.end % DAY_SECONDS
+            && hours.start < NIGHT_END
+            && hours.start < hours.end;
         if continues {
-            *own = Hours { start: own.start + DAY_SECONDS, end: own.end + DAY_SECONDS };
+            *hours = Hours { start: hours.start + DAY_SECONDS, end: hours.end + DAY_SECONDS };
         }
         continues
     }
 
-    /// Next to a column for the weekend, `Day` and `Night` are for the other days.
+    /// Excludes the days that another column covers. For example, alongside a weekend column, `Day` and `Night`
+    /// apply only to the other days.
     pub(super) fn exclude_days(&mut self, taken: &[Weekday]) {
         if self.days.is_empty() && self.hours != SlotHours::Unrestricted && !taken.is_empty() {
             self.days = Weekday::Monday.cycle_forward().take(7).filter(|day| !taken.contains(day)).collect();
@@ -185,7 +191,7 @@ impl Slot {
         !self.days.is_empty() || self.hours != SlotHours::Unrestricted
     }
 
-    /// Adds the restrictions of another text about the same shift.
+    /// Combines this slot with the restrictions from another description of the same shift.
     pub(super) fn and(&self, other: &Self) -> Self {
         let hours = if matches!(self.hours, SlotHours::Known(_)) || other.hours == SlotHours::Unrestricted {
             &self.hours
@@ -202,15 +208,18 @@ impl Slot {
         }
     }
 
-    /// The shifts in a row. Empty if none of the row's days is one of these days.
+    /// Splits a row's period into the shifts that this slot covers. The result is empty if the row has none of the
+    /// slot's days.
     ///
     /// # Errors
-    /// The hours are unknown, or contradict the row's.
+    /// Returns an error if the slot's hours are unknown or contradict the row's times.
     pub(super) fn shifts_in(&self, period: &Period<'_>) -> Result<Vec<(LocalTime, LocalTime)>, String> {
         let hours = match (&self.hours, period.times) {
-            (SlotHours::Known(own), Times::Daily(other)) if *own != other => return Err(contradiction()),
-            (SlotHours::Known(own), Times::Exact)
-                if at(period.start.civil.date(), own.start) != period.start.civil =>
+            (SlotHours::Known(slot_hours), Times::Daily(other)) if *slot_hours != other => {
+                return Err(contradiction());
+            }
+            (SlotHours::Known(slot_hours), Times::Exact)
+                if at(period.start.civil.date(), slot_hours.start) != period.start.civil =>
             {
                 return Err(contradiction());
             }
@@ -225,7 +234,8 @@ impl Slot {
                 ));
             }
         };
-        // `Weekend` next to `Fri 18:00` and `Mon 08:00` is only a name.
+        // If the row has exact times such as `Fri 18:00` and `Mon 08:00`, `Weekend` is only a name and restricts
+        // nothing.
         if (self.days.is_empty() || (period.times == Times::Exact && self.days.len() > 1)) && hours.is_none()
         {
             return Ok(vec![(period.start, period.end)]);
@@ -265,7 +275,7 @@ impl Slot {
     }
 }
 
-/// The words of a header, by what they name.
+/// The words in a header, grouped by what they denote.
 #[derive(Default)]
 struct Words<'a> {
     days: Vec<Weekday>,
@@ -274,10 +284,10 @@ struct Words<'a> {
 }
 
 impl<'a> Words<'a> {
-    /// `has_days` if the hours have named their days already.
+    /// Classifies the words in `text`. `has_days` is true if the hours already specified their days.
     fn classify(text: &'a str, has_days: bool) -> Self {
-        let mut sorted = Self::default();
-        // In `Weekend (Fri-Sat)`, the days say what the team means by its weekend.
+        let mut classified = Self::default();
+        // In `Weekend (Fri-Sat)`, the explicit days override the usual meaning of `Weekend`.
         let mut usual_days = Vec::new();
         let all: Vec<&str> = text.split([' ', ',']).filter(|word| !word.is_empty()).collect();
         let mut rest = &all[..];
@@ -286,26 +296,26 @@ impl<'a> Words<'a> {
             if let Some(range) =
                 rest.get(..3).filter(|_| !has_days).and_then(|range| parse_days(&range.join(" ")))
             {
-                sorted.days.extend(range);
+                classified.days.extend(range);
                 rest = &rest[3..];
                 continue;
             }
             if let Some(days) = part_of_week(&folded) {
                 usual_days.extend(days);
             } else if let Some(days) = parse_days(word).filter(|_| !has_days) {
-                sorted.days.extend(days);
+                classified.days.extend(days);
             } else if !FILLERS.contains(&folded.as_str()) && !PARTS_OF_DAY.contains(&folded.as_str()) {
-                sorted.others.push(word);
+                classified.others.push(word);
             }
             if PARTS_OF_DAY.contains(&folded.as_str()) {
-                sorted.part_of_day = Some((*word).to_owned());
+                classified.part_of_day = Some((*word).to_owned());
             }
             rest = after;
         }
-        if sorted.days.is_empty() && !has_days {
-            sorted.days = usual_days;
+        if classified.days.is_empty() && !has_days {
+            classified.days = usual_days;
         }
-        sorted
+        classified
     }
 }
 
@@ -319,7 +329,7 @@ fn find_hours(named: &NamedHours, name: &str) -> Option<Hours> {
     found.map(|(_, hours)| *hours)
 }
 
-/// The text before the hours that it ends with, and those hours with their time zone.
+/// Splits trailing hours off the text. Returns the text before them, and a slot with the hours and their time zone.
 fn split_hours(text: &str) -> Option<(&str, Slot)> {
     let text = text.trim_end();
     let with_zone = text.rsplit_once(' ').filter(|(_, last)| is_zone_name(last));
@@ -374,11 +384,11 @@ fn parse_days(text: &str) -> Option<Vec<Weekday>> {
     if let Some((first, last)) = range {
         return Some(from_to(first, last));
     }
-    // Two letters are as likely a country or a team.
+    // Require three letters, because two are just as likely to be a country or a team.
     text.split(['/', '&', '+']).map(|word| weekday(word.trim().trim_end_matches('.'), 3)).collect()
 }
 
-/// The weekday of each header, if several consecutive ones are abbreviated weekdays.
+/// Returns the weekday of each header that is part of a run of consecutive weekday abbreviations.
 pub(super) fn weekday_run(headers: &[&str]) -> Vec<Option<Weekday>> {
     let mut found = vec![None; headers.len()];
     for start in 0..headers.len() {

@@ -1,4 +1,4 @@
-//! A sheet as rows of text cells, whichever format it came from.
+//! A sheet as rows of text cells, independent of the file format.
 
 use std::collections::BTreeSet;
 
@@ -10,13 +10,14 @@ use super::{FILE_BYTES_MAX, TableOptions, delimited, workbook};
 
 pub(super) const ROWS_MAX: usize = 200_000;
 pub(super) const COLUMNS_MAX: usize = 256;
-/// Bounds the memory for a file. Empty cells count if a later cell of the row has a value.
+/// Maximum number of cells in a file, which bounds memory use. Empty cells count if a later cell in the row has a
+/// value.
 pub(super) const CELLS_MAX: usize = 2_000_000;
 
-/// A row that is not empty.
+/// A non-empty row.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Row {
-    /// As a spreadsheet shows it, from 1.
+    /// The 1-based row number, as a spreadsheet displays it.
     pub(super) number: usize,
     pub(super) cells: Vec<String>,
 }
@@ -30,7 +31,7 @@ impl Row {
         Place::Cell { row: self.number, column }
     }
 
-    /// The cells that have a value. A merged cell appears once.
+    /// Joins the non-empty cells into one string. A cell that is merged across the row appears only once.
     pub(super) fn text(&self) -> String {
         let mut cells: Vec<&str> =
             self.cells.iter().map(String::as_str).filter(|cell| !cell.is_empty()).collect();
@@ -41,17 +42,17 @@ impl Row {
     }
 }
 
-/// The rows below a header.
+/// A header and the rows below it.
 #[derive(Debug)]
 pub(super) struct Table {
     pub(super) header: Header,
     pub(super) rows: Vec<Row>,
     /// The rows above the header.
     pub(super) titles: Vec<Row>,
-    /// The rows that come just before a repetition of the header, by number.
+    /// The numbers of the rows that immediately precede a repeated header.
     pub(super) before_headers: BTreeSet<usize>,
     pub(super) is_workbook: bool,
-    /// The names of the visible sheets that have content, but no table of this kind.
+    /// The names of the visible sheets that have content but no table of this kind.
     other_sheets: Vec<String>,
 }
 
@@ -122,12 +123,12 @@ impl Table {
         Some(Self { header, rows, titles, before_headers, is_workbook: false, other_sheets: Vec::new() })
     }
 
-    /// The cells of a column that are not empty.
+    /// Returns the non-empty cells in a column.
     pub(super) fn values(&self, column: usize) -> impl Iterator<Item = &str> {
         self.rows.iter().map(move |row| row.cell(column)).filter(|cell| !cell.is_empty())
     }
 
-    /// The columns that have values but are neither read nor ignored on request.
+    /// Returns the columns that have values but are neither read nor explicitly ignored.
     pub(super) fn unused_columns(&self, header: &Header, is_read: impl Fn(&Column) -> bool) -> Vec<Column> {
         let width = self.rows.iter().map(|row| row.cells.len()).max().unwrap_or_default();
         let mut unused = Vec::new();
@@ -157,14 +158,15 @@ pub(super) fn check_size(bytes: &[u8]) -> Result<(), Problems> {
     Ok(())
 }
 
-/// Follows the name of a file or a sheet.
+/// Returns the error text for an oversized table, to be appended to the name of a file or sheet.
 pub(super) fn too_many_cells() -> String {
     format!(
         "has more than {ROWS_MAX} rows, {COLUMNS_MAX} columns or {CELLS_MAX} cells; remove what is not needed"
     )
 }
 
-/// A cell's text without surrounding spaces, invisible characters, or what protects it from being taken for a formula.
+/// Strips surrounding whitespace, invisible characters, and any escaping that keeps a cell from being treated as a
+/// formula.
 pub(super) fn clean(cell: &str) -> String {
     let is_padding =
         |c: char| c.is_whitespace() || matches!(c, '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{feff}');

@@ -1,4 +1,4 @@
-//! Finds mistyped team names in a list of people. Each would create a team that no policy pages.
+//! Detects mistyped team names in a list of people. Each typo would create a team that no policy pages.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,8 @@ impl TeamNames {
             .members += 1;
     }
 
-    /// Reports each new team that resembles an existing one, or one with at least as many members.
+    /// Reports each new team whose name resembles that of an existing team, or of another team in the file with at
+    /// least as many members.
     pub(super) fn check(&self, options: &Options, problems: &mut Problems) {
         let mapped = options.table.renames.iter().map(|(_, to)| to);
         let confirmed: Vec<String> = options.teams.iter().chain(mapped).map(|name| fold(name)).collect();
@@ -48,16 +49,17 @@ impl TeamNames {
     }
 }
 
-/// Compares word by word, because teams are often told apart by a short word, as `web-eu` and `web-us` are.
+/// Compares word by word, because team names often differ only in a short word, as `web-eu` and `web-us` do.
 fn is_typo_of(name: &str, other: &str) -> bool {
     let words = |text: &str| -> Vec<String> {
         fold(text).split(|c: char| !c.is_alphanumeric()).map(str::to_owned).collect()
     };
-    let (own, others) = (words(name), words(other));
+    let name_words = words(name);
+    let other_words = words(other);
     let is_alike = |(word, other): (&String, &String)| {
         let is_long = word.chars().count() >= 5 && !word.contains(char::is_numeric);
         let is_close = word.chars().next() == other.chars().next() && word.len().abs_diff(other.len()) <= 1;
         word == other || (is_long && is_close && nearest(word, [other.as_str()]).is_some())
     };
-    own.len() == others.len() && own.iter().zip(&others).all(is_alike)
+    name_words.len() == other_words.len() && name_words.iter().zip(&other_words).all(is_alike)
 }

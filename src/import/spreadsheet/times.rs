@@ -4,10 +4,10 @@ use super::problems::quote;
 
 pub(super) const DAY_SECONDS: u32 = 86_400;
 const HALF_DAY_SECONDS: u32 = DAY_SECONDS / 2;
-/// Without a leading zero, earlier times are more often meant as afternoon than as night.
+/// An earlier time that is written without a leading zero is more likely to mean the afternoon than the night.
 const MORNING_SECONDS: u32 = 7 * 3600;
 
-/// What the spelling of a time shows about its half of the day.
+/// How a time was written, which determines whether its half of the day is known.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Notation {
     /// `18:00`, `06:00`, `0600` or `6h`.
@@ -26,7 +26,7 @@ pub(super) enum Notation {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct TimeOfDay {
-    /// After midnight, up to 24:00.
+    /// Seconds after midnight, up to 24:00.
     pub(super) seconds: u32,
     pub(super) notation: Notation,
 }
@@ -37,7 +37,7 @@ pub fn parse_time_of_day(text: &str) -> Option<u32> {
 }
 
 impl TimeOfDay {
-    /// `text` is in lowercase.
+    /// Parses a time of day from lowercase text.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let text = text.trim().replace(".m.", "m");
         match text.as_str() {
@@ -45,7 +45,7 @@ impl TimeOfDay {
             "midnight" => return Some(Self { seconds: 0, notation: Notation::Word }),
             _ => {}
         }
-        // `0.25` could also be 25 minutes past midnight, but nobody hands off then.
+        // Read `0.25` as a fraction of a day. It could also be 25 minutes past midnight, but no one hands off then.
         if (text.starts_with("0.") || text.starts_with("0,")) && !text.ends_with('0') {
             let fraction = text.replace(',', ".").parse::<f64>().ok().filter(|fraction| *fraction < 1.0)?;
             return Some(Self {
@@ -85,12 +85,13 @@ impl TimeOfDay {
         Some(Self { seconds, notation })
     }
 
-    /// Whether it could be before or after noon.
+    /// Whether the time could be either a.m. or p.m.
     pub(super) fn lacks_am_pm(self) -> bool {
         matches!(self.notation, Notation::Unmarked | Notation::Bare)
     }
 
-    /// The start of `6-10pm` is 18:00, and that of `9-5pm` is 09:00: the latest one before the end.
+    /// Resolves the start of a range whose end has a.m. or p.m., by choosing the latest time before the end.
+    /// `6-10pm` starts at 18:00, and `9-5pm` starts at 09:00.
     pub(super) fn before(self, end: Self) -> Self {
         if !self.lacks_am_pm() || end.notation != Notation::AmPm {
             return self;
@@ -153,7 +154,7 @@ pub(super) fn split_offset(text: &str) -> Option<(&str, Option<i32>)> {
     Some((time, Some(sign * i32::try_from(seconds).ok()?)))
 }
 
-/// The kinds of clock that a file uses where it is unmistakable.
+/// The clock formats (12-hour or 24-hour) that a file uses in its unambiguous times.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Clocks {
     has_24_hours: bool,
@@ -170,13 +171,14 @@ impl Clocks {
         clocks
     }
 
-    /// Whether a time may be meant on a 12-hour clock. `other` is the end, if it is given without a date.
+    /// Whether a time could have been intended as a 12-hour time. `other` is the end time, if that was written
+    /// without a date.
     pub(super) fn is_ambiguous(self, time: TimeOfDay, other: Option<TimeOfDay>) -> bool {
         if self.has_am_pm {
             return time.lacks_am_pm() || other.is_some_and(TimeOfDay::lacks_am_pm);
         }
         let Some(end) = other else { return false };
-        // Whatever the other rows show, `9:00-5:30` is rarely a shift of twenty hours.
+        // Even if other rows use a 24-hour clock, `9:00-5:30` is rarely a twenty-hour shift.
         if self.has_24_hours {
             return time.lacks_am_pm() && end.lacks_am_pm() && end.seconds < time.seconds;
         }
@@ -190,8 +192,8 @@ pub(super) fn explain_ambiguous(text: &str) -> String {
     format!("{} could be before or after noon; add am or pm, or write times as 06:00 and 18:00", quote(text))
 }
 
-/// A shift's hours on each of its days, in seconds after midnight. An end that is not later is on the next day.
-/// Either can be more than a day after that midnight.
+/// A shift's daily hours, in seconds after midnight. If the end is not after the start, it falls on the next day.
+/// Either value can exceed 24 hours.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Hours {
     pub(super) start: u32,

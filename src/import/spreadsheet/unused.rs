@@ -1,4 +1,5 @@
-//! Accounts for the parts of a table that are not read. Each is named in a note, or rejected if it may change the result.
+//! Accounts for the parts of a table that are not read. Each one is listed in a note, or rejected if it could
+//! change the result.
 
 use pd_base::encoding::shell_quote;
 
@@ -14,8 +15,9 @@ use super::table::{Row, Table};
 /// Headers of columns that give a shift's length.
 const LENGTHS: [&str; 8] = ["duration", "length", "days", "nights", "weeks", "hours", "hrs", "dauer"];
 const RECURRENCE: [&str; 6] = ["repeat", "repeats", "recurrence", "recurring", "frequency", "rrule"];
-/// Headers of columns with a flag, and values, that may say that a row does not count.
+/// Headers of flag columns that may mark a row as not counting.
 const FLAGS: [&str; 7] = ["active", "enabled", "confirmed", "approved", "canceled", "cancelled", "deleted"];
+/// Values that may mark a row as not counting.
 const INACTIVE: [&str; 16] = [
     "canceled",
     "cancelled",
@@ -34,7 +36,7 @@ const INACTIVE: [&str; 16] = [
     "sick",
     "unavailable",
 ];
-/// The people in such a column replace the one on call, or are absent.
+/// Header words for columns of people who are substitutes or absent, rather than on call.
 const NOT_ON_CALL: [&str; 21] = [
     "sick",
     "swap",
@@ -58,12 +60,13 @@ const NOT_ON_CALL: [&str; 21] = [
     "by",
     "vertretung",
 ];
-/// In a note, these say that someone else has the shift, or that it starts or ends at another time.
+/// Words in a note that suggest that someone else has the shift.
 #[rustfmt::skip]
 const SWAPS: [&str; 14] = [
     "swap", "swaps", "swapped", "swapping", "cover", "covers", "covered", "covering", "instead", "replaces", "takes", "tausch",
     "getauscht", "vertretung",
 ];
+/// Words in a note that suggest that the shift starts or ends at a different time.
 const HANDOFFS: [&str; 8] = ["handover", "handoff", "from", "until", "starts", "ends", "ab", "bis"];
 /// Headers of columns whose capitalized values are not people.
 const NOT_PEOPLE: [&str; 15] = [
@@ -85,18 +88,18 @@ const NOT_PEOPLE: [&str; 15] = [
 ];
 const PARTS_OF_WEEK: [&str; 7] =
     ["weekend", "weekends", "weekday", "weekdays", "night", "nights", "overnight"];
-/// A time next to one of these is not that of a shift.
+/// Words that mark a time as a document timestamp rather than a shift time.
 const TIMESTAMPS: [&str; 6] = ["updated", "modified", "printed", "generated", "exported", "created"];
 /// Maximum number of title and caption rows that are quoted.
 const QUOTED_ROWS_MAX: usize = 5;
-/// Looking for the name of a city in a row is slow.
+/// Maximum number of title and caption rows that are checked, because searching a row for a city name is slow.
 const CHECKED_ROWS_MAX: usize = 500;
 
-/// What the columns that are read say about every row.
+/// The information that the columns being read provide for every row.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stated {
     pub(super) has_schedule_columns: bool,
-    /// Whether columns stand for days or hours.
+    /// Whether any column is restricted to certain days or hours.
     pub(super) has_days: bool,
     pub(super) start_time: bool,
     pub(super) end: bool,
@@ -104,11 +107,12 @@ pub(super) struct Stated {
     pub(super) zone: bool,
 }
 
-/// Why the people in a column cannot be taken for a schedule.
+/// Returns an error message if the column's header suggests that its people are substitutes or absent, so that it
+/// cannot be treated as a schedule.
 pub(super) fn explain_not_on_call(column: &Column) -> Option<String> {
-    let is_doubtful = has_word(&column.name, &NOT_ON_CALL)
+    let is_suspect = has_word(&column.name, &NOT_ON_CALL)
         || ["out", "out of office", "cover", "cover for", "covering"].contains(&fold(&column.name).as_str());
-    is_doubtful.then(|| {
+    is_suspect.then(|| {
         format!(
             "the people in {} may replace others or be absent; put the person on call into the row and {}, or make it a schedule with --column {}",
             quote(&column.name),
@@ -117,7 +121,7 @@ pub(super) fn explain_not_on_call(column: &Column) -> Option<String> {
     })
 }
 
-/// Checks the columns of a rota that are not read.
+/// Checks a rota's unread columns.
 pub(super) fn check_columns(table: &Table, unused: &[Column], stated: Stated, builder: &mut Builder<'_>) {
     for column in unused.iter().filter(|column| matches!(column.field, None | Some(Field::Notes))) {
         check_notes(table, column, builder);
@@ -141,7 +145,8 @@ pub(super) fn check_columns(table: &Table, unused: &[Column], stated: Stated, bu
     }
 }
 
-/// A single note such as `swapped with Bob` or `handover at 14:00` changes its row.
+/// Reports a note that may change its row, such as `swapped with Bob` or `handover at 14:00`. One such note is
+/// enough.
 fn check_notes(table: &Table, column: &Column, builder: &mut Builder<'_>) {
     let changes_shift = |note: &str| {
         let names_user =
@@ -161,7 +166,8 @@ fn check_notes(table: &Table, column: &Column, builder: &mut Builder<'_>) {
     builder.problems.add(row.place(column.index), message);
 }
 
-/// What a column seems to hold, if that affects who is on call when, and the name under which it could be read.
+/// Checks whether an unread column appears to affect who is on call when. If so, returns a description of its
+/// contents and the column name to map it to, if any.
 fn influence(
     header: &str,
     values: &[&str],
@@ -169,7 +175,7 @@ fn influence(
     builder: &Builder<'_>,
 ) -> Option<(&'static str, Option<&'static str>)> {
     let has_exact_times = stated.start_time && stated.end_time;
-    // Ticket numbers and amounts can be read as times too.
+    // Exclude plain numbers, because ticket numbers and amounts would also parse as times.
     let is_time = |value: &str| {
         value.parse::<f64>().is_err()
             && readings(value).iter().any(|reading| reading.start.time.is_some() || reading.end.is_some())
@@ -208,7 +214,7 @@ fn influence(
     }
 }
 
-/// Whether a column looks like a schedule, although none of its names is that of a user.
+/// Whether a column looks like a schedule even though none of its names match a user.
 fn holds_unknown_people(column: &Column, values: &[&str], stated: Stated, builder: &Builder<'_>) -> bool {
     let is_name = |value: &&str| {
         let mut words = value.split_whitespace();
@@ -221,7 +227,7 @@ fn holds_unknown_people(column: &Column, values: &[&str], stated: Stated, builde
         && (stated.has_schedule_columns || is_misspelled())
 }
 
-/// The error for a column that is not read but holds `content`, and could be read under the name `field`.
+/// Returns the error message for an unread column that appears to hold `content` and could be mapped to `field`.
 pub(super) fn explain_influence(column: &Column, content: &str, field: Option<&str>) -> String {
     if column.header.is_empty() {
         return format!(
@@ -241,7 +247,7 @@ pub(super) fn explain_influence(column: &Column, content: &str, field: Option<&s
     )
 }
 
-/// The error for text in a header that is not understood.
+/// Returns the error message for an unrecognized remark in a header.
 pub(super) fn explain_remark(column: &Column, remark: &str) -> String {
     let plain = column.header.strip_suffix(&column.remark).unwrap_or(&column.header).trim();
     format!(
@@ -255,17 +261,18 @@ pub(super) fn how_to_ignore(column: &Column) -> String {
     format!("ignore it with {}", ignore_option(&column.header))
 }
 
-/// The option that skips the column with this header.
+/// Returns the command-line option that skips the column with this header.
 pub(super) fn ignore_option(header: &str) -> String {
     format!("--column {}", shell_quote(&format!("{header}=")))
 }
 
 /// Whether at least half of a column's values pass the check.
-pub(super) fn most(values: &[&str], fits: impl Fn(&str) -> bool) -> bool {
-    values.iter().filter(|value| fits(value)).count() * 2 >= values.len()
+pub(super) fn most(values: &[&str], predicate: impl Fn(&str) -> bool) -> bool {
+    values.iter().filter(|value| predicate(value)).count() * 2 >= values.len()
 }
 
-/// A heading above a repeated header starts another month, or another team's table.
+/// Reports headings that may start another team's table. A heading above a repeated header starts either that or
+/// another month.
 pub(super) fn check_headings(table: &Table, captions: &[&Row], builder: &mut Builder<'_>) {
     for row in captions.iter().filter(|row| table.before_headers.contains(&row.number)) {
         let text = row.text();

@@ -1,4 +1,4 @@
-//! Reads the sheets of an xlsx workbook. Dates and times become text, in the form of ISO 8601.
+//! Reads the sheets of an xlsx workbook. Dates and times are converted to ISO 8601 text.
 
 use std::collections::BTreeMap;
 use std::io::{self, Cursor, Read as _};
@@ -15,15 +15,15 @@ const UNPACKED_BYTES_MAX: usize = 64 << 20;
 const SHEETS_MAX: usize = 100;
 /// Days from Excel's usual epoch to the one that older Macs use.
 const EPOCH_1904: f64 = 1462.0;
-/// Stands for the value of a formula that no spreadsheet program has evaluated.
+/// Placeholder for the value of a formula that no spreadsheet program has evaluated.
 const NOT_CALCULATED: &str = "#NOT CALCULATED (open and save the file)";
 
-/// Precedes the text of a cell that is crossed out.
+/// Prefix for the text of a cell that is crossed out.
 pub(super) const STRUCK_THROUGH: &str = "#CROSSED OUT ";
 
 type Workbook<'a> = Xlsx<Cursor<&'a [u8]>>;
 
-/// The sheet with this name, or else all visible sheets.
+/// Reads the named sheet, or all visible sheets if no name is given.
 pub(super) fn read(bytes: &[u8], requested: Option<&str>) -> Result<Vec<(String, Vec<Row>)>, String> {
     check_unpacked_size(bytes)?;
     let mut workbook = Xlsx::new(Cursor::new(bytes)).map_err(unreadable)?;
@@ -50,7 +50,8 @@ pub(super) fn read(bytes: &[u8], requested: Option<&str>) -> Result<Vec<(String,
     Ok(found)
 }
 
-/// calamine has no limit, and the sizes that an archive declares may be false.
+/// Limits the decompressed size by actually decompressing, because calamine has no limit and an archive's declared
+/// sizes may be false.
 fn check_unpacked_size(bytes: &[u8]) -> Result<(), String> {
     let mut archive = zip::ZipArchive::new(Cursor::new(bytes)).map_err(unreadable)?;
     let too_large = || {
@@ -59,14 +60,14 @@ fn check_unpacked_size(bytes: &[u8]) -> Result<(), String> {
             UNPACKED_BYTES_MAX >> 20
         )
     };
-    let mut left = UNPACKED_BYTES_MAX as u64;
+    let mut remaining = UNPACKED_BYTES_MAX as u64;
     for index in 0..archive.len() {
         let part = archive.by_index(index).map_err(unreadable)?;
-        if part.size() > left {
+        if part.size() > remaining {
             return Err(too_large());
         }
-        let size = io::copy(&mut part.take(left + 1), &mut io::sink()).map_err(unreadable)?;
-        left = left.checked_sub(size).ok_or_else(too_large)?;
+        let size = io::copy(&mut part.take(remaining + 1), &mut io::sink()).map_err(unreadable)?;
+        remaining = remaining.checked_sub(size).ok_or_else(too_large)?;
     }
     Ok(())
 }
@@ -75,12 +76,13 @@ fn unreadable(error: impl std::fmt::Display) -> String {
     format!("this is not a readable xlsx workbook ({error}); save it as .xlsx or CSV")
 }
 
-/// Follows the name of a sheet.
+/// Returns the error text for an unreadable sheet, to be appended to the sheet's name.
 fn damaged(error: impl std::fmt::Display) -> String {
     format!("cannot be read ({error}); save the workbook again")
 }
 
-/// What is left of the limits. Shared strings and merged cells take more memory than they take in the file.
+/// The remaining allowance of cells and bytes. Shared strings and merged cells use more space in memory than in the
+/// file.
 struct Budget {
     cells: usize,
     bytes: usize,
@@ -104,7 +106,7 @@ impl Budget {
 struct Formatting {
     shows_time: bool,
     shows_seconds: bool,
-    /// Whether 05:00 looks like `5:00`, which its author may have meant as 17:00.
+    /// Whether 05:00 is displayed as `5:00`, which the author may have intended as 17:00.
     has_plain_hours: bool,
     is_struck_through: bool,
 }
@@ -121,7 +123,8 @@ impl Formatting {
     }
 }
 
-/// By row and column. calamine gives either formulas or styles in one pass.
+/// Returns the formatting of each cell, keyed by row and column. This is a separate pass because calamine returns
+/// either formulas or styles, but not both.
 fn read_formatting(
     workbook: &mut Workbook<'_>,
     name: &str,
@@ -160,7 +163,8 @@ fn read_sheet(workbook: &mut Workbook<'_>, name: &str, budget: &mut Budget) -> R
         if text.is_empty() {
             continue;
         }
-        // A crossed-out name must not be put on call. People also cross out weeks that are over, so dates stay.
+        // A crossed-out name must not be put on call. Dates are left unmarked, because people also cross out weeks
+        // that are over.
         if formatting.is_struck_through && (text.contains('@') || !text.contains(char::is_numeric)) {
             text = format!("{STRUCK_THROUGH}{text}");
         }
@@ -177,7 +181,8 @@ fn read_sheet(workbook: &mut Workbook<'_>, name: &str, budget: &mut Budget) -> R
     Ok(rows.into_iter().map(|(index, cells)| Row { number: index as usize + 1, cells }).collect())
 }
 
-/// A name that spans a week of rows is stored only in the first one.
+/// Copies a merged cell's text to every cell in its range. A name that spans a week of rows is stored only in the
+/// first row.
 fn fill_merged(
     rows: &mut BTreeMap<u32, Vec<String>>,
     merged: Dimensions,
@@ -212,7 +217,8 @@ fn text_of(value: &DataRef<'_>, epoch: f64, formatting: Formatting) -> String {
     }
 }
 
-/// Only the format shows whether a whole number means a day or its midnight.
+/// Formats a date cell. Only the cell's number format shows whether a whole number means a day or midnight on that
+/// day.
 fn date_text(serial: f64, formatting: Formatting) -> String {
     let Some((date, seconds)) = from_serial(serial) else { return serial.to_string() };
     if seconds == 0 && !formatting.shows_time {

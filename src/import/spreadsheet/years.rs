@@ -1,5 +1,5 @@
-//! Completes the dates of each row: a missing month or year comes from the other end of the range, the weekday, or the
-//! row before.
+//! Completes the dates in each row. A missing month or year is inferred from the other end of the range, the
+//! weekday, or the previous row.
 
 use jiff::ToSpan as _;
 use jiff::civil::Date;
@@ -8,12 +8,13 @@ use super::dates::{DateOrder, PartialDate, on_or_after};
 use super::problems::{Place, Problems, quote};
 use super::row_period::{Boundary, WrittenPeriod};
 
-/// A date without a year is trusted to follow the row before only within this many days.
+/// A date without a year is assumed to follow the previous row only if it is within this many days.
 const STEP_DAYS_MAX: i32 = 92;
-/// Such dates cannot cover much more than a year, or rows that are sorted by name would be spread over several.
+/// Maximum span of dates without a year. If this were much more than a year, rows that are sorted by name would be
+/// spread over several years.
 const SPAN_DAYS_MAX: i32 = 390;
 
-/// A row with its dates.
+/// A row with its resolved dates.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Dated<'a> {
     pub(super) period: WrittenPeriod<'a>,
@@ -28,14 +29,14 @@ pub(super) struct DateResolver {
     pub(super) today: Date,
     /// Whether a date is the last day of its week.
     pub(super) is_week_ending: bool,
-    /// The year of the file's first date, if the user gave it.
+    /// The year of the file's first date, if the user specified it.
     pub(super) year: Option<i16>,
     /// The file's first date, once it is known.
     pub(super) first: Option<Date>,
 }
 
 impl DateResolver {
-    /// `periods` are those of one schedule, in the order of the file.
+    /// Resolves the dates of one schedule's periods, which must be in file order.
     pub(super) fn resolve<'a>(
         &mut self,
         periods: &[WrittenPeriod<'a>],
@@ -56,7 +57,7 @@ impl DateResolver {
                         end,
                     ));
                 }
-                // Without a first year, every row has the same problem.
+                // If the first year is unknown, every row would report the same problem.
                 Err((place, message)) if self.first.is_none() && !period.has_year() => {
                     problems.add(place, message);
                     break;
@@ -115,7 +116,7 @@ impl DateResolver {
         let following = self.first.and_then(|first| {
             let follows = |date: &Date| match previous {
                 Some(previous) => (0..=STEP_DAYS_MAX).contains(&days(previous, *date)),
-                // The first row of another schedule.
+                // This is the first row of another schedule.
                 None => days(first, *date).abs() <= STEP_DAYS_MAX,
             };
             around(previous.unwrap_or(first).year())
@@ -144,19 +145,20 @@ impl DateResolver {
     }
 }
 
-/// Completes `4-10 Feb`, `Feb 4-10` and `Jan 28-3`.
+/// Fills in the missing month in ranges such as `4-10 Feb`, `Feb 4-10` and `Jan 28-3`.
 fn share_month(from: &mut PartialDate, to: &mut PartialDate) {
     let step = i8::from(to.day < from.day);
     from.month = from.month.or(to.month.map(|month| (month + 11 - step) % 12 + 1));
     to.month = to.month.or(from.month.map(|month| (month - 1 + step) % 12 + 1));
 }
 
-/// 1 for `28 Dec - 3 Jan`. A range that would last most of a year is more likely a mistake, and is rejected later.
+/// Returns 1 if the range crosses into the next year, as `28 Dec - 3 Jan` does, and otherwise 0. A range that would
+/// last most of a year is more likely a mistake, and is rejected later.
 fn years_between(from: PartialDate, to: PartialDate) -> i16 {
     i16::from(from.month.zip(to.month).is_some_and(|(from, to)| from - to >= 6))
 }
 
-/// The date in this year, provided that it falls on the weekday that is written next to it.
+/// Returns the date in `year`, or an error if it does not exist or does not fall on the weekday written next to it.
 fn on_weekday(boundary: &Boundary<'_>, date: PartialDate, year: i16) -> Result<Date, Error> {
     let text = quote(boundary.text);
     let date = date
@@ -170,7 +172,7 @@ fn on_weekday(boundary: &Boundary<'_>, date: PartialDate, year: i16) -> Result<D
     Ok(date)
 }
 
-/// Finds the days that are given only as weekdays.
+/// Resolves a start or end that is written only as a weekday.
 fn with_weekdays(period: WrittenPeriod<'_>, start: Date, end: Option<Date>) -> Dated<'_> {
     let start = period
         .start

@@ -1,4 +1,4 @@
-//! Writes Terraform's language: blocks, values, and references between resources.
+//! Writes HCL, Terraform's configuration language: blocks, values, and references between resources.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -7,7 +7,7 @@ use std::fmt::Display;
 pub(super) struct Writer {
     pub(super) text: String,
     depth: usize,
-    /// By type and name: `pagerduty_user.ann`.
+    /// Resource addresses such as `pagerduty_user.ann`, keyed by type and lowercase name.
     addresses: BTreeMap<(&'static str, String), String>,
     labels: BTreeSet<(&'static str, String)>,
 }
@@ -33,10 +33,10 @@ impl Writer {
         self.line("}");
     }
 
-    /// Later references find it by `kind` and `name`.
+    /// Writes a resource block and records its address, so that later references can find it by `kind` and `name`.
     pub(super) fn resource(&mut self, kind: &'static str, name: &str, body: impl FnOnce(&mut Self)) {
         let words: Vec<_> =
-            name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|it| !it.is_empty()).collect();
+            name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty()).collect();
         let stem = words.join("_").to_lowercase();
         let stem = if stem.starts_with(char::is_alphabetic) { stem } else { format!("_{stem}") };
         let mut labels = (1..).map(|n| if n == 1 { stem.clone() } else { format!("{stem}_{n}") });
@@ -46,7 +46,7 @@ impl Writer {
         self.block(&format!("resource \"pagerduty_{kind}\" \"{label}\""), body);
     }
 
-    /// `None`: no such resource was written.
+    /// Returns the address of a resource, or `None` if it has not been written.
     pub(super) fn address(&self, kind: &'static str, name: &str) -> Option<String> {
         self.addresses.get(&(kind, name.to_lowercase())).cloned()
     }
@@ -59,14 +59,14 @@ impl Writer {
         self.value(field, self.id(kind, name));
     }
 
-    /// The ids of these resources, as a list.
+    /// Returns an HCL list of the IDs of the named resources.
     pub(super) fn ids(&self, kind: &'static str, names: &[String]) -> String {
         let ids: Vec<_> = names.iter().map(|name| self.id(kind, name)).collect();
         format!("[{}]", ids.join(", "))
     }
 }
 
-/// What users wrote must not become an expression.
+/// Returns `text` as an HCL string literal, escaped so that user input is never evaluated as an expression.
 pub(super) fn quoted(text: &str) -> String {
     let mut quoted = String::from('"');
     for (at, c) in text.char_indices() {
@@ -74,7 +74,7 @@ pub(super) fn quoted(text: &str) -> String {
             '"' | '\\' => quoted.extend(['\\', c]),
             '\n' => quoted += "\\n",
             '$' | '%' if text[at + 1..].starts_with('{') => quoted.extend([c, c]),
-            // A sign before the doubled one would be read with it.
+            // An extra `$` or `%` before a doubled one would be parsed as part of that escape sequence.
             _ if c.is_control() || matches!(c, '$' | '%') && text[at + 1..].starts_with(c) => {
                 quoted += &format!("\\u{:04x}", u32::from(c));
             }

@@ -1,4 +1,4 @@
-//! What the provider refuses or changes, although `pd` takes it. As of its version 3.32.
+//! Checks for values that `pd` accepts but the Terraform provider rejects or alters, as of provider version 3.32.
 
 use pd_base::address::{self, PhoneNumber};
 use pd_base::time::Timestamp;
@@ -7,7 +7,7 @@ use pd_wire::configuration::{ContactMethod, DurationValue, Layer, Policy, Schedu
 
 use crate::layers::seconds;
 
-/// The only time zones that it takes, by region.
+/// The time zones that the provider supports, by region.
 const ZONES: [(&str, &str); 8] = [
     ("Africa", "Algiers Cairo Casablanca Harare Johannesburg Monrovia Nairobi"),
     (
@@ -41,16 +41,19 @@ const ZONES: [(&str, &str); 8] = [
 
 pub(super) fn supports_zone(name: &str) -> bool {
     name.split_once('/').is_some_and(|(region, place)| {
-        ZONES.iter().any(|(known, places)| *known == region && places.split(' ').any(|it| it == place))
+        ZONES
+            .iter()
+            .any(|(known, places)| *known == region && places.split(' ').any(|candidate| candidate == place))
     })
 }
 
-/// `None`: it is no whole number of them.
+/// Converts a duration to minutes, or returns `None` if it is not a whole number of minutes.
 pub(super) fn minutes(length: &DurationValue) -> Option<u64> {
     Some(seconds(length)).filter(|seconds| seconds.is_multiple_of(60)).map(|seconds| seconds / 60)
 }
 
-/// `None`: it may refuse the number, as one with a prefix for calls within its country.
+/// Splits a phone number into its country code and national number. Returns `None` if the provider might reject the
+/// number, for example because it starts with a trunk prefix.
 pub(super) fn phone(method: &ContactMethod) -> Option<(u16, String)> {
     let PhoneNumber { country_code, number } = address::phone(&method.address, method.country_code).ok()?;
     let code = country_code?;
@@ -58,7 +61,7 @@ pub(super) fn phone(method: &ContactMethod) -> Option<(u16, String)> {
     (!has_prefix).then_some((code, number))
 }
 
-/// The error is what it cannot express.
+/// Checks that the provider can express the schedule. The error names the unsupported feature.
 pub(super) fn check_schedule(schedule: &Schedule) -> Result<(), &'static str> {
     require(supports_zone(&schedule.time_zone), "its time zone")?;
     require(!schedule.layers.is_empty(), "a schedule without layers")?;
@@ -76,7 +79,7 @@ fn check_layer(layer: &Layer) -> Result<(), &'static str> {
     require(!layer.working_days, "shifts measured in working days")
 }
 
-/// The error is what it cannot express.
+/// Checks that the provider can express the policy. The error names the unsupported feature.
 pub(super) fn check_policy(policy: &Policy) -> Result<(), &'static str> {
     let mut targets = policy.levels.iter().flat_map(|level| &level.targets);
     require(targets.all(|target| target.team.is_none()), "teams as targets")?;
@@ -86,12 +89,13 @@ pub(super) fn check_policy(policy: &Policy) -> Result<(), &'static str> {
     require(policy.levels.iter().all(|level| minutes(&level.delay) > Some(0)), "delays with seconds")
 }
 
-/// It wants printable characters, by the tables of its own language: those that are visible here are within them.
+/// The provider requires characters that are printable according to Go's Unicode tables. This check accepts a
+/// subset of those.
 pub(super) fn check_name(name: &str) -> Result<(), &'static str> {
     let is_printable = |c: char| c == ' ' || c.is_ascii_graphic() || c.escape_debug().len() == 1;
     require(name.chars().all(is_printable), "its name")
 }
 
-fn require(holds: bool, otherwise: &'static str) -> Result<(), &'static str> {
-    if holds { Ok(()) } else { Err(otherwise) }
+fn require(condition: bool, reason: &'static str) -> Result<(), &'static str> {
+    if condition { Ok(()) } else { Err(reason) }
 }

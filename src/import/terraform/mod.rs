@@ -1,7 +1,7 @@
-//! Writes users, teams, schedules, policies and services as resources of PagerDuty's Terraform provider.
+//! Exports users, teams, schedules, policies and services as resources for PagerDuty's Terraform provider.
 //!
-//! Terraform gets what the provider holds exactly. The rest stays in a configuration that `pd apply` adds afterwards,
-//! without changing anything that Terraform compares.
+//! Terraform manages only the settings that the provider can represent exactly. Everything else stays in a
+//! configuration that `pd apply` adds afterward, without changing any attribute that Terraform checks for drift.
 
 mod hcl;
 mod limits;
@@ -48,88 +48,99 @@ locals {
   present = { for user in data.pagerduty_users.present.users : lower(user.email) => user.id }
 }"#;
 
-/// What every server begins with, beside its first user.
+/// The resources that every new server starts with, in addition to its first user.
 const BUILT_IN: [(&str, &str); 3] =
     [("escalation_policy", "default"), ("service", "default"), ("service", "pd")];
 const LONG_AGO: &str = "2000-01-01T00:00:00Z";
 
-/// The text of `main.tf`, and what is left for `pd apply`.
+/// Returns the contents of `main.tf` and the remaining configuration for `pd apply`.
 pub fn terraform(mut file: Configuration) -> (String, Configuration) {
     normalize_for_provider(&mut file);
     let mut out = Writer::default();
     out.text += HEAD;
     let users = file.users.as_deref().unwrap_or_default();
-    users.iter().for_each(|it| write_user(&mut out, it));
+    users.iter().for_each(|user| write_user(&mut out, user));
     if let Some(teams) = &mut file.teams {
         sort_parents_first(teams);
     }
-    retain_or_unset(&mut file.teams, |it| {
-        write_team(&mut out, it);
-        it.test_before_shift.is_some()
+    retain_or_unset(&mut file.teams, |team| {
+        write_team(&mut out, team);
+        team.test_before_shift.is_some()
     });
-    retain_or_unset(&mut file.schedules, |it| match limits::check_schedule(it) {
+    retain_or_unset(&mut file.schedules, |schedule| match limits::check_schedule(schedule) {
         Ok(()) => {
-            write_schedule(&mut out, it);
+            write_schedule(&mut out, schedule);
             false
         }
-        Err(what) => {
+        Err(reason) => {
             out.line(&format!(
-                "\n# The provider cannot express {what}, so this schedule is defined in schedules.toml."
+                "\n# The provider cannot express {reason}, so this schedule is defined in schedules.toml."
             ));
-            users.iter().take(1).for_each(|anybody| write_placeholder_schedule(&mut out, it, &anybody.email));
+            users
+                .iter()
+                .take(1)
+                .for_each(|any_user| write_placeholder_schedule(&mut out, schedule, &any_user.email));
             true
         }
     });
-    retain_or_unset(&mut file.escalation_policies, |it| match limits::check_policy(it) {
+    retain_or_unset(&mut file.escalation_policies, |policy| match limits::check_policy(policy) {
         Ok(()) => {
-            write_policy(&mut out, it);
-            it.hand_off_always || it.levels.iter().any(|level| !level.channels.is_empty())
+            write_policy(&mut out, policy);
+            policy.hand_off_always || policy.levels.iter().any(|level| !level.channels.is_empty())
         }
-        Err(what) => {
-            write_omission_comment(&mut out, "escalation_policies", &it.name, what);
+        Err(reason) => {
+            write_omission_comment(&mut out, "escalation_policies", &policy.name, reason);
             true
         }
     });
-    for it in file.services.iter().flatten() {
-        let has_policy = out.address("escalation_policy", &it.escalation_policy).ok_or("its policy");
-        match has_policy.and(limits::check_name(&it.name)) {
-            Ok(()) => write_service(&mut out, it),
-            Err(what) => write_omission_comment(&mut out, "services", &it.name, what),
+    for service in file.services.iter().flatten() {
+        let has_policy = out.address("escalation_policy", &service.escalation_policy).ok_or("its policy");
+        match has_policy.and(limits::check_name(&service.name)) {
+            Ok(()) => write_service(&mut out, service),
+            Err(reason) => write_omission_comment(&mut out, "services", &service.name, reason),
         }
     }
     write_imports(&mut out, users);
     (out.text, file)
 }
 
-/// Says the same in the provider's words. The files get these, too, or they would change what Terraform has set.
+/// Rewrites values into the equivalent form that the provider uses. The files for `pd apply` need the same form, or
+/// applying them would overwrite what Terraform has set.
 fn normalize_for_provider(file: &mut Configuration) {
     let zones = file.users.iter_mut().flatten().filter_map(|user| user.time_zone.as_mut());
     let zones = zones.chain(file.schedules.iter_mut().flatten().map(|schedule| &mut schedule.time_zone));
     zones.filter(|zone| *zone == "UTC").for_each(|zone| "Etc/UTC".clone_into(zone));
-    let is_always = |it: &Restriction| seconds(&it.duration) >= if it.day.is_some() { WEEK } else { DAY };
+    let covers_whole_period = |restriction: &Restriction| {
+        seconds(&restriction.duration) >= if restriction.day.is_some() { WEEK } else { DAY }
+    };
     let layers = file.schedules.iter_mut().flatten().flat_map(|schedule| &mut schedule.layers);
-    layers.filter(|it| it.restrictions.iter().any(is_always)).for_each(|it| it.restrictions.clear());
+    layers
+        .filter(|layer| layer.restrictions.iter().any(covers_whole_period))
+        .for_each(|layer| layer.restrictions.clear());
     let names = file.escalation_policies.iter_mut().flatten().map(|policy| &mut policy.name);
     let names = names.chain(file.services.iter_mut().flatten().map(|service| &mut service.name));
-    // The provider looks for them in this spelling.
-    let is_built_in = |name: &&mut String| BUILT_IN.iter().any(|(_, it)| name.eq_ignore_ascii_case(it));
+    // The provider looks up the built-in resources by their lowercase names.
+    let is_built_in =
+        |name: &&mut String| BUILT_IN.iter().any(|(_, built_in)| name.eq_ignore_ascii_case(built_in));
     names.filter(is_built_in).for_each(|name| name.make_ascii_lowercase());
 }
 
-/// An empty list would say that there are none.
+/// Retains the needed items. Unsets the list if none remain, because an empty list would declare that no such
+/// objects exist.
 fn retain_or_unset<T>(list: &mut Option<Vec<T>>, is_needed: impl FnMut(&T) -> bool) {
     list.get_or_insert_default().retain(is_needed);
     list.take_if(|list| list.is_empty());
 }
 
-fn write_omission_comment(out: &mut Writer, file: &str, name: &str, what: &str) {
+fn write_omission_comment(out: &mut Writer, file: &str, name: &str, reason: &str) {
     out.line(&format!(
-        "\n# {} is defined only in {file}.toml because the provider cannot express {what}.",
+        "\n# {} is defined only in {file}.toml because the provider cannot express {reason}.",
         quoted(name)
     ));
 }
 
-/// Without a description the provider writes one of its own.
+/// Writes a resource with a name and a description. The description is always set, because the provider otherwise
+/// fills in its own default.
 fn write_named_resource(
     out: &mut Writer,
     kind: &'static str,
@@ -157,28 +168,34 @@ fn write_user(out: &mut Writer, user: &User) {
     user.contact_methods.iter().flatten().for_each(|method| write_contact_method(out, user, method));
 }
 
-/// With the rules that page by it.
+/// Writes a contact method and the notification rules that use it.
 fn write_contact_method(out: &mut Writer, user: &User, method: &ContactMethod) {
     let (country_code, address) = match (method.kind.as_str(), limits::phone(method)) {
-        // The server creates that of the user's own address, so Terraform cannot.
+        // The server creates the contact method for the user's own email address, so Terraform cannot create it.
         ("email", _) if !method.address.eq_ignore_ascii_case(&user.email) => (None, method.address.clone()),
         ("sms" | "phone", Some((code, number))) => (Some(code), number),
         _ => return,
     };
-    let (name, kind) = (format!("{} {}", user.email, method.kind), format!("{}_contact_method", method.kind));
+    let name = format!("{} {}", user.email, method.kind);
+    let kind = format!("{}_contact_method", method.kind);
     out.resource("user_contact_method", &name, |out| {
         out.reference("user_id", "user", &user.email);
         out.text("type", &kind);
-        out.text("label", Some(method.label.trim()).filter(|it| !it.is_empty()).unwrap_or(&method.kind));
+        out.text(
+            "label",
+            Some(method.label.trim()).filter(|label| !label.is_empty()).unwrap_or(&method.kind),
+        );
         country_code.iter().for_each(|code| out.value("country_code", code));
         out.text("address", &address);
         if method.send_short_email {
             out.value("send_short_email", true);
         }
     });
-    let called = format!("{} {}", method.kind, method.address);
+    let method_name = format!("{} {}", method.kind, method.address);
     let rules = user.notification_rules.iter().flatten();
-    for rule in rules.filter(|rule| rule.on.is_none() && rule.contact_method.eq_ignore_ascii_case(&called)) {
+    for rule in
+        rules.filter(|rule| rule.on.is_none() && rule.contact_method.eq_ignore_ascii_case(&method_name))
+    {
         let Some(delay) = rule.delay.as_ref().map_or(Some(0), limits::minutes) else { continue };
         out.resource("user_notification_rule", &format!("{name} {}", rule.urgency), |out| {
             out.reference("user_id", "user", &user.email);
@@ -192,7 +209,8 @@ fn write_contact_method(out: &mut Writer, user: &User, method: &ContactMethod) {
     }
 }
 
-/// A resource can refer only to those that were written before it.
+/// Sorts parent teams before their children, because a resource can only refer to one that has already been
+/// written.
 fn sort_parents_first(teams: &mut [Team]) {
     let parents: BTreeMap<_, _> = teams.iter().map(|team| (team.name.clone(), team.parent.clone())).collect();
     teams.sort_by_cached_key(|team| {
@@ -216,7 +234,8 @@ fn write_team(out: &mut Writer, team: &Team) {
     }
 }
 
-/// The provider compares their order, and the server returns a policy's teams in the order of their IDs.
+/// Writes the `teams` attribute, sorted by ID. The provider treats the order as significant, and the server returns
+/// a policy's teams in ID order.
 fn write_team_ids(out: &mut Writer, names: Option<&[String]>) {
     match names.unwrap_or_default() {
         [] => {}
@@ -229,7 +248,7 @@ fn write_schedule(out: &mut Writer, schedule: &Schedule) {
     write_named_resource(out, "schedule", (&schedule.name, &schedule.description), |out| {
         out.text("time_zone", &schedule.time_zone);
         write_team_ids(out, schedule.teams.as_deref());
-        schedule.layers.iter().for_each(|it| out.block("layer", |out| write_layer(out, it)));
+        schedule.layers.iter().for_each(|layer| out.block("layer", |out| write_layer(out, layer)));
     });
 }
 
@@ -241,21 +260,22 @@ fn write_layer(out: &mut Writer, layer: &Layer) {
     out.text("rotation_virtual_start", &instant(&layer.rotation_start));
     out.value("rotation_turn_length_seconds", seconds(&layer.turn));
     out.value("users", out.ids("user", &layer.users));
-    for it in &layer.restrictions {
-        let start = parse_time_of_day(&it.start).unwrap_or_default();
-        let day = DAYS.iter().position(|day| Some(*day) == it.day.as_deref());
+    for restriction in &layer.restrictions {
+        let start = parse_time_of_day(&restriction.start).unwrap_or_default();
+        let day = DAYS.iter().position(|day| Some(*day) == restriction.day.as_deref());
         out.block("restriction", |out| {
             out.text("type", if day.is_some() { "weekly_restriction" } else { "daily_restriction" });
             day.iter().for_each(|day| out.value("start_day_of_week", day + 1));
             let time = format!("{:02}:{:02}:{:02}", start / 3600, start / 60 % 60, start % 60);
             out.text("start_time_of_day", &time);
-            out.value("duration_seconds", seconds(&it.duration));
+            out.value("duration_seconds", seconds(&restriction.duration));
         });
     }
 }
 
-/// Gives policies something to refer to. The provider needs a layer; the server drops one that ended so long ago.
-fn write_placeholder_schedule(out: &mut Writer, schedule: &Schedule, anybody: &str) {
+/// Writes a placeholder schedule for policies to refer to. The provider requires at least one layer, so this uses a
+/// layer that ended long enough ago for the server to drop it.
+fn write_placeholder_schedule(out: &mut Writer, schedule: &Schedule, any_user: &str) {
     out.resource("schedule", &schedule.name, |out| {
         out.text("name", schedule.name.trim());
         out.text("time_zone", "Etc/UTC");
@@ -264,7 +284,7 @@ fn write_placeholder_schedule(out: &mut Writer, schedule: &Schedule, anybody: &s
             out.text("end", "2000-01-02T00:00:00Z");
             out.text("rotation_virtual_start", LONG_AGO);
             out.value("rotation_turn_length_seconds", DAY);
-            out.value("users", out.ids("user", &[anybody.to_owned()]));
+            out.value("users", out.ids("user", &[any_user.to_owned()]));
         });
         out.block("lifecycle", |out| out.value("ignore_changes", "all"));
     });
@@ -280,7 +300,7 @@ fn write_policy(out: &mut Writer, policy: &Policy) {
                 if level.round_robin {
                     out.block("escalation_rule_assignment_strategy", |out| out.text("type", "round_robin"));
                 }
-                level.targets.iter().for_each(|it| out.block("target", |out| write_target(out, it)));
+                level.targets.iter().for_each(|target| out.block("target", |out| write_target(out, target)));
             });
         }
     });
@@ -299,16 +319,20 @@ fn write_service(out: &mut Writer, service: &Service) {
             ("acknowledgement_timeout", &service.acknowledgement_timeout),
             ("auto_resolve_timeout", &service.auto_resolve_timeout),
         ] {
-            out.text(name, &time.as_ref().map_or_else(|| "null".to_owned(), |it| seconds(it).to_string()));
+            out.text(
+                name,
+                &time.as_ref().map_or_else(|| "null".to_owned(), |timeout| seconds(timeout).to_string()),
+            );
         }
-        // The file for `pd apply` has these.
+        // These settings are managed by `pd apply`.
         out.block("lifecycle", |out| {
             out.value("ignore_changes", "[incident_urgency_rule, support_hours, scheduled_actions]");
         });
     });
 }
 
-/// Creating these would fail. Which users the server has is known only when Terraform runs.
+/// Writes `import` blocks for resources that already exist on the server, since creating them would fail. The user
+/// imports are conditional, because the existing users are only known when Terraform runs.
 fn write_imports(out: &mut Writer, users: &[User]) {
     out.line(PRESENT);
     for (kind, name) in BUILT_IN {
@@ -322,7 +346,8 @@ fn write_imports(out: &mut Writer, users: &[User]) {
         });
     }
     for user in users {
-        let (address, email) = (out.address("user", &user.email), quoted(&user.email.to_lowercase()));
+        let address = out.address("user", &user.email);
+        let email = quoted(&user.email.to_lowercase());
         out.line("");
         out.block("import", |out| {
             out.value("for_each", format!("try([local.present[{email}]], [])"));

@@ -1,4 +1,4 @@
-//! What the real provider has refused, or has shown as drift.
+//! Tests for input that the real provider has rejected or reported as drift.
 #![allow(clippy::unwrap_used, reason = "a test may fail")]
 
 use serde_json::{Value, json};
@@ -29,15 +29,16 @@ fn write(account: Value) -> (String, Configuration) {
     terraform(serde_json::from_value(account).unwrap())
 }
 
-/// Sets the field at a path, also a new one.
+/// Returns the sample account with the field at `path` set to `value`. The field is added if it is missing.
 fn account_with(path: &str, value: Value) -> Value {
-    let (mut account, (parent, field)) = (account(), path.rsplit_once('/').unwrap());
+    let mut account = account();
+    let (parent, field) = path.rsplit_once('/').unwrap();
     account.pointer_mut(parent).unwrap()[field] = value;
     account
 }
 
 #[test]
-fn it_is_written_in_the_provider_s_words_and_takes_over_what_exists() {
+fn output_uses_provider_formats_and_imports_existing_resources() {
     let (main, rest) = write(account());
     for part in [
         "  contact_method {\n",
@@ -62,8 +63,8 @@ fn it_is_written_in_the_provider_s_words_and_takes_over_what_exists() {
 }
 
 #[test]
-fn a_schedule_that_the_provider_cannot_hold_is_filled_by_its_file() {
-    for (path, value, what) in [
+fn unsupported_schedule_gets_placeholder_and_stays_in_file() {
+    for (path, value, reason) in [
         ("time_zone", json!("Europe/Oslo"), Some("its time zone")),
         ("time_zone", json!("America/Argentina/Buenos_Aires"), None),
         ("layers", json!([]), Some("a schedule without layers")),
@@ -75,14 +76,14 @@ fn a_schedule_that_the_provider_cannot_hold_is_filled_by_its_file() {
         ("layers/0/working_days", json!(true), Some("shifts measured in working days")),
     ] {
         let (main, rest) = write(account_with(&format!("/schedules/0/{path}"), value));
-        assert!(main.contains(what.unwrap_or("name = \"week\"")), "{path}: {main}");
-        assert_eq!([main.contains("ignore_changes = all"), rest.schedules.is_some()], [what.is_some(); 2]);
+        assert!(main.contains(reason.unwrap_or("name = \"week\"")), "{path}: {main}");
+        assert_eq!([main.contains("ignore_changes = all"), rest.schedules.is_some()], [reason.is_some(); 2]);
         assert!(main.contains("id = pagerduty_schedule.primary.id"), "its policy stays: {main}");
     }
 }
 
 #[test]
-fn a_policy_that_the_provider_cannot_hold_is_left_to_the_files_with_its_services() {
+fn unsupported_policy_and_its_services_stay_in_files() {
     for (path, value, is_written, is_in_file) in [
         ("name", json!("Dev & Ops"), false, true),
         ("name", json!("no\u{a0}break"), false, true),
@@ -94,8 +95,8 @@ fn a_policy_that_the_provider_cannot_hold_is_left_to_the_files_with_its_services
         let mut account = account_with(&format!("/escalation_policies/0/{path}"), value);
         account["services"][0]["escalation_policy"] = account["escalation_policies"][0]["name"].clone();
         let (main, rest) = write(account);
-        let written =
-            ["escalation_policy", "service"].map(|it| main.contains(&format!("resource \"pagerduty_{it}\"")));
+        let written = ["escalation_policy", "service"]
+            .map(|kind| main.contains(&format!("resource \"pagerduty_{kind}\"")));
         assert_eq!((written, rest.escalation_policies.is_some()), ([is_written; 2], is_in_file), "{main}");
         assert_eq!(main.contains("\"shop\" is defined only in services.toml"), !is_written);
         assert!(rest.services.is_some());
@@ -103,7 +104,7 @@ fn a_policy_that_the_provider_cannot_hold_is_left_to_the_files_with_its_services
 }
 
 #[test]
-fn parts_that_the_provider_refuses_are_not_written() {
+fn settings_rejected_by_provider_are_omitted() {
     for (path, value, absent) in [
         ("/users/0/time_zone", json!("Europe/Oslo"), "Oslo"),
         ("/users/0/contact_methods/0/address", json!("+49 030 23125000"), "user_contact_method"),
@@ -117,12 +118,12 @@ fn parts_that_the_provider_refuses_are_not_written() {
 }
 
 #[test]
-fn texts_stay_texts() {
-    for (text, written) in [
+fn quoted_escapes_interpolation_and_control_characters() {
+    for (text, expected) in [
         ("${a} %{b} $5 100%", r#""$${a} %%{b} $5 100%""#),
         ("$${a}", r#""\u0024$${a}""#),
         ("a\"\\\n\u{8}", r#""a\"\\\n\u0008""#),
     ] {
-        assert_eq!(quoted(text), written);
+        assert_eq!(quoted(text), expected);
     }
 }

@@ -1,11 +1,12 @@
-//! A made-up account with every kind of rule, in the shapes of Opsgenie's OpenAPI files.
+//! A fictional account with every kind of rule, in the format of Opsgenie's OpenAPI specification.
 
 use serde_json::{Value, json};
 
 pub(super) const NOW: &str = "2026-01-07T12:00:00Z";
 const USERS: [&str; 11] = ["boss", "ann", "bob", "cy", "dan", "eve", "fay", "gil", "hal", "ida", "away"];
 
-/// `priority equals P1`, `not tags contains a`, `extra-properties:env equals prod`.
+/// Builds a condition from text such as `priority equals P1`, `not tags contains a` or
+/// `extra-properties:env equals prod`.
 fn condition(text: &str) -> Value {
     let rest = text.strip_prefix("not ");
     let mut words = rest.unwrap_or(text).splitn(3, ' ');
@@ -14,18 +15,18 @@ fn condition(text: &str) -> Value {
     json!({"field": field, "key": key, "not": rest.is_some(), "operation": words.next(), "expectedValue": words.next(), "order": 1})
 }
 
-/// Conditions joined by ` & ` or by ` | `; empty for all alerts.
+/// Builds a filter from conditions joined by ` & ` or ` | `. An empty string matches all alerts.
 pub(super) fn filter(text: &str) -> Value {
-    let (kind, joint) =
+    let (kind, separator) =
         if text.contains(" | ") { ("match-any-condition", " | ") } else { ("match-all-conditions", " & ") };
     if text.is_empty() {
         return json!({"type": "match-all", "conditions": []});
     }
-    json!({"type": kind, "conditions": Value::from_iter(text.split(joint).map(condition))})
+    json!({"type": kind, "conditions": Value::from_iter(text.split(separator).map(condition))})
 }
 
-pub(super) fn with(mut object: Value, more: Value) -> Value {
-    object.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+pub(super) fn with(mut object: Value, extra: Value) -> Value {
+    object.as_object_mut().unwrap().extend(extra.as_object().unwrap().clone());
     object
 }
 
@@ -45,52 +46,59 @@ pub(super) fn user(name: &str) -> Value {
     })
 }
 
-pub(super) fn step(after: u64, recipient: Value, how: &str) -> Value {
-    json!({"condition": "if-not-acked", "notifyType": how, "delay": minutes(after), "recipient": recipient})
+pub(super) fn step(after: u64, recipient: Value, notify_type: &str) -> Value {
+    json!({"condition": "if-not-acked", "notifyType": notify_type, "delay": minutes(after), "recipient": recipient})
 }
 
 pub(super) fn escalation(name: &str, rules: &[Value]) -> Value {
     json!({"id": format!("escalation-{name}"), "name": name, "rules": rules})
 }
 
-/// To the escalation of this name, or to `none`.
+/// Builds a routing rule to the escalation named `to`, or to no one if `to` is `none`.
 fn route(when: &str, to: &str) -> Value {
     let notify = if to == "none" { json!({"type": "none"}) } else { reference("escalation", to) };
     json!({"id": "r", "name": when, "isDefault": when.is_empty(), "criteria": filter(when), "notify": notify, "timezone": "UTC"})
 }
 
-fn policy(name: &str, when: &str, does: Value) -> Value {
-    with(json!({"id": name, "name": name, "type": "alert", "enabled": true, "filter": filter(when)}), does)
+fn policy(name: &str, when: &str, settings: Value) -> Value {
+    with(
+        json!({"id": name, "name": name, "type": "alert", "enabled": true, "filter": filter(when)}),
+        settings,
+    )
 }
 
-fn rewrite(name: &str, when: &str, does: Value) -> Value {
-    policy(name, when, with(json!({"message": "{{message}}", "alias": "{{alias}}", "continue": false}), does))
+fn rewrite(name: &str, when: &str, settings: Value) -> Value {
+    policy(
+        name,
+        when,
+        with(json!({"message": "{{message}}", "alias": "{{alias}}", "continue": false}), settings),
+    )
 }
 
-fn team(name: &str, routes: &[Value], more: Value) -> Value {
+fn team(name: &str, routes: &[Value], extra: Value) -> Value {
     let members =
         json!([{"user": {"id": "user-hal"}, "role": "admin"}, {"user": {"id": "user-ida"}, "role": "user"}]);
-    with(json!({"id": format!("team-{name}"), "name": name, "members": members, "routes": routes}), more)
+    with(json!({"id": format!("team-{name}"), "name": name, "members": members, "routes": routes}), extra)
 }
 
-fn action(when: &str, does: Value) -> Value {
+fn action(when: &str, settings: Value) -> Value {
     let filter = filter(when);
-    let usual = json!({
+    let defaults = json!({
         "name": when, "type": "create", "filter": {"conditionMatchType": filter["type"], "conditions": filter["conditions"]},
         "user": "{{user}}", "note": "{{note}}", "alias": "{{alias}}", "source": "{{source}}", "message": "{{message}}",
         "description": "{{description}}", "entity": "{{entity}}", "appendAttachments": true,
     });
-    with(usual, does)
+    with(defaults, settings)
 }
 
-/// Without a team it is global.
+/// Builds an integration, which is global if `team` is empty.
 fn integration(name: &str, team: &str, details: Value, creates: &[Value]) -> Value {
     let team = if team.is_empty() { String::new() } else { format!("team-{team}") };
-    let usual = [action("", json!({}))];
+    let defaults = [action("", json!({}))];
     json!({
         "id": format!("integration-{name}"), "name": name, "type": "API", "enabled": true, "teamId": team,
         "details": with(json!({"isAdvanced": !creates.is_empty(), "allowWriteAccess": true, "type": "API"}), details),
-        "actions": {"_parent": {"id": "x"}, "create": if creates.is_empty() { &usual } else { creates }},
+        "actions": {"_parent": {"id": "x"}, "create": if creates.is_empty() { &defaults } else { creates }},
     })
 }
 
@@ -158,7 +166,7 @@ fn teams() -> Vec<Value> {
 
 fn integrations() -> Vec<Value> {
     let none = || json!({});
-    let own =
+    let team_names =
         ["core", "shop", "calm", "chain", "regex", "office", "vague", "novel", "helped", "holiday", "relay"];
     let sorting = [
         action("message starts-with fire", json!({"priority": "P1"})),
@@ -192,7 +200,7 @@ fn integrations() -> Vec<Value> {
         ),
         integration("also", "", json!({"responders": [reference("team", "shop")]}), &[]),
     ];
-    own.map(|name| integration(name, name, none(), &[])).into_iter().chain(others).collect()
+    team_names.map(|name| integration(name, name, none(), &[])).into_iter().chain(others).collect()
 }
 
 pub(super) fn account() -> Value {

@@ -1,4 +1,5 @@
-//! Whom alerts page after an import. The right results are model-labelled, from Opsgenie's documents.
+//! Tests who alerts page after an import. The expected results are model-labelled, based on Opsgenie's
+//! documentation.
 
 use std::time::Duration;
 
@@ -8,8 +9,8 @@ use super::account::{NOW, account, reference, with};
 use super::{import, now};
 use crate::routing::misrouted;
 
-fn to(responders: &[Value], more: Value) -> Value {
-    with(json!({"responders": responders}), more)
+fn to(responders: &[Value], extra: Value) -> Value {
+    with(json!({"responders": responders}), extra)
 }
 
 fn team(name: &str) -> Value {
@@ -17,10 +18,12 @@ fn team(name: &str) -> Value {
 }
 
 #[test]
-fn alerts_page_whom_they_paged_there() {
-    let (imported, plain, p1) = (import(account()), || json!({}), || json!({"priority": "P1"}));
+fn alerts_page_the_same_users_as_in_opsgenie() {
+    let imported = import(account());
+    let plain = || json!({});
+    let p1 = || json!({"priority": "P1"});
     let cases = [
-        // Routing rules: the first that fits.
+        // The first matching routing rule applies.
         ("core", p1(), "ann"),
         ("core", json!({"priority": "P1", "tags": ["page"]}), "ann"),
         ("core", json!({"tags": ["a", "PAGE"]}), "bob"),
@@ -37,7 +40,7 @@ fn alerts_page_whom_they_paged_there() {
         ("shop", json!({"alias": "quiet"}), "nobody"),
         ("shop", json!({"message": "Bare"}), "gil"),
         ("shop", json!({"message": "bare", "tags": ["a"]}), "bob"),
-        // Actions and switches of integrations come before them.
+        // Integration actions and settings apply before routing rules.
         ("sets-p1", json!({"priority": "P5"}), "ann"),
         ("sorting", json!({"message": "Fire in the hall"}), "ann"),
         ("sorting", json!({"message": "fire", "priority": "P1"}), "ann"),
@@ -51,7 +54,8 @@ fn alerts_page_whom_they_paged_there() {
         ("muted", json!({"entity": "db-1"}), "nobody"),
         ("ignoring", json!({"message": "a DEBUG line", "entity": "db-1"}), "nobody"),
         ("ignoring", json!({"entity": "db-1"}), "dan"),
-        // So do alert policies: the global ones, then the team's; of each the first that fits, unless it continues.
+        // Alert policies also apply before routing rules: global policies first, then the team's. In each list,
+        // only the first match applies unless it is set to continue.
         ("core", json!({"message": "Outage"}), "ann"),
         ("core", json!({"tags": ["breach"]}), "ann"),
         ("no-tags", json!({"tags": ["breach"]}), "nobody"),
@@ -67,11 +71,11 @@ fn alerts_page_whom_they_paged_there() {
         ("calm", json!({"tags": ["test"], "entity": "db"}), "nobody"),
         ("calm", plain(), "cy closes 15m"),
         ("calm", json!({"entity": "db"}), "dan closes 15m"),
-        // A team's key has its team as the only responder.
+        // With a team's key, that team is the only responder.
         ("core", to(&[team("shop")], p1()), "ann"),
         ("core", to(&[reference("user", "eve")], plain()), "nobody"),
         ("fixed", to(&[team("shop")], plain()), "gil"),
-        // A global key gets the routing and the policies of the team that it names.
+        // With a global key, the routing rules and policies of the team named in the alert apply.
         ("global", to(&[team("Core")], p1()), "ann"),
         ("global", to(&[reference("team", "core")], json!({"message": "outage"})), "ann"),
         ("global", to(&[reference("team", "core")], plain()), "nobody"),
@@ -80,7 +84,7 @@ fn alerts_page_whom_they_paged_there() {
         ("global", to(&[team("calm")], plain()), "cy closes 15m"),
         ("global", to(&[reference("escalation", "dan")], plain()), "dan"),
         ("global", to(&[reference("user", "eve")], plain()), "eve"),
-        // With several teams each routes, and none's policies apply.
+        // With several teams, each team's routing rules apply, but no team's policies do.
         ("global", to(&[team("core"), team("shop")], p1()), "ann bob"),
         ("global", to(&[team("core"), team("shop")], json!({"message": "outage"})), "bob"),
         ("global", to(&[team("calm"), team("core")], json!({"tags": ["test"]})), "cy"),
@@ -93,19 +97,19 @@ fn alerts_page_whom_they_paged_there() {
         ("relay", plain(), "cy"),
         ("relay", json!({"tags": ["it's", "BÜRO 1/Ä"]}), "hal"),
     ];
-    let wrong = cases.into_iter().filter_map(|(integration, body, right)| {
-        let here = imported.outcome(integration, with(json!({"message": "m"}), body.clone()), now());
-        (here != right).then(|| format!("{integration} {body}: {here}, not {right}"))
+    let mismatches = cases.into_iter().filter_map(|(integration, body, expected)| {
+        let actual = imported.outcome(integration, with(json!({"message": "m"}), body.clone()), now());
+        (actual != expected).then(|| format!("{integration} {body}: {actual}, not {expected}"))
     });
-    assert_eq!(Vec::from_iter(wrong), Vec::<String>::new());
-    let back = now().plus(Duration::from_secs(7 * 86_400));
-    assert_eq!(imported.outcome("holiday", json!({"message": "m"}), back), "away");
+    assert_eq!(Vec::from_iter(mismatches), Vec::<String>::new());
+    let after_forwarding = now().plus(Duration::from_secs(7 * 86_400));
+    assert_eq!(imported.outcome("holiday", json!({"message": "m"}), after_forwarding), "away");
 }
 
 #[test]
-fn what_is_not_understood_pages_and_is_listed() {
+fn unsupported_rules_still_page_and_are_reported() {
     let imported = import(account());
-    for (integration, body, there, here, line) in [
+    for (integration, body, in_opsgenie, in_pd, line) in [
         (
             "regex",
             json!({"message": "db-1"}),
@@ -157,8 +161,8 @@ fn what_is_not_understood_pages_and_is_listed() {
     ] {
         assert_eq!(
             imported.outcome(integration, body.clone(), now()),
-            here,
-            "{integration} {body}, there {there}"
+            in_pd,
+            "{integration} {body}, there {in_opsgenie}"
         );
         imported.assert_lists(&line);
     }
@@ -167,16 +171,16 @@ fn what_is_not_understood_pages_and_is_listed() {
 }
 
 #[test]
-fn nothing_is_silenced_after_what_could_not_be_read() {
-    let spoilers: [fn(&mut Value); 4] = [
+fn suppression_is_dropped_after_unreadable_settings() {
+    let mutations: [fn(&mut Value); 4] = [
         |account| account["refused"] = json!(["policies"]),
         |account| account["integrations"][0]["details"] = Value::Null,
         |account| account["integrations"][0]["type"] = json!("CloudWatch"),
         |account| account["alertPolicies"][0]["escalateTo"] = json!("somebody"),
     ];
-    for (number, spoil) in spoilers.into_iter().enumerate() {
+    for (number, mutate) in mutations.into_iter().enumerate() {
         let mut account = account();
-        spoil(&mut account);
+        mutate(&mut account);
         let imported = import(account);
         assert_eq!(imported.outcome("no-tags", json!({"message": "m"}), now()), "boss", "{number}");
         imported.assert_lists(&["pages immediately", "`core`"]);
@@ -184,16 +188,16 @@ fn nothing_is_silenced_after_what_could_not_be_read() {
 }
 
 #[test]
-fn past_alerts_that_would_reach_others_are_found() {
-    let past = |integration: &str, message: &str, told: &[&str], more: Value| {
+fn replay_finds_past_alerts_that_would_be_misrouted() {
+    let past = |integration: &str, message: &str, notified: &[&str], extra: Value| {
         let at = |minute: usize| format!("2026-01-07T12:0{minute}:00Z");
-        let told = told.iter().enumerate().map(
+        let notified = notified.iter().enumerate().map(
             |(n, name)| json!({"user": {"username": format!("{name}@example.org")}, "createdAt": at(n)}),
         );
         let from = json!({"id": format!("integration-{integration}")});
         with(
-            json!({"message": message, "integration": from, "createdAt": NOW, "recipients": Value::from_iter(told)}),
-            more,
+            json!({"message": message, "integration": from, "createdAt": NOW, "recipients": Value::from_iter(notified)}),
+            extra,
         )
     };
     let mut account = account();
@@ -214,9 +218,10 @@ fn past_alerts_that_would_reach_others_are_found() {
     let imported = import(account);
     let kinds = misrouted(&imported.rehearsal, &imported.account.alerts);
     assert_eq!(
-        Vec::from_iter(
-            kinds.iter().map(|it| format!("{} {}: {} > {}", it.count, it.example, it.in_source, it.in_pd))
-        ),
+        Vec::from_iter(kinds.iter().map(|mismatch| format!(
+            "{} {}: {} > {}",
+            mismatch.count, mismatch.example, mismatch.in_source, mismatch.in_pd
+        ))),
         [
             "1 lost: cy@example.org > NOBODY",
             "2 db-1: ann@example.org > policy `Not routed` with high urgency",

@@ -1,4 +1,4 @@
-//! Imports a made-up account, and asks the real rules what would happen.
+//! Imports a fictional account and runs alerts through the real rules to see what would happen.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod account;
@@ -30,19 +30,27 @@ fn import(account: Value) -> Imported {
 }
 
 impl Imported {
-    /// `nobody`, `in 10m`, or the users who are paged; and `closes 15m`.
+    /// Describes an alert's outcome: `nobody` if it is suppressed, a delay such as `in 10m`, or the users who are
+    /// paged. An auto-close timeout is appended, as in `closes 15m`.
     fn outcome(&self, integration: &str, body: Value, at: Timestamp) -> String {
         let mut services = self.account.configuration.services.iter().flatten();
-        let service =
-            services.find(|it| it.integrations.iter().flatten().any(|it| it.name == integration)).unwrap();
-        let (service, integration) = (service.name.clone(), integration.to_owned());
+        let service = services
+            .find(|service| {
+                service.integrations.iter().flatten().any(|candidate| candidate.name == integration)
+            })
+            .unwrap();
+        let service = service.name.clone();
+        let integration = integration.to_owned();
         let alert =
             PastAlert { service, integration, title: String::new(), at, body, reached: Reached::Nobody };
         let sandbox = &self.rehearsal.sandbox;
         let incident = incidents(sandbox, &alert).remove(0);
         let minutes = |until: Timestamp| until.since(at).as_secs() / 60;
-        let users =
-            incident.assignments.iter().map(|it| it.user).chain(incident.responders.iter().map(|it| it.user));
+        let users = incident
+            .assignments
+            .iter()
+            .map(|assignment| assignment.user)
+            .chain(incident.responders.iter().map(|responder| responder.user));
         let mut words: Vec<_> = users.map(|user| sandbox.email(user).replace("@example.org", "")).collect();
         words.sort();
         match &incident.hold {
@@ -54,7 +62,7 @@ impl Imported {
         words.join(" ")
     }
 
-    /// Whether a line of the list has all these parts.
+    /// Whether some line in the list of skipped items contains all of `parts`.
     fn lists(&self, parts: &[&str]) -> bool {
         self.account.skipped.iter().any(|line| parts.iter().all(|part| line.contains(part)))
     }

@@ -1,4 +1,4 @@
-//! What becomes of users, schedules, escalations and heartbeats.
+//! Tests how users, schedules, escalations and heartbeats are translated.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::account::{account, escalation, filter, minutes, reference, step, user
 use super::{Imported, import, now};
 use crate::layers::seconds;
 
-/// 5 January is day 0.
+/// Returns the timestamp of a day, counting January 5 as day 0.
 fn day(number: u64) -> String {
     now().minus(Duration::from_secs(2 * DAY + DAY / 2)).plus(Duration::from_secs(number * DAY)).to_iso()
 }
@@ -20,7 +20,7 @@ fn push(list: &mut Value, object: Value) {
     list.as_array_mut().unwrap().push(object);
 }
 
-/// One weekly rotation, with a timeline of 20 weeks in which `duty` says who has each.
+/// Builds a schedule with one weekly rotation and a 20-week timeline. `duty` returns who is on call in each week.
 fn schedule(name: &str, participants: &[Value], duty: impl Fn(u64) -> Value) -> Value {
     let period = |week| json!({"startDate": day(week * 7), "endDate": day(week * 7 + 7), "type": "default", "recipient": duty(week)});
     json!({
@@ -36,11 +36,15 @@ fn rotating(name: &str, participants: &[Value]) -> Value {
     })
 }
 
-/// The team `holiday` pages the first of them.
+/// Returns the account with these schedules. The `holiday` team pages the first one.
 fn with_schedules(schedules: &[Value]) -> Value {
     let mut account = account();
-    let paging =
-        account["escalations"].as_array_mut().unwrap().iter_mut().find(|it| it["name"] == "away").unwrap();
+    let paging = account["escalations"]
+        .as_array_mut()
+        .unwrap()
+        .iter_mut()
+        .find(|escalation| escalation["name"] == "away")
+        .unwrap();
     paging["rules"][0]["recipient"] = json!({"type": "schedule", "id": schedules[0]["id"]});
     with(account, json!({"schedules": schedules}))
 }
@@ -57,9 +61,9 @@ impl Imported {
 }
 
 #[test]
-fn teams_and_escalations_in_rotations_are_their_people() {
-    let turns = [reference("team", "core"), reference("user", "ann"), reference("escalation", "cy")];
-    let imported = import(with_schedules(&[rotating("mixed", &turns)]));
+fn teams_and_escalations_in_rotations_expand_to_users() {
+    let participants = [reference("team", "core"), reference("user", "ann"), reference("escalation", "cy")];
+    let imported = import(with_schedules(&[rotating("mixed", &participants)]));
     assert_eq!(imported.paged_on(&[3, 8, 15, 211]), ["hal ida", "ann", "cy", "hal ida"]);
     assert!(imported.is_verified() && !imported.lists(&["END"]));
 
@@ -75,8 +79,9 @@ fn teams_and_escalations_in_rotations_are_their_people() {
 }
 
 #[test]
-fn layers_that_disagree_with_the_shifts_give_way() {
-    let (ann, bob) = (|| reference("user", "ann"), || reference("user", "bob"));
+fn timeline_takes_precedence_over_layers_that_disagree() {
+    let ann = || reference("user", "ann");
+    let bob = || reference("user", "bob");
     let once =
         import(with_schedules(&[schedule("once", &[ann()], |week| if week == 2 { bob() } else { ann() })]));
     assert_eq!(once.paged_on(&[3, 15, 200]), ["ann", "bob", "ann"]);
@@ -104,7 +109,7 @@ fn layers_that_disagree_with_the_shifts_give_way() {
 }
 
 #[test]
-fn what_lies_beyond_the_timeline_is_kept_or_listed() {
+fn overrides_beyond_the_timeline_are_kept_or_reported() {
     let later = |user: Value, from| json!({"alias": "a", "user": user, "startDate": day(from), "endDate": day(from + 1), "rotations": [{"id": "r"}]});
     let overrides =
         json!({"overrides": [later(reference("user", "bob"), 200), later(reference("team", "core"), 210)]});
@@ -124,7 +129,7 @@ fn what_lies_beyond_the_timeline_is_kept_or_listed() {
 }
 
 #[test]
-fn the_notification_rule_that_fits_p1_wakes() {
+fn notification_rule_matching_p1_is_used_for_high_urgency() {
     let rule = |when: &str, method: &str| json!({"criteria": filter(when), "steps": [{"contact": {"method": method, "to": "49-3023125000"}, "sendAfter": minutes(0), "enabled": true}]});
     for (first, high, low, line) in [
         ("not priority equals P1 & not priority equals P2", "phone", "sms", "depend on priority"),
@@ -143,8 +148,8 @@ fn the_notification_rule_that_fits_p1_wakes() {
         let rules =
             imported.account.configuration.users.as_ref().unwrap()[0].notification_rules.clone().unwrap();
         let channels = |urgency: &str| {
-            let of_urgency = rules.iter().filter(|rule| rule.urgency == urgency);
-            Vec::from_iter(of_urgency.map(|rule| rule.contact_method.split(' ').next().unwrap())).join(" ")
+            let matching = rules.iter().filter(|rule| rule.urgency == urgency);
+            Vec::from_iter(matching.map(|rule| rule.contact_method.split(' ').next().unwrap())).join(" ")
         };
         assert_eq!((&*channels("high"), &*channels("low")), (high, low), "{first}");
         assert_eq!(imported.lists(&[line]), !line.is_empty(), "{first}: {:?}", imported.account.skipped);
@@ -152,7 +157,7 @@ fn the_notification_rule_that_fits_p1_wakes() {
 }
 
 #[test]
-fn repeats_come_when_they_came_there() {
+fn escalation_repeats_keep_opsgenie_timing() {
     for (first, wait, last_level) in [(0, 20, 20), (5, 20, 25), (0, 0, 1)] {
         let steps =
             [step(first, reference("user", "ann"), "default"), step(10, reference("user", "ann"), "default")];
@@ -165,38 +170,38 @@ fn repeats_come_when_they_came_there() {
 }
 
 #[test]
-fn a_heartbeat_pages_whom_its_alert_is_routed_to() {
-    for (team, more, policy, is_listed) in [
+fn heartbeat_uses_the_policy_its_alert_is_routed_to() {
+    for (team, extra, policy, is_listed) in [
         ("core", json!({"alertPriority": "P1"}), "ann", false),
         ("core", json!({"alertTags": ["Page"]}), "bob", false),
         ("core", json!({"alertMessage": "an outage"}), "ann", false),
         ("core", json!({}), "Not routed", true),
         ("calm", json!({}), "cy", true),
     ] {
-        let usual = json!({"name": "job", "interval": 1, "intervalUnit": "hours", "enabled": true, "ownerTeam": {"id": format!("team-{team}")}});
-        let imported = import(with(account(), json!({"heartbeats": [with(usual, more.clone())]})));
+        let defaults = json!({"name": "job", "interval": 1, "intervalUnit": "hours", "enabled": true, "ownerTeam": {"id": format!("team-{team}")}});
+        let imported = import(with(account(), json!({"heartbeats": [with(defaults, extra.clone())]})));
         let file = &imported.account.configuration;
         let service = file
             .services
             .iter()
             .flatten()
-            .find(|it| it.name == file.heartbeats.as_ref().unwrap()[0].service)
+            .find(|service| service.name == file.heartbeats.as_ref().unwrap()[0].service)
             .unwrap();
         assert_eq!(
             (&*service.escalation_policy, &service.auto_resolve_timeout),
             (policy, &None),
-            "{team} {more}"
+            "{team} {extra}"
         );
         assert_eq!(
             imported.lists(&["heartbeats that may be affected by a policy"]),
             is_listed,
-            "{team} {more}"
+            "{team} {extra}"
         );
     }
 }
 
 #[test]
-fn a_policy_that_maintenance_switches_silences_nothing() {
+fn policy_toggled_by_maintenance_does_not_suppress() {
     let rules = json!([{"state": "enabled", "entity": {"id": "tests", "type": "policy"}}]);
     let window = json!({"id": "m", "status": "active", "time": {"type": "schedule", "endDate": day(3)}, "rules": rules});
     let imported = import(with(account(), json!({"maintenance": [window]})));
@@ -205,7 +210,7 @@ fn a_policy_that_maintenance_switches_silences_nothing() {
 }
 
 #[test]
-fn nothing_closes_after_a_route_that_is_left_out() {
+fn auto_close_is_dropped_after_a_skipped_route() {
     let mut account = account();
     account["teams"][2]["routes"][0]["criteria"] = filter("entity matches db.+");
     let imported = import(account);
@@ -214,7 +219,7 @@ fn nothing_closes_after_a_route_that_is_left_out() {
 }
 
 #[test]
-fn a_field_of_thousands_is_one_line() {
+fn unsupported_field_on_many_users_is_reported_once() {
     let users = (0..25)
         .map(|n| with(user(&format!("u{n:02}")), json!({"quietHours": {"from": 22}, "unused": false})));
     let imported = import(json!({"users": Value::from_iter(users)}));

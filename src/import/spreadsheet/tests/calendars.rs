@@ -1,4 +1,4 @@
-//! Rotas that are kept as calendar events.
+//! Tests for rotas that are stored as calendar events.
 
 use super::*;
 
@@ -28,7 +28,7 @@ fn titles_and_attendees_name_the_person() {
 }
 
 #[test]
-fn recurring_free_and_canceled_events() {
+fn recurring_and_free_events_count_but_canceled_ones_do_not() {
     let file = calendar(&[
         &format!("{WEEK}\nRRULE:FREQ=WEEKLY;INTERVAL=2;COUNT=2\nSUMMARY:ops: Ann"),
         "DTSTART:20270119T000000Z\nDTEND:20270120T000000Z\nTRANSP:TRANSPARENT\nSUMMARY:On call: Jörg (ops)",
@@ -60,7 +60,7 @@ fn other_events_are_rejected_unless_filtered_out() {
 }
 
 #[test]
-fn an_event_that_is_titled_with_a_duty_is_the_shift_of_its_attendee() {
+fn event_with_duty_title_is_assigned_to_its_attendee() {
     let event = |title: &str, login: &str| {
         format!("{WEEK}\nSUMMARY:{title}\nATTENDEE;CN=X:mailto:{login}@example.org")
     };

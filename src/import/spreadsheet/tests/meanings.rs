@@ -1,11 +1,11 @@
-//! Cells, headers and columns that have more than one possible meaning.
+//! Tests for ambiguous cells, headers and columns.
 
 use super::xlsx::{Cell, workbook};
 use super::*;
 use crate::spreadsheet::{EndDate, Hours, RowLength};
 
-/// `flags` are like those of `pd import rota`. A result that starts with `ops` must be exact; an error only has to contain
-/// the text.
+/// Checks `(file, flags, expected)` cases, where `flags` mimics the options of `pd import rota`. An expected value
+/// that starts with `ops` must match exactly. Any other is an error, which only has to contain the text.
 #[track_caller]
 fn check(cases: &[(&str, &str, &str)]) {
     check_all(cases.iter().map(|(file, flags, expected)| {
@@ -37,7 +37,7 @@ fn options(flags: &str) -> Options {
 }
 
 #[test]
-fn a_range_of_days_is_never_taken_for_a_year() {
+fn day_range_is_never_mistaken_for_a_year() {
     let weeks = "ops 27-02-04 00:00 27-02-11 00:00 ann\nops 27-02-11 00:00 27-02-18 00:00 joerg";
     check(&[
         (
@@ -61,7 +61,7 @@ fn a_range_of_days_is_never_taken_for_a_year() {
 }
 
 #[test]
-fn hours_have_one_reading_or_are_rejected() {
+fn hours_are_parsed_unless_ambiguous() {
     let night = "ops 27-01-04 18:00 27-01-05 08:00 ann";
     check(&[
         ("Date,Hours,Name\n2027-01-04,6-10pm,Ann", "", "ops 27-01-04 18:00 27-01-04 22:00 ann"),
@@ -90,7 +90,7 @@ fn hours_have_one_reading_or_are_rejected() {
 }
 
 #[test]
-fn text_in_a_header_is_used_or_rejected() {
+fn header_remarks_are_applied_or_rejected() {
     let file = |remark: &str| format!("Start {remark},End,Name\n2027-01-04 09:00,2027-01-05 09:00,Ann");
     let tokyo = "ops 27-01-04 01:00 27-01-05 01:00 ann";
     check(&[
@@ -131,7 +131,7 @@ fn text_in_a_header_is_used_or_rejected() {
 }
 
 #[test]
-fn a_midnight_that_a_spreadsheet_added_is_not_a_time() {
+fn midnight_added_by_spreadsheet_is_not_an_explicit_time() {
     check(&[
         ("Date,Name\n2027-01-04 00:00:00,Ann", "--at 09:00", "ops 27-01-04 09:00 27-01-05 09:00 ann"),
         (
@@ -150,7 +150,7 @@ fn a_midnight_that_a_spreadsheet_added_is_not_a_time() {
 }
 
 #[test]
-fn weekdays_and_named_shifts_are_parts_of_a_row() {
+fn weekdays_and_named_shifts_subdivide_a_row() {
     let day_and_night = "ops 27-01-04 08:00 27-01-04 20:00 ann\nops 27-01-04 20:00 27-01-05 08:00 joerg";
     let hours = "--hours Day=8-20 --hours night=8pm-8am";
     check(&[
@@ -211,7 +211,7 @@ fn a_column_that_may_change_the_result_is_never_ignored() {
 }
 
 #[test]
-fn no_shifts_or_distant_shifts_are_not_a_success() {
+fn rota_with_no_upcoming_or_distant_shifts_is_rejected() {
     check(&[
         ("Date,Name\n2010-02-04,Ann", "", "all shifts have ended, the last on Fri 5 Feb 2010"),
         ("Date,Name\n2027-02-04,TBD", "", "no upcoming shift names a person"),
@@ -231,7 +231,7 @@ fn no_shifts_or_distant_shifts_are_not_a_success() {
 }
 
 #[test]
-fn a_workbook_names_the_sheet_that_is_too_large_and_rejects_crossed_out_names() {
+fn workbook_reports_oversized_sheet_and_crossed_out_names() {
     let rota = |name: Cell| {
         [vec!["Date".into(), "Name".into()], vec![Cell::Date(jiff::civil::date(2027, 1, 4)), name]]
     };
@@ -247,7 +247,7 @@ fn a_workbook_names_the_sheet_that_is_too_large_and_rejects_crossed_out_names() 
 }
 
 #[test]
-fn a_header_that_restricts_shifts_is_understood_in_full() {
+fn header_restrictions_are_fully_parsed_or_rejected() {
     let weekend = "ops 27-01-09 00:00 27-01-11 00:00 ann";
     check(&[
         (
@@ -292,7 +292,7 @@ fn a_header_that_restricts_shifts_is_understood_in_full() {
 }
 
 #[test]
-fn typos_do_not_change_what_the_other_rows_mean() {
+fn typos_are_reported_instead_of_reinterpreting_other_rows() {
     check(&[
         (
             "Date,Name\n2027-01-04,Ann\n2027-01-11,Jörg\n2027-01-19,Ann\n2027-01-25,Jörg",
@@ -364,7 +364,7 @@ fn a_row_with_a_mistyped_month_is_rejected() {
     let file = |third| format!("Week,Name\n2027-02-01,Ann\n2027-02-08,Jörg\n{third},Ann\n2027-02-22,Jörg");
     let error = "row 4, column B: the date is out of order";
     check(&[(&file("2027-01-11"), "--per week", error), (&file("2027-03-15"), "--per week", error)]);
-    // A week that is added later, next to the others, is no mistake.
+    // A week that is appended out of order is accepted if it is adjacent to the others.
     let appended = "Week,Name\n2027-02-01,Ann\n2027-02-08,Jörg\n2027-02-15,Ann\n2027-01-25,Jörg";
     assert!(read(appended, &into_ops()).starts_with("ops 27-01-25"));
 }

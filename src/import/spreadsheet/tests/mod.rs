@@ -1,4 +1,4 @@
-//! Files as people save them, and what is read from them.
+//! Tests that read realistic files, in the forms that people save them.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod calendars;
@@ -40,7 +40,7 @@ fn into_ops() -> Options {
     Options { schedule: Some("ops".to_owned()), ..Options::default() }
 }
 
-/// A line for each shift in Berlin time, or for each problem. It is 1 January 2027.
+/// Reads a rota as of January 1, 2027. Returns one line per shift, in Berlin time, or one line per problem.
 fn read(bytes: impl AsRef<[u8]>, options: &Options) -> String {
     let now = Timestamp::parse("2027-01-01T12:00:00Z").unwrap();
     let rota = match rota::read(bytes.as_ref(), &account(), options, now) {
@@ -66,7 +66,7 @@ fn read(bytes: impl AsRef<[u8]>, options: &Options) -> String {
     lines.join("\n")
 }
 
-/// Compares all cases before it fails.
+/// Checks every case before failing, so that all failures are reported together.
 #[track_caller]
 fn check_all(cases: impl IntoIterator<Item = (String, String, bool)>) {
     let failed: Vec<_> = cases

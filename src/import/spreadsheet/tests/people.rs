@@ -1,10 +1,10 @@
-//! Lists of people.
+//! Tests for lists of people.
 
 use super::check_all;
 use crate::spreadsheet::people::{Membership, Options, Person, read};
 
 #[test]
-fn the_usual_columns_are_read() {
+fn common_columns_are_read() {
     let file = "Staff list\n\nVorname;Name;E-Mail;Mobile;Time zone;Role;Team;Desk\n\
                 Ann;Sample;ann@example.org;'+49 151 2345678;Europe/Berlin;Responder;web, db;4";
     let found = read(file.as_bytes(), &Options::default()).unwrap();
@@ -81,7 +81,7 @@ fn one_country_code_is_not_assumed_for_several_time_zones() {
 }
 
 #[test]
-fn a_repeated_phone_number_is_pointed_out() {
+fn duplicate_phone_number_produces_a_note() {
     let file = "Email,Phone\nann@example.org,+447700900123\nbob@example.org,+44 7700 900123";
     let notes = read(file.as_bytes(), &Options::default()).unwrap().notes;
     assert_eq!(notes, ["`ann@example.org` and `bob@example.org` have the same phone number"]);

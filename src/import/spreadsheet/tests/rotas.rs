@@ -1,4 +1,4 @@
-//! Rotas in CSV files.
+//! Tests for rotas in CSV files.
 
 use proptest::prelude::*;
 
@@ -17,7 +17,7 @@ fn all_read_as(expected: &str, files: &[&str]) {
 }
 
 #[test]
-fn weekly_layouts_mean_the_same() {
+fn weekly_layouts_produce_the_same_shifts() {
     all_read_as(
         WEEKS,
         &[
@@ -41,7 +41,7 @@ fn weekly_layouts_mean_the_same() {
 }
 
 #[test]
-fn times_of_day_mean_the_same() {
+fn time_formats_produce_the_same_shift() {
     all_read_as(
         "ops 27-01-13 17:30 27-01-14 09:00 ann",
         &[
@@ -59,7 +59,7 @@ fn times_of_day_mean_the_same() {
 }
 
 #[test]
-fn encodings_mean_the_same() {
+fn all_encodings_produce_the_same_shifts() {
     let text = "Week;Name\r\n2027-01-11;Ann\r\n2027-01-18;Jörg Müller\r\n";
     let marked = format!("\u{feff}{text}");
     for bytes in [
@@ -97,7 +97,7 @@ fn a_column_is_renamed_only_once() {
 }
 
 #[test]
-fn a_weekday_or_an_option_settles_the_date_order() {
+fn weekday_or_option_resolves_ambiguous_date_order() {
     let april = "ops 27-04-03 00:00 27-04-04 00:00 ann";
     assert_eq!(read("Day,Date,Name\nSat,03/04/2027,Ann", &into_ops()), april);
     let options =
@@ -106,7 +106,7 @@ fn a_weekday_or_an_option_settles_the_date_order() {
 }
 
 #[test]
-fn each_rejection_names_the_place_and_the_cause() {
+fn each_rejection_reports_location_and_cause() {
     let cases = [
         (
             "Date,Name\n\n03/04/2027,Ann",
@@ -167,7 +167,7 @@ fn oversized_files_are_rejected() {
 }
 
 proptest! {
-    /// However the dates are spelled, the result is the right one or a rejection.
+    /// In every date format, the file is either read correctly or rejected.
     #[test]
     fn dates_are_never_misread(
         first_day in 0..700_i32,

@@ -1,6 +1,7 @@
-//! Writes known rotas in many layouts and spellings. Each file must import to exactly its rota, or be rejected.
+//! Writes known rotas in many layouts and formats. Each file must either import as exactly its original rota or be
+//! rejected.
 //!
-//! `cargo test --lib round_trip` prints the share that imports.
+//! `cargo test --lib round_trip` prints the percentage of files that import.
 
 use jiff::ToSpan as _;
 use jiff::civil::{Date, DateTime, Time, time};
@@ -49,11 +50,12 @@ impl Dice {
     }
 }
 
-/// A file, the rota that it means, and what its author would answer if asked.
+/// A generated file, the rota that it represents, and the options that its author would supply if prompted.
 struct Sample {
     rows: Vec<Vec<Cell>>,
     shifts: Vec<(DateTime, DateTime, &'static str)>,
-    /// With the handoff time and the hours, if the file does not state them.
+    /// The options for the first attempt. They include the handoff time and hours if the file does not specify
+    /// them.
     first_try: Options,
     end_date: EndDate,
     row_length: Option<RowLength>,
@@ -71,7 +73,7 @@ impl Sample {
         }
     }
 
-    /// Gives a shift to someone, and returns one of the ways to name them.
+    /// Assigns a shift to a random user, and returns a cell with one spelling of their name.
     fn assign(&mut self, dice: &mut Dice, start: DateTime, end: DateTime) -> Cell {
         let (id, names) = dice.pick(&PEOPLE);
         self.shifts.push((start, end, id));
@@ -84,7 +86,7 @@ impl Sample {
     }
 }
 
-/// A row for each day or week. One may be missing, where the layout can show that.
+/// Generates one row per day or week. One row may be omitted, if the layout can express a gap.
 fn rotation(dice: &mut Dice, first: Date) -> Sample {
     let days = dice.pick(&[1, 7, 7, 14]);
     let handoff = time(dice.pick(&[0, 9, 10, 18]), 0, 0, 0);
@@ -112,7 +114,8 @@ fn rotation(dice: &mut Dice, first: Date) -> Sample {
     let range = dice.below(RANGES.len());
     for index in (0..count).filter(|index| *index != missing) {
         let start = first + (days * i64::try_from(index).unwrap()).days();
-        let (last, next) = (start + (days - 1).days(), start + days.days());
+        let last = start + (days - 1).days();
+        let next = start + days.days();
         let mut row = match layout {
             0..=2 => vec![Cell::Date(start)],
             3 => vec![Cell::Date(start), Cell::Date(last)],
@@ -127,7 +130,8 @@ fn rotation(dice: &mut Dice, first: Date) -> Sample {
     sample
 }
 
-/// The two halves of a range within one month, and of one across two.
+/// Date range formats. Each has two halves for a range within one month, then two for a range that spans two
+/// months.
 const RANGES: [[&str; 4]; 6] = [
     ["%b %-d-", "%-d", "%b %-d-", "%b %-d"],
     ["%b %-d-", "%-d, %Y", "%b %-d - ", "%b %-d, %Y"],
@@ -142,10 +146,11 @@ fn date_range(first: Date, last: Date, spelling: [&str; 4]) -> String {
     format!("{}{}", first.strftime(halves[0]), last.strftime(halves[1]))
 }
 
-/// A shift with the same hours on each day.
+/// Generates a shift with the same hours on each day.
 fn daily_hours(dice: &mut Dice, first: Date) -> Sample {
     let (from, to) = dice.pick(&[(18, 8), (18, 22), (9, 17), (22, 6), (8, 12), (13, 17), (20, 8), (8, 20)]);
-    let (from, to) = (time(from, 0, 0, 0), time(to, 0, 0, 0));
+    let from = time(from, 0, 0, 0);
+    let to = time(to, 0, 0, 0);
     let halves = [
         ["%H:%M-", "%H:%M"],
         ["%-H-", "%-H"],
@@ -156,7 +161,7 @@ fn daily_hours(dice: &mut Dice, first: Date) -> Sample {
     ];
     let halves = if from < to && dice.below(5) == 0 { ["%-I-", "%-I%P"] } else { dice.pick(&halves) };
     let mut hours = format!("{}{}", from.strftime(halves[0]), to.strftime(halves[1]));
-    // Nothing in `8:00-8:00` shows that it means twelve hours, so nobody writes that.
+    // Nothing in `8:00-8:00` indicates a twelve-hour shift, so no one writes it that way.
     if hours == "8:00-8:00" {
         hours = format!("{}-{}", from.strftime("%-I%P"), to.strftime("%-I%P"));
     }
@@ -188,7 +193,7 @@ fn daily_hours(dice: &mut Dice, first: Date) -> Sample {
     sample
 }
 
-/// A row for each week, and a column for each weekday.
+/// Generates one row per week, with a column for each weekday.
 fn weekday_grid(dice: &mut Dice, first: Date) -> Sample {
     let spelling = dice.pick(&["%a", "%A"]);
     let letters = dice.pick(&[1, 2, 9, 9]);
@@ -230,7 +235,7 @@ fn to_csv(rows: &[Vec<Cell>], date: &str, clock: &str, separator: u8) -> String 
     String::from_utf8(writer.into_inner().unwrap()).unwrap()
 }
 
-/// Whether the file imports. It must never import to another rota.
+/// Returns whether the file imports, and panics if it imports as a different rota.
 fn imports(file: &[u8], sample: &Sample, options: &Options, shown: &str) -> bool {
     let now = Timestamp::parse("2026-11-01T00:00:00Z").unwrap();
     let Ok(rota) = rota::read(file, &account(), options, now) else { return false };
@@ -248,9 +253,10 @@ fn imports(file: &[u8], sample: &Sample, options: &Options, shown: &str) -> bool
 }
 
 #[test]
-fn a_file_imports_to_its_rota_or_is_rejected() {
+fn generated_files_import_exactly_or_are_rejected() {
     let mut dice = Dice(TestRunner::default());
-    // For CSV and for xlsx: how many files import on the first try, and with the options that errors ask for.
+    // For CSV and xlsx, the number of files that import on the first try, and with the options that the errors ask
+    // for.
     let mut counts = [[0; 2]; 2];
     for _ in 0..FILES {
         let first = jiff::civil::date(2026, 11, 2) + i64::try_from(dice.below(280)).unwrap().days();

@@ -1,4 +1,4 @@
-//! Real files. Each sample is named after the program that saved it.
+//! Tests with real files. Each sample is named after the program that saved it.
 
 use std::io::{Cursor, Write as _};
 
@@ -11,13 +11,13 @@ fn sample(name: &str) -> Vec<u8> {
 
 /// The rota has a merged title, date and time cells, dates from formulas, a merged name, and a second sheet.
 #[test]
-fn every_program_saves_the_same_rota() {
+fn files_from_different_programs_produce_the_same_rota() {
     let expected = "ops 27-01-12 17:30 27-01-13 09:00 ann\nops 27-01-13 17:30 27-01-14 09:00 ann\n\
                     ops 27-01-14 17:30 27-01-15 09:00 joerg";
     for name in ["rota-xlsxwriter-1904.xlsx", "rota-libreoffice.xlsx"] {
         assert_eq!(read(sample(name), &into_ops()), expected, "{name}");
     }
-    // CSV has no merged cells, so the second day names nobody.
+    // CSV has no merged cells, so the second day is unassigned.
     let without_merged = expected.replace("ops 27-01-13 17:30 27-01-14 09:00 ann\n", "");
     assert_eq!(read(sample("rota-libreoffice-1252.csv"), &into_ops()), without_merged);
     let report = read(sample("rota-openpyxl.xlsx"), &into_ops());
@@ -34,7 +34,7 @@ fn a_phone_number_in_a_number_cell_is_rejected() {
     );
 }
 
-/// A sample whose first sheet is replaced.
+/// Returns a sample workbook with its first sheet replaced by `xml`.
 fn with_sheet(xml: &[u8]) -> Vec<u8> {
     const SHEET: &str = "xl/worksheets/sheet1.xml";
     let mut original = zip::ZipArchive::new(Cursor::new(sample("rota-openpyxl.xlsx"))).unwrap();
@@ -49,7 +49,7 @@ fn with_sheet(xml: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn the_declared_size_of_a_sheet_costs_nothing() {
+fn declared_sheet_size_is_not_allocated() {
     let cell =
         |place: &str, text: &str| format!(r#"<c r="{place}" t="inlineStr"><is><t>{text}</t></is></c>"#);
     let sheet = |last_cell: &str| {
@@ -68,7 +68,7 @@ fn the_declared_size_of_a_sheet_costs_nothing() {
 }
 
 #[test]
-fn a_workbook_that_unpacks_to_too_much_is_rejected() {
+fn workbook_over_uncompressed_size_limit_is_rejected() {
     let report = read(sample("oversized.xlsx"), &into_ops());
     assert!(report.contains("larger than 64 MiB uncompressed"), "{report}");
 }

@@ -32,7 +32,8 @@ pub(super) fn workbook(sheets: &[(&str, &[Vec<Cell>])]) -> Vec<u8> {
         archive.start_file(path, options).unwrap();
         archive.write_all(xml.as_bytes()).unwrap();
     };
-    let (mut names, mut links) = (String::new(), String::new());
+    let mut names = String::new();
+    let mut links = String::new();
     for (number, (name, rows)) in (1..).zip(sheets) {
         names += &format!(r#"<sheet name="{name}" sheetId="{number}" r:id="rId{number}"/>"#);
         links += &format!(
