@@ -1,12 +1,13 @@
-//! Rows of a buffer as text with colour codes, for output that does not fill the terminal.
+//! Renders buffer rows as text with ANSI color codes, for output that is not full-screen.
 
 use anstyle::{AnsiColor, Effects, Style};
 use ratatui::buffer::{Buffer, Cell, CellWidth as _};
 use ratatui::style::{Color, Modifier};
 
-/// A row without the spaces at its end.
+/// Renders row `y` without trailing spaces.
 pub fn row(buffer: &Buffer, y: u16) -> String {
-    let (mut text, mut style) = (String::new(), Style::new());
+    let mut text = String::new();
+    let mut style = Style::new();
     for cell in cells(buffer, y) {
         let next = style_of(cell);
         if next != style {
@@ -19,16 +20,16 @@ pub fn row(buffer: &Buffer, y: u16) -> String {
     text.trim_end().to_owned()
 }
 
-/// The cells of a row, without those that a wide character covers.
+/// Returns the cells of a row, skipping those covered by a preceding wide character.
 pub fn cells(buffer: &Buffer, y: u16) -> impl Iterator<Item = &Cell> {
-    let mut free = 0;
+    let mut next_free_column = 0;
     let columns = buffer.area.left()..buffer.area.right();
     columns
         .map(move |x| (x, &buffer[(x, y)]))
         .filter(move |(x, cell)| {
-            let is_free = *x >= free;
+            let is_free = *x >= next_free_column;
             if is_free {
-                free = x + cell.cell_width();
+                next_free_column = x + cell.cell_width();
             }
             is_free
         })

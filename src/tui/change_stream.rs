@@ -1,4 +1,4 @@
-//! Receives the stream of changes. Reconnects with back-off and full jitter, and resumes where the stream ended.
+//! Receives the change stream. Reconnects with backoff and full jitter, and resumes where the stream left off.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,19 +11,25 @@ use tokio::sync::{Notify, mpsc};
 use super::message::Message;
 use super::requests::BACKOFF;
 
-/// Minimum pause, so that a starting server is not hit by reconnects.
+/// Minimum delay before reconnecting, so that a server that is starting up is not flooded with attempts.
 const PAUSE_MIN: Duration = Duration::from_millis(300);
 
-/// Passes on what the server sends until the receiver is closed. `now` ends a pause.
-pub(super) async fn run(client: Client, ids: SharedIds, now: Arc<Notify>, to: mpsc::Sender<Message>) {
+/// Forwards changes from the server until the receiver is closed. Notifying `reconnect` skips the current retry
+/// delay.
+pub(super) async fn run(
+    client: Client,
+    ids: SharedIds,
+    reconnect: Arc<Notify>,
+    messages: mpsc::Sender<Message>,
+) {
     let clock = client.clock().clone();
     let mut resume: Option<String> = None;
     let mut backoff = BACKOFF;
     loop {
         let error = match Stream::open(&client, resume.as_deref()).await {
             Ok(stream) => {
-                let (heard, error) = listen(stream, &mut resume, &to).await;
-                if heard {
+                let (has_received, error) = listen(stream, &mut resume, &messages).await;
+                if has_received {
                     backoff.reset();
                 }
                 match error {
@@ -34,48 +40,50 @@ pub(super) async fn run(client: Client, ids: SharedIds, now: Arc<Notify>, to: mp
             Err(error) => error,
         };
         if let Error::Auth { message, .. } = error {
-            if to.send(Message::TokenRejected { reason: message }).await.is_err() {
+            if messages.send(Message::TokenRejected { reason: message }).await.is_err() {
                 return;
             }
-            // The same token will not be accepted a second later; the user may replace it.
-            now.notified().await;
+            // Retrying with the same token is pointless, so wait for a manual reconnect. The user may replace the
+            // token.
+            reconnect.notified().await;
             continue;
         }
-        let asked = match &error {
+        let requested_delay = match &error {
             Error::Unavailable { retry_after, .. } => retry_after.unwrap_or_default(),
             _ => Duration::ZERO,
         };
-        let retry_in = backoff.next_pause(&*ids).max(PAUSE_MIN).max(asked);
-        if to.send(Message::Disconnected { reason: error_text(&error), retry_in }).await.is_err() {
+        let retry_in = backoff.next_pause(&*ids).max(PAUSE_MIN).max(requested_delay);
+        if messages.send(Message::Disconnected { reason: error_text(&error), retry_in }).await.is_err() {
             return;
         }
         tokio::select! {
             () = clock.sleep(retry_in) => {}
-            () = now.notified() => {}
+            () = reconnect.notified() => {}
         }
     }
 }
 
-/// Reads until the connection ends. Returns whether anything arrived, and why it ended; `None`: the receiver is closed.
+/// Forwards changes until the connection is lost. Returns whether any event arrived, and the error that ended the
+/// stream. The error is `None` if the receiver was closed.
 async fn listen(
     mut stream: Stream,
     resume: &mut Option<String>,
-    to: &mpsc::Sender<Message>,
+    messages: &mpsc::Sender<Message>,
 ) -> (bool, Option<Error>) {
-    let mut heard = false;
+    let mut has_received = false;
     loop {
         match stream.next().await {
             Ok(event) => {
-                heard = true;
-                if to.send(Message::Change(event.change)).await.is_err() {
-                    return (heard, None);
+                has_received = true;
+                if messages.send(Message::Change(event.change)).await.is_err() {
+                    return (has_received, None);
                 }
-                // Only what was passed on need not be sent again.
+                // Advance the resume position only after the event has been forwarded.
                 if event.id.is_some() {
                     *resume = event.id;
                 }
             }
-            Err(error) => return (heard, Some(error)),
+            Err(error) => return (has_received, Some(error)),
         }
     }
 }

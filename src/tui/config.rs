@@ -1,4 +1,4 @@
-//! The table `[tui]` of the client's file: how the terminal looks, and which key does what.
+//! The `[tui]` table of the client's configuration file, which sets the appearance and the key bindings.
 //!
 //! ```toml
 //! [tui]
@@ -21,21 +21,23 @@ use pd_base::encoding;
 use super::keys::{Action, Key, Keymap};
 use super::theme::ThemeName;
 
-/// What the file configures; `None`: the caller decides.
+/// The settings from the configuration file. A field is `None` if it is unset, in which case the caller picks the
+/// default.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct File {
     pub theme: Option<ThemeName>,
     pub mouse: Option<bool>,
-    /// Whether symbols are drawn beside plain letters.
+    /// Whether to draw icons in addition to plain letters.
     pub icons: Option<bool>,
     pub keymap: Keymap,
 }
 
 impl File {
-    /// Reads the file at `path`; a missing one configures nothing.
+    /// Reads the file at `path`. A missing file is treated as empty.
     ///
     /// # Errors
-    /// If it cannot be read; or everything that is wrong with the table.
+    /// Returns an error if the file cannot be read or the table is invalid. The error lists every problem in the
+    /// table.
     pub fn load(path: &Path) -> Result<Self, Error> {
         let text = match encoding::read_file(path) {
             Ok(text) => text,
@@ -47,12 +49,13 @@ impl File {
 
     fn parse(file: &str, text: &str) -> Result<Self, Error> {
         Reader::new(file, text).read(|top| {
-            // Other code reads those.
+            // These keys are parsed elsewhere.
             top.ignore("current");
             top.ignore("contexts");
             let mut section = top.section("tui");
             let theme = section.text("theme", ThemeName::parse);
-            let (mouse, icons) = (section.boolean("mouse"), section.boolean("icons"));
+            let mouse = section.boolean("mouse");
+            let icons = section.boolean("icons");
             let keymap = keys(&mut section.section("keys"));
             section.finish();
             Self { theme, mouse, icons, keymap }
@@ -70,14 +73,15 @@ fn keys(section: &mut Section<'_, '_>) -> Keymap {
     section.finish();
     match Keymap::with(&remapped) {
         Ok(keymap) => {
-            let quits = |action: Action| remapped.get(&action).is_some_and(Vec::is_empty);
-            if quits(Action::Quit) {
+            let is_unbound = |action: Action| remapped.get(&action).is_some_and(Vec::is_empty);
+            if is_unbound(Action::Quit) {
                 section.report_key("quit", "no key is bound to `quit`", "bind a key, such as \"ctrl-q\"");
             }
             keymap
         }
         Err((one, other, key)) => {
-            let (one, other) = (one.name(), other.name());
+            let one = one.name();
+            let other = other.name();
             section.report_key(
                 other,
                 format!("`{key}` is bound to both `{one}` and `{other}`"),
@@ -94,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_its_table_and_leaves_the_rest() {
+    fn parses_tui_table_and_ignores_context_keys() {
         let text = "current = \"a\"\n[contexts.a]\nurl = \"x\"\n[tui]\ntheme = \"light\"\nmouse = true\n\
                     [tui.keys]\nacknowledge = [\"f2\", \"x\"]\nquit = \"ctrl-q\"\n";
         let file = File::parse("f", text).unwrap();
@@ -106,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_named() {
+    fn invalid_settings_are_reported_with_location() {
         for (text, expected) in [
             (
                 "[tui]\ntheme = \"dark\"",

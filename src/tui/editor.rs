@@ -1,4 +1,4 @@
-//! Work outside the terminal: the editor for notes, the browser, and saved postmortem drafts.
+//! Actions outside the terminal UI: editing a note, opening the browser, and saving a postmortem draft.
 
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -19,7 +19,7 @@ const NOTE_MAX: u64 = 25_000;
 /// Everything from this line on is removed from the note.
 const SCISSORS_LINE: &str = "# ---- write your note above; everything below this line is ignored ----";
 
-/// An editor that is open.
+/// A running editor process in which the user writes a note.
 pub(super) struct NoteEditor {
     pub(super) targets: Vec<Target>,
     path: PathBuf,
@@ -31,7 +31,7 @@ impl NoteEditor {
     pub(super) fn open(targets: Vec<Target>, about: &str) -> Result<Self, String> {
         let failed = |error: std::io::Error| format!("cannot edit the note: {error}");
         let path = std::env::temp_dir().join(format!("pd-note-{}.txt", std::process::id()));
-        // Left by an earlier process that had the same id.
+        // Remove any file left behind by an earlier process with the same PID.
         let _ = std::fs::remove_file(&path);
         let mut file = std::fs::OpenOptions::new()
             .write(true)
@@ -42,7 +42,7 @@ impl NoteEditor {
         write!(file, "\n{SCISSORS_LINE}\n# {}\n", super::text::clean(about)).map_err(failed)?;
         let editor =
             ["VISUAL", "EDITOR"].into_iter().find_map(non_empty_env_var).unwrap_or_else(|| "vi".to_owned());
-        // Through the shell, since it may have arguments.
+        // Run through the shell, because the editor command may include arguments.
         let child = Command::new("sh")
             .args(["-c", &format!("{editor} \"$1\""), "sh"])
             .arg(&path)
@@ -51,7 +51,7 @@ impl NoteEditor {
         Ok(Self { targets, path, child })
     }
 
-    /// Waits until the editor is closed; returns what was written, if anything was.
+    /// Waits for the editor to exit. Returns the note, or `None` if it is empty.
     pub(super) async fn wait(&mut self) -> Result<Option<String>, String> {
         let status = self.child.wait().await.map_err(|error| error.to_string())?;
         let text = read(&self.path);
@@ -64,7 +64,7 @@ impl NoteEditor {
 
 impl Drop for NoteEditor {
     fn drop(&mut self) {
-        // It is useless now, so a failure does not matter.
+        // Removing the temporary file is best effort.
         let _ = std::fs::remove_file(&self.path);
     }
 }
@@ -94,10 +94,10 @@ pub(super) fn save_postmortem(directory: &Path, number: u64, markdown: &str) -> 
     }
 }
 
-/// A browser that is still running after this has opened the page.
+/// A browser that is still running after this long is assumed to have opened the page.
 const BROWSER_STARTUP_WAIT: Duration = Duration::from_secs(3);
 
-/// Opens an address in `$BROWSER`, or in the desktop's browser.
+/// Opens a URL in `$BROWSER` or the desktop's default browser.
 pub(super) async fn open_browser(url: String, clock: SharedClock) -> Message {
     let browser = platform::browser_command();
     match launch_browser(browser.as_deref(), &url, &*clock, BROWSER_STARTUP_WAIT).await {
@@ -113,16 +113,16 @@ async fn launch_browser(
     limit: Duration,
 ) -> Result<(), String> {
     let browser = browser.ok_or("no browser available")?;
-    let opened = Command::new("sh")
+    let spawned = Command::new("sh")
         .args(["-c", &format!("exec {browser} \"$1\""), "sh", url])
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn();
     let name = super::text::clean(browser);
-    let mut opened = opened.map_err(|error| format!("cannot start {name}: {error}"))?;
-    // A browser that keeps running is reaped by the runtime when it ends.
-    match within(clock, limit, opened.wait()).await {
+    let mut child = spawned.map_err(|error| format!("cannot start {name}: {error}"))?;
+    // If the browser keeps running, the runtime reaps it when it exits.
+    match within(clock, limit, child.wait()).await {
         None => Ok(()),
         Some(Ok(status)) if status.success() => Ok(()),
         Some(Ok(status)) if status.code() == Some(127) => Err(format!("{name} not found")),
@@ -142,8 +142,8 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn says_whether_a_browser_took_the_page() {
-        for (browser, why) in [
+    async fn browser_launch_reports_success_or_failure() {
+        for (browser, expected_error) in [
             (Some("true"), None),
             (Some("test -n"), None),
             (Some("false"), Some("false failed (")),
@@ -157,9 +157,9 @@ mod tests {
                 Duration::from_secs(60),
             )
             .await;
-            let said = opened.err();
-            assert_eq!(said.is_some(), why.is_some(), "{browser:?}: {said:?}");
-            assert!(said.unwrap_or_default().contains(why.unwrap_or_default()), "{browser:?}");
+            let error = opened.err();
+            assert_eq!(error.is_some(), expected_error.is_some(), "{browser:?}: {error:?}");
+            assert!(error.unwrap_or_default().contains(expected_error.unwrap_or_default()), "{browser:?}");
         }
     }
 }

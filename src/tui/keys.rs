@@ -1,5 +1,5 @@
-//! The table of keys: every action, its keys and its names. The footer, the help, the palette, the configuration and
-//! the manual are all generated from it.
+//! The key binding table, which lists every action with its keys and labels. The footer, help, command palette,
+//! configuration and manual are all generated from it.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use strum::{IntoStaticStr, VariantArray};
 
 use super::screen_keys;
 
-/// What a key or an entry of the palette does, in the order of the footer.
+/// An action triggered by a key or a command palette entry. Variants are in footer order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Action {
@@ -80,7 +80,7 @@ pub enum Action {
     Quit,
 }
 
-/// Section of the help, in its order.
+/// A section of the help. Variants are in display order.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, VariantArray)]
 pub enum Group {
     Act,
@@ -112,13 +112,13 @@ impl Group {
     }
 }
 
-/// The keys of an action, and its texts.
+/// An action's default keys and labels.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KeyBinding {
     pub group: Group,
-    /// The keys, unless the configuration has others; with spaces between them.
+    /// The default keys, separated by spaces. The configuration can override them.
     pub keys: &'static str,
-    /// Label in the footer; empty: it is not shown there.
+    /// The label in the footer, or empty if the action is not shown there.
     pub short: &'static str,
     pub help: &'static str,
 }
@@ -126,7 +126,7 @@ pub(crate) struct KeyBinding {
 impl Action {
     pub const ALL: &'static [Self] = Self::VARIANTS;
 
-    /// Its name in the configuration and the palette.
+    /// Returns the action's name as used in the configuration and the command palette.
     pub fn name(self) -> &'static str {
         self.into()
     }
@@ -219,7 +219,7 @@ impl PartialOrd for Key {
 
 impl Ord for Key {
     fn cmp(&self, other: &Self) -> Ordering {
-        // `KeyCode` has only a partial order, but it orders all codes.
+        // `KeyCode` only implements `PartialOrd`, but any two codes are comparable.
         let codes = self.code.partial_cmp(&other.code).unwrap_or(Ordering::Equal);
         codes.then(self.ctrl.cmp(&other.ctrl)).then(self.alt.cmp(&other.alt))
     }
@@ -248,7 +248,7 @@ impl Key {
     pub fn from_event(event: &KeyEvent) -> Self {
         let has = |modifier| event.modifiers.contains(modifier);
         let code = match event.code {
-            // Some terminals send the letter with shift, some the capital letter.
+            // Some terminals send the lowercase letter with Shift, and others send the capital letter.
             KeyCode::Char(c) if has(KeyModifiers::SHIFT) && c.is_lowercase() => {
                 KeyCode::Char(c.to_uppercase().next().unwrap_or(c))
             }
@@ -258,19 +258,23 @@ impl Key {
         Self { code, ctrl: has(KeyModifiers::CONTROL), alt: has(KeyModifiers::ALT) }
     }
 
-    /// Reads `a`, `A`, `ctrl-a`, `alt-x`, `space`, `f5`, …
+    /// Parses a key such as `a`, `A`, `ctrl-a`, `alt-x`, `space` or `f5`.
     ///
     /// # Errors
-    /// What is expected.
+    /// Returns a description of the expected format if `text` is not a valid key.
     pub fn parse(text: &str) -> Result<Self, String> {
         let expected =
             || "expected a key, such as \"a\", \"A\", \"ctrl-a\", \"alt-x\", \"space\" or \"f5\"".to_owned();
-        let (mut rest, mut ctrl, mut alt) = (text, false, false);
+        let mut rest = text;
+        let mut ctrl = false;
+        let mut alt = false;
         while rest.len() > 1 {
             if let Some(after) = rest.strip_prefix("ctrl-") {
-                (rest, ctrl) = (after, true);
+                rest = after;
+                ctrl = true;
             } else if let Some(after) = rest.strip_prefix("alt-") {
-                (rest, alt) = (after, true);
+                rest = after;
+                alt = true;
             } else {
                 break;
             }
@@ -312,7 +316,7 @@ impl fmt::Display for Key {
     }
 }
 
-/// Which key does what: the table, with the changes of the configuration.
+/// Maps keys to actions, using the default bindings and the overrides from the configuration.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Keymap(BTreeMap<Key, Action>);
 
@@ -323,11 +327,11 @@ impl Default for Keymap {
 }
 
 impl Keymap {
-    /// The table, with these actions on other keys. An action that is given keys keeps none of its own; a key that is
-    /// given to an action is taken from the one that has it in the table.
+    /// Builds a keymap from the defaults and the `remapped` actions. A remapped action loses all of its default
+    /// keys, and each of its new keys is unbound from the action that has it by default.
     ///
     /// # Errors
-    /// Two actions that are given the same key, and the key.
+    /// If two actions are remapped to the same key, returns both actions and the key.
     pub fn with(remapped: &BTreeMap<Action, Vec<Key>>) -> Result<Self, (Action, Action, Key)> {
         let mut map: BTreeMap<Key, Action> = BTreeMap::new();
         for (action, keys) in remapped {
@@ -350,17 +354,23 @@ impl Keymap {
         self.0.get(&key).copied()
     }
 
-    /// The keys of an action; those of the table in its order.
+    /// Returns the keys bound to `action`. Its default keys come first, in table order.
     pub fn keys(&self, action: Action) -> Vec<String> {
-        let own = action.binding().keys;
-        let place = |key: &String| own.split(' ').position(|it| it == key).unwrap_or(usize::MAX);
-        let mut keys: Vec<String> =
-            self.0.iter().filter(|(_, it)| **it == action).map(|(key, _)| key.to_string()).collect();
-        keys.sort_by_key(place);
+        let defaults = action.binding().keys;
+        let position = |key: &String| {
+            defaults.split(' ').position(|default_key| default_key == key).unwrap_or(usize::MAX)
+        };
+        let mut keys: Vec<String> = self
+            .0
+            .iter()
+            .filter(|(_, bound_action)| **bound_action == action)
+            .map(|(key, _)| key.to_string())
+            .collect();
+        keys.sort_by_key(position);
         keys
     }
 
-    /// The key of an action that is shown where there is room for only one.
+    /// Returns the primary key for `action`, which is shown where only one key fits.
     pub fn first(&self, action: Action) -> Option<String> {
         self.keys(action).into_iter().next()
     }
@@ -370,12 +380,12 @@ impl Keymap {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct HelpLine {
     pub keys: String,
-    /// Name of the action; empty if the keys have this meaning on one screen only.
+    /// The action's name, or empty for a screen-specific binding.
     pub name: &'static str,
     pub help: String,
 }
 
-/// The sections of the help: the groups of actions, and the keys with another meaning on one screen.
+/// Returns the help sections: one for each action group, followed by the screen-specific keys.
 pub fn help(keymap: &Keymap) -> Vec<(&'static str, Vec<HelpLine>)> {
     let line = |action: Action| HelpLine {
         keys: keymap.keys(action).join(" "),
@@ -386,7 +396,7 @@ pub fn help(keymap: &Keymap) -> Vec<(&'static str, Vec<HelpLine>)> {
     groups.chain([("Screen-specific keys", screen_keys::help(keymap))]).collect()
 }
 
-/// The table for the manual.
+/// Formats the default key bindings for the manual.
 pub fn manual() -> String {
     let mut text = String::new();
     for (title, lines) in help(&Keymap::default()) {
@@ -406,7 +416,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_table_is_sound() {
+    fn default_keys_are_valid_and_unique() {
         let mut keys = BTreeSet::new();
         for key in Action::ALL.iter().flat_map(|action| action.binding().keys.split_whitespace()) {
             assert_eq!(Key::parse(key).unwrap().to_string(), key);
@@ -415,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn the_documentation_has_the_table() {
+    fn guide_contains_current_key_table() {
         let mut table = String::from("| Keys | Name | What it does |\n|---|---|---|\n");
         for HelpLine { keys, name, help } in help(&Keymap::default()).into_iter().flat_map(|(_, lines)| lines)
         {
@@ -428,7 +438,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_remapped() {
+    fn remapping_replaces_defaults_and_rejects_conflicts() {
         let key = |text| Key::parse(text).unwrap();
         let map = Keymap::with(&BTreeMap::from([(Action::Acknowledge, vec![key("x"), key("r")])])).unwrap();
         assert_eq!(map.action(key("x")), Some(Action::Acknowledge));
@@ -440,15 +450,15 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_read_as_they_are_pressed() {
+    fn key_events_are_normalized_and_invalid_names_rejected() {
         let pressed = |code, modifiers| Key::from_event(&KeyEvent::new(code, modifiers)).to_string();
         assert_eq!(pressed(KeyCode::Char('a'), KeyModifiers::NONE), "a");
         assert_eq!(pressed(KeyCode::Char('A'), KeyModifiers::SHIFT), "A");
         assert_eq!(pressed(KeyCode::Char('a'), KeyModifiers::SHIFT), "A");
         assert_eq!(pressed(KeyCode::Char('a'), KeyModifiers::CONTROL), "ctrl-a");
         assert_eq!(pressed(KeyCode::BackTab, KeyModifiers::SHIFT), "shift-tab");
-        for wrong in ["", "ab", "ctrl-", "f13", "hyper-x", " "] {
-            assert!(Key::parse(wrong).is_err(), "{wrong:?}");
+        for invalid in ["", "ab", "ctrl-", "f13", "hyper-x", " "] {
+            assert!(Key::parse(invalid).is_err(), "{invalid:?}");
         }
         assert_eq!(Key::parse("-").unwrap().to_string(), "-");
     }

@@ -1,10 +1,12 @@
-//! The terminal UI: shows open incidents live, and acts on them. It knows the server only through `client`, and no
-//! command line.
+//! The terminal UI, which shows open incidents live and lets the user act on them. It talks to the server only
+//! through `client` and does not depend on the command-line parser.
 //!
-//! - `model`: everything that is shown. `message`: its input, and the commands that it returns.
-//! - `update`: computes the next model; pure. `view`: draws the model; pure.
-//! - `keys`, `theme`: the table of keys, and styles by role.
-//! - `run`: the only part that waits, with `change_stream`, `requests`, `terminal` and `story` (that of `pd demo`).
+//! - `model` holds all the state that is displayed. `message` defines the model's input and the commands it
+//!   returns.
+//! - `update` computes the next model, and `view` draws it. Both are pure.
+//! - `keys` has the key bindings, and `theme` has the styles by role.
+//! - `run` is the event loop, and the only part that waits on I/O. It uses `change_stream`, `requests`, `terminal`
+//!   and `story` (the narration for `pd demo`).
 
 pub mod ansi;
 mod change_stream;

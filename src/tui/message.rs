@@ -21,7 +21,7 @@ use super::model::{Incident, StoryLine};
 /// Input for the model.
 #[derive(Clone, Debug)]
 pub enum Message {
-    /// The current time. Comes before other messages, and each second.
+    /// The current time. Sent before other messages, and once per second.
     Tick(Timestamp),
     Key(KeyEvent),
     Paste(String),
@@ -31,7 +31,7 @@ pub enum Message {
     Focus(bool),
     /// The server sent a change.
     Change(Change),
-    /// The connection ended, or failed; the next attempt follows after `retry_in`.
+    /// The connection was lost or could not be established. The next attempt is made after `retry_in`.
     Disconnected {
         reason: String,
         retry_in: Duration,
@@ -52,7 +52,7 @@ pub enum Message {
         number: u64,
         result: Result<Summary, String>,
     },
-    /// The draft in Markdown.
+    /// A postmortem draft in Markdown.
     Postmortem {
         number: u64,
         result: Result<String, String>,
@@ -67,7 +67,8 @@ pub enum Message {
         purpose: TextPurpose,
         hint: Hint,
     },
-    /// Shifts and policies; or why they are unknown, and the pause before the next attempt.
+    /// Shifts and policies for the on-call screen. On failure, holds the reason and the delay before the next
+    /// attempt.
     OnCallData {
         window: TimeRange,
         result: Result<OnCallResponse, (String, Duration)>,
@@ -76,14 +77,14 @@ pub enum Message {
         ticket: u64,
         outcome: Outcome,
     },
-    /// The note from the editor; `None`: it is empty.
+    /// The editor has exited. `text` is `Ok(None)` if the note is empty.
     NoteWritten {
         targets: Vec<Target>,
         text: Result<Option<String>, String>,
     },
-    /// All lines of the demo's story.
+    /// All lines of the demo's story so far.
     Story(Vec<StoryLine>),
-    /// The result of a command that has no message of its own.
+    /// The result of a command that has no dedicated message variant.
     Notice {
         text: String,
         is_error: bool,
@@ -94,12 +95,12 @@ pub enum Message {
 #[derive(Clone, Debug)]
 pub enum Outcome {
     Done(Receipt),
-    /// The server is unreachable: try again after this time.
+    /// The server is unreachable. The action is retried after the given delay.
     Unreachable {
         reason: String,
         retry_in: Duration,
     },
-    /// The server refused it.
+    /// The server rejected the action.
     Failed(String),
 }
 
@@ -109,13 +110,13 @@ pub enum Receipt {
     /// The incidents after the change.
     Incidents(Vec<Incident>),
     Notes,
-    /// What was undone, in words.
+    /// A description of what was undone.
     Undone(String),
     StatusUpdate(Option<Recipients>),
     Responders {
-        /// Those of the incident's latest responder request.
+        /// The responders in the incident's latest responder request.
         responders: Vec<Responder>,
-        /// Where the incident's pages go, if the server says.
+        /// The recipients of the incident's pages, if the server reports them.
         recipients: Option<Recipients>,
     },
     Replied {
@@ -139,10 +140,10 @@ pub enum Receipt {
     },
 }
 
-/// What the user should know before submitting a prompt.
+/// Information that the user should see before submitting a prompt.
 #[derive(Clone, Debug)]
 pub enum Hint {
-    /// Who would get a status update.
+    /// The recipients that a status update would reach.
     Audience(Recipients),
     /// The note that would be replaced.
     HandoffNote(Option<Post>),
@@ -153,9 +154,9 @@ pub enum Hint {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Command {
     Quit,
-    /// Quit, and start again with another context.
+    /// Quit and restart with another context.
     SwitchContext(String),
-    /// Stop the process until the shell continues it.
+    /// Suspend the process until the shell resumes it.
     Suspend,
     Redraw,
     Reconnect,
@@ -184,7 +185,7 @@ pub enum Command {
     RecentlyResolved,
     Choices(&'static [ChoiceKind]),
     Hint(TextPurpose),
-    /// Load shifts and policies; so many attempts have failed.
+    /// Load shifts and policies. `tries` is the number of failed attempts so far.
     LoadOnCallData {
         window: TimeRange,
         tries: u32,
@@ -195,8 +196,8 @@ pub enum Command {
         targets: Vec<Target>,
         about: String,
     },
-    /// Open an address in the browser.
+    /// Open a URL in the browser.
     OpenBrowser(String),
-    /// Copy a text to the clipboard.
+    /// Copy text to the clipboard.
     Copy(String),
 }

@@ -1,4 +1,4 @@
-//! Requests for the model, each answered by a message.
+//! API requests made on behalf of the model. Each one returns its result as a message.
 
 mod actions;
 mod oncall_data;
@@ -26,18 +26,19 @@ use super::text::{clean, clean_lines};
 
 /// Maximum number of alerts loaded for an incident.
 const ALERTS_MAX: usize = 100;
-/// Maximum number of objects of one kind to choose from.
+/// Maximum number of objects of one kind that a chooser lists.
 const CHOICES_MAX: usize = 500;
-/// Pauses before an action is sent again, and before a new connection.
+/// Backoff for retrying an action and for reconnecting to the change stream.
 pub(super) const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 
-/// The latest lines of a timeline, in chronological order.
+/// Loads the latest entries of an incident's timeline, in chronological order.
 pub(super) async fn timeline(client: Client, number: u64, id: String) -> Message {
     let request = endpoints::LIST_INCIDENT_LOG_ENTRIES.call_at(&id);
     let result = client.list(&request, TIMELINE_LINES_MAX).await;
     let read = |listed: Listed<LogEntry>| {
         let mut lines: Vec<_> = listed.items.iter().filter_map(|entry| LogLine::read(entry)).collect();
-        // They come newest first; lines of the same second keep their order.
+        // The server returns the newest first. Reverse before the stable sort, so that entries from the same second
+        // stay in order.
         lines.reverse();
         lines.sort_by_key(|line| line.at);
         for line in &mut lines {
@@ -59,13 +60,13 @@ pub(super) async fn summary(client: Client, number: u64, id: String) -> Message 
     let result = client.one(&endpoints::GET_INCIDENT_SUMMARY.call_at(&id)).await;
     Message::Summary {
         number,
-        result: result.map(|sent| Summary::read(&sent)).map_err(|error| error_text(&error)),
+        result: result.map(|response| Summary::read(&response)).map_err(|error| error_text(&error)),
     }
 }
 
 pub(super) async fn overview(client: Client) -> Message {
     let result = client.one(&endpoints::GET_OVERVIEW.call()).await;
-    Message::Overview(result.map(|sent| Overview::read(&sent)).map_err(|error| error_text(&error)))
+    Message::Overview(result.map(|response| Overview::read(&response)).map_err(|error| error_text(&error)))
 }
 
 pub(super) async fn postmortem(client: Client, number: u64, id: String, zone: String) -> Message {
@@ -74,7 +75,7 @@ pub(super) async fn postmortem(client: Client, number: u64, id: String, zone: St
     Message::Postmortem { number, result }
 }
 
-/// The change stream carries only the incidents that are resolved while it is open.
+/// Loads recently resolved incidents. The change stream only carries those that are resolved while it is open.
 pub(super) async fn recently_resolved(client: Client) -> Message {
     let request = endpoints::LIST_INCIDENTS
         .call()
@@ -82,8 +83,8 @@ pub(super) async fn recently_resolved(client: Client) -> Message {
         .with(param::DATE_RANGE, "all")
         .with(param::SORT_INCIDENTS, "resolved_at:desc");
     let result = client.list(&request, RESOLVED_MAX).await.map_err(|error| error_text(&error));
-    let result =
-        result.map(|listed| listed.items.iter().filter_map(|sent| Incident::read(sent, None)).collect());
+    let result = result
+        .map(|listed| listed.items.iter().filter_map(|incident| Incident::read(incident, None)).collect());
     Message::RecentlyResolved(result)
 }
 
@@ -155,7 +156,7 @@ async fn list_choices(client: &Client, kind: ChoiceKind, me: Option<&str>) -> Re
     })
 }
 
-/// The error as it is shown.
+/// Formats an error for display.
 fn error_text(error: &Error) -> String {
     match error {
         Error::NotFound { is_unknown_path: true, .. } => {

@@ -1,4 +1,5 @@
-//! The event loop: waits for keys, the server and the clock, and executes the model's commands. Nothing else waits.
+//! The event loop, which waits for keys, the server and the clock, and executes the model's commands. No other part
+//! of the UI waits.
 
 use std::io;
 use std::path::Path;
@@ -20,24 +21,24 @@ use super::model::{Model, Settings};
 use super::terminal::Terminal;
 use super::{change_stream, editor, requests, story, update, view};
 
-/// Messages from the server that may be queued; then the server has to wait.
+/// Maximum number of queued messages from the server. A full queue applies backpressure.
 const QUEUED_MESSAGES_MAX: usize = 1024;
-/// Messages that are processed before a frame is drawn.
+/// Maximum number of messages processed before a frame is drawn.
 const BATCH_MAX: usize = 512;
-/// Maximum of concurrent requests.
+/// Maximum number of concurrent requests.
 const CONCURRENT_REQUESTS_MAX: usize = 4;
-/// Minimum time between frames for changes from the server; the effect of a key is drawn at once.
+/// Minimum time between frames caused by server changes. Key presses are drawn immediately.
 const FRAME_INTERVAL: Duration = Duration::from_millis(40);
 /// Interval at which the time on the screen is updated.
 const TICK: Duration = Duration::from_secs(1);
-/// How long a request is retried while the server is unreachable; the queue of actions tries for longer.
+/// How long a request is retried while the server is unreachable. The action queue keeps retrying beyond this.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Why the terminal UI ended.
+/// Why the terminal UI exited.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ExitReason {
     Quit,
-    /// The user switches to this context.
+    /// The user is switching to the named context.
     SwitchContext(String),
     Signal,
 }
@@ -53,7 +54,7 @@ pub enum Error {
 /// Runs the terminal UI until the user quits.
 ///
 /// # Errors
-/// [`Error::Terminal`].
+/// Returns [`Error::Terminal`] if terminal I/O fails.
 pub async fn run(client: Client, ids: SharedIds, settings: Settings) -> Result<ExitReason, Error> {
     let clock = client.clock().clone();
     let terminal = Terminal::open(settings.mouse)?;
@@ -67,9 +68,9 @@ pub async fn run(client: Client, ids: SharedIds, settings: Settings) -> Result<E
     if let Some(path) = story {
         tasks.spawn(story::follow(path, clock.clone(), sender.clone()));
     }
-    let patience = Timeouts { attempt: Duration::from_secs(10), total: RETRY_TIMEOUT };
-    let looped = EventLoop {
-        client: client.with_timeouts(patience),
+    let timeouts = Timeouts { attempt: Duration::from_secs(10), total: RETRY_TIMEOUT };
+    let event_loop = EventLoop {
+        client: client.with_timeouts(timeouts),
         ids,
         model,
         terminal,
@@ -82,7 +83,7 @@ pub async fn run(client: Client, ids: SharedIds, settings: Settings) -> Result<E
         exit_reason: None,
         requests: Arc::new(Semaphore::new(CONCURRENT_REQUESTS_MAX)),
     };
-    looped.run().await
+    event_loop.run().await
 }
 
 struct EventLoop {
@@ -94,7 +95,7 @@ struct EventLoop {
     receiver: mpsc::Receiver<Message>,
     reconnect: Arc<Notify>,
     tasks: JoinSet<()>,
-    /// `None` while another program has the terminal.
+    /// Terminal input events, or `None` while another program controls the terminal.
     keys: Option<EventStream>,
     editing: Option<editor::NoteEditor>,
     exit_reason: Option<ExitReason>,
@@ -102,7 +103,7 @@ struct EventLoop {
     requests: Arc<Semaphore>,
 }
 
-/// The signals that end, stop and continue the process.
+/// The signals that terminate, suspend and resume the process.
 struct Signals {
     terminate: Signal,
     hang_up: Signal,
@@ -123,7 +124,7 @@ impl Signals {
     }
 }
 
-/// What ended a wait.
+/// The event that woke the loop.
 enum LoopEvent {
     Key(Option<io::Result<Event>>),
     Server(Option<Message>),
@@ -140,16 +141,18 @@ impl EventLoop {
         let mut signals = Signals::new()?;
         let clock = self.client.clock().clone();
         let mut tick_at = clock.monotonic() + TICK;
-        let (mut dirty, mut drawn_at) = (true, None::<Duration>);
+        let mut dirty = true;
+        let mut drawn_at = None::<Duration>;
         loop {
             let now = clock.monotonic();
             let due = drawn_at.map_or(now, |at| at + FRAME_INTERVAL);
             if dirty && now >= due && self.keys.is_some() {
                 self.draw()?;
-                (dirty, drawn_at) = (false, Some(now));
+                dirty = false;
+                drawn_at = Some(now);
             }
             let wait = if dirty { due.saturating_sub(now) } else { TICK };
-            let woken = tokio::select! {
+            let loop_event = tokio::select! {
                 biased;
                 _ = signals.terminate.recv() => LoopEvent::Terminate,
                 _ = signals.hang_up.recv() => LoopEvent::Terminate,
@@ -163,7 +166,7 @@ impl EventLoop {
                 () = clock.sleep(wait), if dirty && self.keys.is_some() => LoopEvent::Draw,
             };
             self.handle(Message::Tick(clock.now()));
-            match woken {
+            match loop_event {
                 LoopEvent::Draw => continue,
                 LoopEvent::Tick => tick_at = clock.monotonic() + TICK,
                 LoopEvent::Server(None) | LoopEvent::Terminate | LoopEvent::Key(None) => {
@@ -171,27 +174,27 @@ impl EventLoop {
                 }
                 LoopEvent::Server(Some(message)) => self.handle_all(message),
                 LoopEvent::Key(Some(event)) => {
-                    // The effect of a key is drawn at once.
+                    // Bypass the frame rate limit, so that a key press is drawn immediately.
                     drawn_at = None;
                     self.handle_terminal_event(event?);
                 }
                 LoopEvent::EditorClosed(text) => self.handle_editor_exit(text)?,
                 LoopEvent::Stop => self.suspend()?,
                 LoopEvent::Continue if self.keys.is_some() => {
-                    // Whoever stopped the process, the shell has used the terminal since.
+                    // However the process was stopped, the shell has used the terminal since, so set it up again.
                     self.terminal.release();
                     self.terminal.reclaim()?;
                 }
                 LoopEvent::Continue => {}
             }
             dirty = true;
-            if let Some(ended) = self.exit_reason.take() {
-                return Ok(ended);
+            if let Some(reason) = self.exit_reason.take() {
+                return Ok(reason);
             }
         }
     }
 
-    /// Processes a message, and those queued behind it.
+    /// Handles `first` and any messages queued behind it, up to the batch limit.
     fn handle_all(&mut self, first: Message) {
         self.handle(first);
         for _ in 1..BATCH_MAX {
@@ -220,7 +223,8 @@ impl EventLoop {
     }
 
     fn execute(&mut self, command: Command) {
-        let (client, ids) = (self.client.clone(), self.ids.clone());
+        let client = self.client.clone();
+        let ids = self.ids.clone();
         match command {
             Command::Quit => self.exit_reason = Some(ExitReason::Quit),
             Command::SwitchContext(name) => self.exit_reason = Some(ExitReason::SwitchContext(name)),
@@ -229,7 +233,7 @@ impl EventLoop {
                     self.show_message(format!("cannot suspend: {error}"), true);
                 }
             }
-            Command::Redraw => self.show_failure(|it| it.terminal.invalidate(), "cannot redraw"),
+            Command::Redraw => self.show_failure(|this| this.terminal.invalidate(), "cannot redraw"),
             Command::Reconnect => self.reconnect.notify_one(),
             Command::Timeline { number, id } => self.spawn(requests::timeline(client, number, id)),
             Command::Alerts { number, id } => self.spawn(requests::alerts(client, number, id)),
@@ -253,31 +257,32 @@ impl EventLoop {
             Command::LoadOnCallData { window, tries } => {
                 self.spawn(requests::load_oncall_data(client, ids, window, tries))
             }
-            Command::SendAction(act) => self.spawn(requests::send_action(client, ids, act)),
+            Command::SendAction(action) => self.spawn(requests::send_action(client, ids, action)),
             Command::EditNote { targets, about } => self.open_editor(targets, &about),
             Command::OpenBrowser(url) => self.spawn(editor::open_browser(url, client.clock().clone())),
             Command::Copy(text) => {
                 let encoded = base64::engine::general_purpose::STANDARD.encode(text);
-                self.show_failure(|it| it.terminal.copy(&encoded), "cannot copy");
+                self.show_failure(|this| this.terminal.copy(&encoded), "cannot copy");
             }
         }
     }
 
-    /// Runs work in the background and passes its message on. The model requests only a few things at a time, and each
-    /// has a timeout.
+    /// Runs `work` in the background and sends the resulting message to the loop. Tasks do not pile up, because the
+    /// model makes only a few requests at a time and each has a timeout.
     fn spawn(&mut self, work: impl Future<Output = Message> + Send + 'static) {
         while self.tasks.try_join_next().is_some() {}
-        let (sender, requests) = (self.sender.clone(), self.requests.clone());
+        let sender = self.sender.clone();
+        let requests = self.requests.clone();
         self.tasks.spawn(async move {
             // The semaphore is never closed.
             let _permit = requests.acquire().await;
-            // A closed receiver means that the UI has ended.
+            // A closed receiver means that the UI has exited.
             let _ = sender.send(work.await).await;
         });
     }
 
-    fn show_message(&mut self, text: String, bad: bool) {
-        self.handle(Message::Notice { text, is_error: bad });
+    fn show_message(&mut self, text: String, is_error: bool) {
+        self.handle(Message::Notice { text, is_error });
     }
 
     fn show_failure(&mut self, work: impl FnOnce(&mut Self) -> io::Result<()>, what: &str) {
@@ -297,7 +302,7 @@ impl EventLoop {
         self.terminal.draw(|frame| view::view(model, frame))
     }
 
-    /// Gives the terminal to the editor.
+    /// Hands the terminal over to the editor.
     fn open_editor(&mut self, targets: Vec<Target>, about: &str) {
         // Reading keys would steal them from the editor.
         self.keys = None;
@@ -319,19 +324,19 @@ impl EventLoop {
         Ok(())
     }
 
-    /// Stops the process, as the shell expects of Ctrl-Z, until the shell continues it.
+    /// Suspends the process until the shell resumes it, as Ctrl-Z normally does.
     fn suspend(&mut self) -> io::Result<()> {
         if self.keys.take().is_none() {
             return Ok(());
         }
         self.terminal.release();
-        // With the signal that cannot be caught; the process continues here.
+        // Use SIGSTOP because it cannot be caught. Execution continues here once the process is resumed.
         let stopped = rustix::process::kill_current_process_group(rustix::process::Signal::STOP);
         self.reclaim_terminal()?;
         Ok(stopped?)
     }
 
-    /// Takes the terminal back; its size may have changed.
+    /// Takes the terminal back and rereads its size, which may have changed.
     fn reclaim_terminal(&mut self) -> io::Result<()> {
         self.keys = Some(EventStream::new());
         self.terminal.reclaim()?;

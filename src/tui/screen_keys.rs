@@ -1,9 +1,9 @@
-//! Keys that have another meaning on one screen, for the footer, the help and the manual.
+//! Describes the screen-specific keys for the footer, the help and the manual.
 
 use super::keys::{Action, HelpLine, Keymap};
 use super::model::Screen;
 
-/// Keys with their own meaning on a screen.
+/// Keys that have a special meaning on one screen.
 #[derive(Debug)]
 pub(crate) struct ScreenKey {
     pub screen: Screen,
@@ -22,7 +22,7 @@ const fn on(
     ScreenKey { screen, actions, short, help }
 }
 
-/// All of them, in the order of the footer.
+/// All screen-specific keys, in footer order.
 pub(crate) const SCREEN_KEYS: &[ScreenKey] = &[
     on(Screen::Oncall, &[Action::Left, Action::Right], "scroll", "scroll back or forward in time; esc: now"),
     on(Screen::Oncall, &[Action::Expand, Action::Wider], "zoom", "zoom in or out"),
@@ -33,24 +33,24 @@ pub(crate) const SCREEN_KEYS: &[ScreenKey] = &[
     on(Screen::Me, &[Action::Open], "open", "open the incident, or accept the cover request"),
 ];
 
-/// The first key of each action, as `h l`.
+/// Returns the primary key of each action, separated by spaces, as in `h l`.
 pub(crate) fn first_keys(actions: &[Action], keymap: &Keymap) -> String {
     let keys = actions.iter().filter_map(|action| keymap.first(*action));
     keys.collect::<Vec<_>>().join(" ")
 }
 
-/// Keys and labels for the footer of a screen.
+/// Returns the screen-specific keys and labels for a screen's footer.
 pub(crate) fn footer(screen: Screen, keymap: &Keymap) -> Vec<(String, String)> {
-    let here = SCREEN_KEYS.iter().filter(|it| it.screen == screen);
-    let pairs = here.map(|own| (first_keys(own.actions, keymap), own.short.to_owned()));
+    let bindings = SCREEN_KEYS.iter().filter(|binding| binding.screen == screen);
+    let pairs = bindings.map(|binding| (first_keys(binding.actions, keymap), binding.short.to_owned()));
     pairs.filter(|(keys, _)| !keys.is_empty()).collect()
 }
 
 pub(crate) fn help(keymap: &Keymap) -> Vec<HelpLine> {
-    let line = |it: &ScreenKey| HelpLine {
-        keys: first_keys(it.actions, keymap),
+    let line = |binding: &ScreenKey| HelpLine {
+        keys: first_keys(binding.actions, keymap),
         name: "",
-        help: format!("{}: {}", it.screen.name(), it.help),
+        help: format!("{}: {}", binding.screen.name(), binding.help),
     };
     SCREEN_KEYS.iter().map(line).collect()
 }
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_shown_follows_the_keys() {
+    fn footer_and_help_list_screen_specific_keys() {
         let keymap = Keymap::default();
         assert_eq!(footer(Screen::Services, &keymap), [("enter".to_owned(), "incidents".to_owned())]);
         assert_eq!(footer(Screen::Oncall, &keymap)[1], ("+ -".to_owned(), "zoom".to_owned()));

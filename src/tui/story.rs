@@ -1,4 +1,4 @@
-//! Follows the story of `pd demo`: a file to which it adds lines.
+//! Tails the file to which `pd demo` appends its story, one line at a time.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,13 +14,13 @@ use super::text::clean;
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Sends the whole story whenever it has grown, until the receiver is closed.
-pub(super) async fn follow(path: PathBuf, clock: SharedClock, to: mpsc::Sender<Message>) {
-    let mut known = 0;
+pub(super) async fn follow(path: PathBuf, clock: SharedClock, messages: mpsc::Sender<Message>) {
+    let mut sent_count = 0;
     loop {
-        let told = read(&path).await;
-        if told.len() > known {
-            known = told.len();
-            if to.send(Message::Story(told)).await.is_err() {
+        let lines = read(&path).await;
+        if lines.len() > sent_count {
+            sent_count = lines.len();
+            if messages.send(Message::Story(lines)).await.is_err() {
                 return;
             }
         }
@@ -35,7 +35,7 @@ async fn read(path: &Path) -> Vec<StoryLine> {
     whole.lines().filter_map(parse_line).collect()
 }
 
-/// Parses a second, a tab, and a text.
+/// Parses a line of the form `SECOND<tab>TEXT`.
 fn parse_line(line: &str) -> Option<StoryLine> {
     let (second, text) = line.split_once('\t')?;
     Some(StoryLine { second: second.parse().ok()?, text: clean(text) })

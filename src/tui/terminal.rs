@@ -1,4 +1,4 @@
-//! Takes over the terminal, and restores it at the end, also after a panic.
+//! Takes over the terminal and restores it on exit, even after a panic.
 
 use std::io::{self, BufWriter, Stdout, Write as _};
 use std::sync::Once;
@@ -16,7 +16,7 @@ use ratatui::Frame;
 use ratatui::backend::CrosstermBackend;
 use ratatui::layout::Rect;
 
-/// The terminal in raw mode; restored when this is dropped.
+/// The terminal in raw mode. Dropping this value restores it.
 pub(super) struct Terminal {
     inner: ratatui::Terminal<CrosstermBackend<BufWriter<Stdout>>>,
     mouse: bool,
@@ -31,13 +31,13 @@ impl Terminal {
         Ok(Self { inner, mouse })
     }
 
-    /// Columns and rows.
+    /// Returns the size as `(columns, rows)`.
     pub(super) fn size(&self) -> io::Result<(u16, u16)> {
         let size = self.inner.size()?;
         Ok((size.width, size.height))
     }
 
-    /// Draws one frame, which the terminal shows at once.
+    /// Draws one frame as a synchronized update, so that the terminal never shows it half drawn.
     pub(super) fn draw(&mut self, view: impl FnOnce(&mut Frame<'_>)) -> io::Result<()> {
         queue!(self.inner.backend_mut(), BeginSynchronizedUpdate)?;
         let drawn = self.inner.draw(view).map(|_| ());
@@ -49,7 +49,8 @@ impl Terminal {
     /// Forces a complete redraw of the next frame.
     pub(super) fn invalidate(&mut self) -> io::Result<()> {
         let (width, height) = self.size()?;
-        // Not `clear`: it asks the terminal for the cursor's position, and the answer arrives among the keys.
+        // Avoid `clear`, which queries the cursor position. The terminal's response would be mixed in with key
+        // events.
         self.inner.resize(Rect::new(0, 0, width, height))
     }
 
@@ -63,7 +64,7 @@ impl Terminal {
         self.invalidate()
     }
 
-    /// Copies a text to the clipboard, through the terminal.
+    /// Copies Base64-encoded text to the clipboard with the OSC 52 escape sequence.
     pub(super) fn copy(&mut self, base64: &str) -> io::Result<()> {
         let backend = self.inner.backend_mut();
         write!(backend, "\x1b]52;c;{base64}\x07")?;
@@ -86,7 +87,7 @@ fn enter(mouse: bool) -> io::Result<()> {
     Ok(())
 }
 
-/// Ignores errors: there is nobody left to report them to.
+/// Restores the terminal. Errors are ignored, because there is nowhere left to report them.
 fn restore() {
     let _ = execute!(
         io::stdout(),
@@ -100,14 +101,14 @@ fn restore() {
     let _ = disable_raw_mode();
 }
 
-/// Restores the terminal before the message of a panic is printed.
+/// Installs a hook that restores the terminal before a panic message is printed.
 fn restore_on_panic() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        let before = std::panic::take_hook();
+        let previous_hook = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
             restore();
-            before(info);
+            previous_hook(info);
         }));
     });
 }

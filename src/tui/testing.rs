@@ -1,4 +1,5 @@
-//! Typed keys and rows of the screen, for tests here and of the command line's prompts.
+//! Test helpers for simulating key presses and reading screen rows. The tests for the command-line prompts also use
+//! them.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
@@ -12,7 +13,7 @@ pub fn row(buffer: &Buffer, y: u16) -> String {
     cells(buffer, y).map(Cell::symbol).collect::<String>().trim_end().to_owned()
 }
 
-/// The events of keys: letters, and names in `<…>`.
+/// Parses a key script into events. Each character is one key press, and named keys are written as `<name>`.
 pub fn script(keys: &str) -> Vec<KeyEvent> {
     let mut rest = keys;
     let mut events = Vec::new();

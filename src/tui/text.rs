@@ -1,4 +1,4 @@
-//! Text for the terminal: removes control characters from foreign text, and fits it into columns.
+//! Prepares text for the terminal by removing control characters from untrusted text and fitting it to a width.
 
 use std::time::Duration;
 
@@ -8,41 +8,43 @@ use ratatui::style::Style;
 use ratatui::text::Span;
 use strum::VariantArray;
 
-/// `text` on one line, with replacement characters for control characters.
+/// Returns `text` on a single line, with control characters replaced by U+FFFD.
 pub fn clean(text: &str) -> String {
-    let shown = |c| match c {
+    let sanitize = |c| match c {
         '\n' | '\r' | '\t' => ' ',
         c if is_control(c) => '\u{fffd}',
         c => c,
     };
-    text.chars().map(shown).collect()
+    text.chars().map(sanitize).collect()
 }
 
-/// The same for a text of several lines, which are kept.
+/// Like `clean`, but preserves line breaks.
 pub(crate) fn clean_lines(text: &str) -> String {
     let text = text.replace("\r\n", "\n").replace('\r', "\n").replace('\t', "    ");
     text.trim_end().split('\n').map(clean).collect::<Vec<_>>().join("\n")
 }
 
-/// Number of columns that `text` takes.
+/// Returns the display width of `text` in columns.
 pub fn width(text: &str) -> usize {
     if text.is_ascii() { text.len() } else { Span::raw(text).width() }
 }
 
-/// The longest prefix of `text` that fits into `columns`, and its width; wide and combining characters are not split.
+/// Returns the longest prefix of `text` that fits in `columns`, along with its width. Wide and combining characters
+/// are never split.
 fn fitting_prefix(text: &str, columns: usize) -> (&str, usize) {
     if text.is_ascii() {
         let end = text.len().min(columns);
         return (&text[..end], end);
     }
     let span = Span::raw(text);
-    let (mut end, mut taken) = (0, 0);
+    let mut end = 0;
+    let mut taken = 0;
     for grapheme in span.styled_graphemes(Style::new()) {
-        let wide = width_of(grapheme.symbol);
-        if taken + wide > columns {
+        let grapheme_width = width_of(grapheme.symbol);
+        if taken + grapheme_width > columns {
             break;
         }
-        taken += wide;
+        taken += grapheme_width;
         end += grapheme.symbol.len();
     }
     // The iterator skips invisible characters, so the byte count may be too small.
@@ -56,7 +58,7 @@ fn width_of(symbol: &str) -> usize {
     Span::raw(symbol).width()
 }
 
-/// `text` in at most `columns`, shortened with `…`.
+/// Truncates `text` to at most `columns`, ending it with `…` if it was too long.
 pub fn cut(text: &str, columns: usize) -> String {
     if width(text) <= columns {
         return text.to_owned();
@@ -68,21 +70,21 @@ pub fn cut(text: &str, columns: usize) -> String {
     format!("{}…", kept.trim_end())
 }
 
-/// `text` in exactly `columns`, left-aligned.
+/// Pads or truncates `text` to exactly `columns`, left-aligned.
 pub fn fit(text: &str, columns: usize) -> String {
     let mut fitted = cut(text, columns);
     fitted.extend(std::iter::repeat_n(' ', columns.saturating_sub(width(&fitted))));
     fitted
 }
 
-/// `text` in exactly `columns`, right-aligned.
+/// Pads or truncates `text` to exactly `columns`, right-aligned.
 pub(crate) fn fit_right(text: &str, columns: usize) -> String {
     let fitted = cut(text, columns);
     let gap = columns.saturating_sub(width(&fitted));
     " ".repeat(gap) + &fitted
 }
 
-/// `text` in lines of at most `columns`, broken at spaces if possible.
+/// Wraps `text` into lines of at most `columns`, breaking at spaces where possible.
 pub fn wrap(text: &str, columns: usize) -> Vec<String> {
     let columns = columns.max(1);
     let mut lines = vec![String::new()];
@@ -96,7 +98,7 @@ pub fn wrap(text: &str, columns: usize) -> Vec<String> {
         }
         while width(rest) > columns {
             let (kept, _) = fitting_prefix(rest, columns);
-            // A character that is wider than the line is put on it all the same.
+            // A character that is wider than the whole line is placed on it anyway.
             let kept =
                 if kept.is_empty() { &rest[..rest.chars().next().map_or(0, char::len_utf8)] } else { kept };
             if let Some(last) = lines.last_mut() {
@@ -117,24 +119,24 @@ pub fn wrap(text: &str, columns: usize) -> Vec<String> {
     lines
 }
 
-/// Wraps a text of several lines; continued lines keep the indentation of their first.
+/// Wraps multiline text. Continuation lines keep the indentation of the line they continue.
 pub fn paragraphs(text: &str, columns: usize) -> Vec<String> {
     let mut lines = Vec::new();
     for line in text.split('\n') {
         let words = line.trim_start_matches(' ');
         let indent = " ".repeat((line.len() - words.len()).min(columns / 2));
         let wrapped = wrap(words, columns.saturating_sub(indent.len()));
-        lines.extend(wrapped.into_iter().map(|it| format!("{indent}{it}")));
+        lines.extend(wrapped.into_iter().map(|wrapped_line| format!("{indent}{wrapped_line}")));
     }
     lines
 }
 
-/// Age in one unit: `45s`, `12m`, `3h`, `9d`.
+/// Formats the time since `at` in a single unit: `45s`, `12m`, `3h`, `9d`.
 pub(crate) fn age(now: Timestamp, at: Timestamp) -> String {
     span(now.since(at).as_secs())
 }
 
-/// A duration in its largest whole unit.
+/// Formats a duration in its largest whole unit.
 pub fn span(seconds: u64) -> String {
     match seconds {
         0..60 => format!("{seconds}s"),
@@ -144,7 +146,7 @@ pub fn span(seconds: u64) -> String {
     }
 }
 
-/// A duration in its largest unit, or in tenths of a second if it is short: `0.3s`, `12s`, `5m`.
+/// Formats a duration in its largest unit, with tenths of a second if it is short: `0.3s`, `12s`, `5m`.
 pub(crate) fn fine_span(seconds: f64) -> String {
     match seconds {
         short if short < 10.0 => format!("{short:.1}s"),
@@ -154,17 +156,20 @@ pub(crate) fn fine_span(seconds: f64) -> String {
     }
 }
 
-/// A duration in all its units, down to minutes: `8h`, `1d 12h`.
+/// Formats a duration in days, hours and minutes: `8h`, `1d 12h`.
 pub(crate) fn full_span(duration: Duration) -> String {
     let minutes = duration.as_secs() / 60;
     let parts = [(minutes / 1440, "d"), (minutes / 60 % 24, "h"), (minutes % 60, "m")];
-    let said: Vec<_> = parts.iter().filter(|(n, _)| *n > 0).map(|(n, unit)| format!("{n}{unit}")).collect();
-    if said.is_empty() { "0m".to_owned() } else { said.join(" ") }
+    let formatted: Vec<_> =
+        parts.iter().filter(|(n, _)| *n > 0).map(|(n, unit)| format!("{n}{unit}")).collect();
+    if formatted.is_empty() { "0m".to_owned() } else { formatted.join(" ") }
 }
 
-/// A duration like on a stopwatch: `00:42`, `1:02:03`.
+/// Formats a duration like a stopwatch: `00:42`, `1:02:03`.
 pub(crate) fn stopwatch(seconds: u64) -> String {
-    let (hours, minutes, seconds) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
+    let hours = seconds / 3600;
+    let minutes = seconds / 60 % 60;
+    let seconds = seconds % 60;
     if hours > 0 {
         format!("{hours}:{minutes:02}:{seconds:02}")
     } else {
@@ -172,14 +177,14 @@ pub(crate) fn stopwatch(seconds: u64) -> String {
     }
 }
 
-/// `1 incident`, `2 incidents`.
+/// Formats a count with its noun: `1 incident`, `2 incidents`.
 pub fn count(number: usize, noun: &str) -> String {
     if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
 }
 
-/// The names of all variants: `default, light`.
+/// Returns the names of all variants of `T`, separated by commas: `default, light`.
 pub(crate) fn variants<T: VariantArray + Copy + Into<&'static str>>() -> String {
-    T::VARIANTS.iter().map(|it| (*it).into()).collect::<Vec<&str>>().join(", ")
+    T::VARIANTS.iter().map(|variant| (*variant).into()).collect::<Vec<&str>>().join(", ")
 }
 
 #[cfg(test)]
@@ -187,7 +192,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_steers_the_terminal() {
+    fn clean_replaces_control_characters_but_keeps_joiners() {
         assert_eq!(
             clean("a\x1b[31mb\nc\u{202e}d\u{200b}e\x07"),
             "a\u{fffd}[31mb c\u{fffd}d\u{fffd}e\u{fffd}"
@@ -216,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn wraps_words_and_breaks_what_is_longer() {
+    fn wrap_breaks_at_spaces_and_splits_long_words() {
         assert_eq!(wrap("one two three", 7), ["one two", "three"]);
         assert_eq!(wrap("abcdefgh ij", 3), ["abc", "def", "gh", "ij"]);
         assert_eq!(wrap("漢字漢", 4), ["漢字", "漢"]);
@@ -228,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn says_spans_shortly() {
+    fn durations_are_formatted_compactly() {
         assert_eq!((span(59), span(60), span(7199)), ("59s".into(), "1m".into(), "1h".into()));
         assert_eq!((fine_span(0.31), fine_span(90.0)), ("0.3s".into(), "1m".into()));
         let full = |hours: u64| full_span(Duration::from_secs(hours * 3600));

@@ -1,4 +1,4 @@
-//! Four themes, with a style for each role. No meaning depends on colour alone.
+//! The four themes, each with a style for every role. No information is conveyed by color alone.
 
 use ratatui::style::{Color, Modifier, Style};
 use strum::{IntoStaticStr, VariantArray};
@@ -27,17 +27,17 @@ impl ThemeName {
     }
 
     /// # Errors
-    /// The names of all themes.
+    /// Returns an error that lists the available themes if `text` is not one of them.
     pub fn parse(text: &str) -> Result<Self, String> {
         let known = Self::ALL.iter().copied().find(|name| name.as_str() == text);
         known.ok_or_else(|| format!("expected {}", variants::<Self>()))
     }
 }
 
-/// A colour that identifies a context, such as red for production.
+/// Parses the accent color that identifies a context, such as red for production.
 ///
 /// # Errors
-/// What is expected.
+/// Returns a description of the expected format if `text` is not a color.
 pub fn accent(text: &str) -> Result<Color, String> {
     text.parse().map_err(|_| "expected a color, such as \"red\" or \"#ff8800\"".to_owned())
 }
@@ -49,14 +49,14 @@ pub struct Theme {
     pub plain: Style,
     /// Less important text.
     pub faint: Style,
-    /// Headings of columns and panes.
+    /// Column and pane headings.
     pub title: Style,
     /// Lines between panes.
     pub rule: Style,
-    /// The name of the context.
+    /// The badge that shows the context name.
     pub badge: Style,
     pub key: Style,
-    /// The row under the cursor, over the row's own style.
+    /// The row under the cursor. Applied on top of the row's own style.
     pub cursor: Style,
     /// The row under the cursor while another pane has the focus.
     pub cursor_unfocused: Style,
@@ -73,7 +73,7 @@ pub struct Theme {
     pub banner: Style,
     pub good: Style,
     pub bad: Style,
-    /// Over everything that may be out of date.
+    /// Applied on top of any content that may be out of date.
     pub stale: Style,
     pub popup: Style,
 }
@@ -88,7 +88,7 @@ impl Theme {
         }
     }
 
-    /// With the context's own colour, unless the theme has no colours.
+    /// Applies the context's accent color to the badge, unless the theme is monochrome.
     pub fn with_accent(self, accent: Option<Color>) -> Self {
         match accent {
             Some(color) if self.name != ThemeName::Mono => Self {
@@ -179,7 +179,8 @@ fn light() -> Theme {
 }
 
 fn color_blind() -> Theme {
-    let (orange, blue) = (Color::Indexed(208), Color::Indexed(75));
+    let orange = Color::Indexed(208);
+    let blue = Color::Indexed(75);
     Theme {
         name: ThemeName::ColourBlind,
         triggered: fg(orange).add_modifier(Modifier::BOLD),
@@ -201,7 +202,8 @@ fn color_blind() -> Theme {
 }
 
 fn mono() -> Theme {
-    let (plain, bold) = (Style::new(), Style::new().add_modifier(Modifier::BOLD));
+    let plain = Style::new();
+    let bold = Style::new().add_modifier(Modifier::BOLD);
     let dim = Style::new().add_modifier(Modifier::DIM);
     let reversed = Style::new().add_modifier(Modifier::REVERSED);
     Theme {
@@ -242,7 +244,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn themes_have_names() {
+    fn theme_names_and_accent_colors_are_parsed() {
         for &name in ThemeName::ALL {
             assert_eq!(ThemeName::parse(name.as_str()), Ok(name));
             assert_eq!(Theme::of(name).name, name);
@@ -252,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn mono_has_no_colour() {
+    fn mono_theme_has_no_color() {
         let theme = Theme::of(ThemeName::Mono).with_accent(Some(Color::Red));
         let text = format!("{theme:?}");
         assert!(!text.contains("fg(") && !text.contains("bg("), "{text}");

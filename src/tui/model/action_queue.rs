@@ -1,4 +1,4 @@
-//! Actions that the server has not confirmed yet: a queue that is sent one by one, in order.
+//! The queue of actions that the server has not confirmed yet. They are sent one at a time, in order.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -17,7 +17,7 @@ pub(crate) const TARGETS_MAX: usize = 250;
 /// Maximum length of the queue.
 pub(crate) const QUEUED_ACTIONS_MAX: usize = 100;
 
-/// A change on the server.
+/// A change to request from the server.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Operation {
     Acknowledge,
@@ -25,10 +25,10 @@ pub enum Operation {
     Escalate,
     AssignUsers(Vec<Reference>),
     AssignPolicy(Reference),
-    /// Seconds.
+    /// Snooze for this many seconds.
     Snooze(u64),
     Note(String),
-    /// Into this incident.
+    /// Merge the targets into this incident.
     Merge(Target),
     Undo,
     SetPriority(Option<Reference>),
@@ -42,7 +42,7 @@ pub enum Operation {
         /// The IDs of the users whom the server will not page again.
         already_asked: Vec<String>,
     },
-    /// To a responder request.
+    /// Reply to a responder request.
     Reply {
         joins: bool,
     },
@@ -60,7 +60,7 @@ pub enum Operation {
         note: String,
     },
     AcceptCover(Reference),
-    /// An empty text removes the note.
+    /// Set the handoff note, or remove it if `text` is empty.
     SetHandoffNote {
         schedule: Reference,
         text: String,
@@ -68,36 +68,38 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// `snooze #12 for 1h`
+    /// Describes the operation, as in `snooze #12 for 1h`.
     pub fn description(&self, targets: &[Target]) -> String {
-        let of = describe_targets(targets);
+        let subject = describe_targets(targets);
         match self {
-            Self::Acknowledge => format!("acknowledge {of}"),
-            Self::Resolve => format!("resolve {of}"),
+            Self::Acknowledge => format!("acknowledge {subject}"),
+            Self::Resolve => format!("resolve {subject}"),
             Self::Escalate => match targets {
-                [one] => format!("escalate {of} to level {}", one.level.saturating_add(1)),
-                _ => format!("escalate {of} to the next level"),
+                [one] => format!("escalate {subject} to level {}", one.level.saturating_add(1)),
+                _ => format!("escalate {subject} to the next level"),
             },
             Self::AssignUsers(users) => {
-                format!("assign {of} to {}", names(users))
+                format!("assign {subject} to {}", names(users))
             }
-            Self::AssignPolicy(policy) => format!("assign {of} to {}", policy.name),
-            Self::Snooze(seconds) => format!("snooze {of} for {}", span(*seconds)),
-            Self::Note(_) => format!("add a note to {of}"),
-            Self::Merge(into) => format!("merge {of} into #{}", into.number),
+            Self::AssignPolicy(policy) => format!("assign {subject} to {}", policy.name),
+            Self::Snooze(seconds) => format!("snooze {subject} for {}", span(*seconds)),
+            Self::Note(_) => format!("add a note to {subject}"),
+            Self::Merge(into) => format!("merge {subject} into #{}", into.number),
             Self::Undo => "undo the last action".to_owned(),
-            Self::SetPriority(Some(priority)) => format!("set the priority of {of} to {}", priority.name),
-            Self::SetPriority(None) => format!("remove the priority of {of}"),
-            Self::SetLead(Some(lead)) => format!("make {} the lead of {of}", lead.name),
-            Self::SetLead(None) => format!("remove the lead of {of}"),
-            Self::SetBridge(_) => format!("change the bridge of {of}"),
-            Self::Rename(_) => format!("rename {of}"),
-            Self::StatusUpdate(_) => format!("post a status update on {of}"),
-            Self::RequestResponders { responders, .. } => {
-                format!("ask {} to help with {of}", choice_names(responders))
+            Self::SetPriority(Some(priority)) => {
+                format!("set the priority of {subject} to {}", priority.name)
             }
-            Self::Reply { joins: true } => format!("join {of}"),
-            Self::Reply { joins: false } => format!("decline to help with {of}"),
+            Self::SetPriority(None) => format!("remove the priority of {subject}"),
+            Self::SetLead(Some(lead)) => format!("make {} the lead of {subject}", lead.name),
+            Self::SetLead(None) => format!("remove the lead of {subject}"),
+            Self::SetBridge(_) => format!("change the bridge of {subject}"),
+            Self::Rename(_) => format!("rename {subject}"),
+            Self::StatusUpdate(_) => format!("post a status update on {subject}"),
+            Self::RequestResponders { responders, .. } => {
+                format!("ask {} to help with {subject}", choice_names(responders))
+            }
+            Self::Reply { joins: true } => format!("join {subject}"),
+            Self::Reply { joins: false } => format!("decline to help with {subject}"),
             Self::Page { target, .. } => format!("page {}", target.reference.name),
             Self::Override { schedule, seconds, .. } => {
                 format!("take over {} for {}", schedule.name, span(*seconds))
@@ -111,14 +113,14 @@ impl Operation {
         }
     }
 
-    /// `acknowledge 17 incidents, including P1 #4?`
+    /// Returns the confirmation prompt, as in `acknowledge 17 incidents, including P1 #4?`.
     pub(crate) fn question(&self, targets: &[Target]) -> String {
         let p1s = targets.iter().filter(|target| target.is_p1 && targets.len() > 1);
         let p1s: Vec<u64> = p1s.map(|target| target.number).collect();
         format!("{}{}?", self.description(targets), including_p1(&p1s))
     }
 
-    /// Whether the server can undo it.
+    /// Whether the server can undo this operation.
     pub(crate) fn can_be_undone(&self) -> bool {
         matches!(
             self,
@@ -133,7 +135,7 @@ impl Operation {
     }
 }
 
-/// An incident to change. An escalation goes to the level after this one.
+/// An incident that an action applies to. Escalating it moves it to the level after `level`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Target {
     pub number: u64,
@@ -153,7 +155,7 @@ impl Target {
     }
 }
 
-/// `#12`, `#12, #13`, `5 incidents`
+/// Names up to three incidents and counts any more than that: `#12`, `#12, #13`, `5 incidents`.
 pub(crate) fn describe_targets(targets: &[Target]) -> String {
     describe_numbers(targets.iter().map(|target| target.number))
 }
@@ -165,23 +167,23 @@ pub(crate) fn describe_numbers(numbers: impl ExactSizeIterator<Item = u64>) -> S
     }
 }
 
-/// An action in the queue: one request.
+/// A queued action, which is sent as a single request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct QueuedAction {
     pub ticket: u64,
-    /// The first ticket of the action, which may be split into several requests.
+    /// The ticket of the first request in this action, which may have been split into several requests.
     pub batch: u64,
     pub action: Operation,
-    /// At most `TARGETS_MAX`.
+    /// Holds at most `TARGETS_MAX` incidents.
     pub targets: Vec<Target>,
     /// Idempotency key.
     pub key: String,
     pub requested_at: Timestamp,
-    /// How often sending failed because the server was unreachable.
+    /// Number of attempts that failed because the server was unreachable.
     pub tries: u32,
 }
 
-/// The queue. Its first action is being sent if `sent`; the others wait.
+/// The queue of unconfirmed actions. If `sent` is true, the first action is in flight and the others are waiting.
 #[derive(Clone, Debug)]
 pub struct ActionQueue {
     key_prefix: String,
@@ -190,7 +192,8 @@ pub struct ActionQueue {
     pub sent: bool,
     /// Earliest time of the next attempt.
     pub not_before: Option<Timestamp>,
-    /// The results so far of an action that was split, which is reported as a whole.
+    /// The results collected so far for an action that was split into several requests, so that it can be reported
+    /// as a whole.
     pub partial: Option<PartialResult>,
 }
 
@@ -202,9 +205,9 @@ pub struct PartialResult {
 }
 
 impl ActionQueue {
-    pub fn new(seed: &str) -> Self {
+    pub fn new(key_prefix: &str) -> Self {
         Self {
-            key_prefix: seed.to_owned(),
+            key_prefix: key_prefix.to_owned(),
             last_ticket: 0,
             queue: VecDeque::new(),
             sent: false,
@@ -213,7 +216,7 @@ impl ActionQueue {
         }
     }
 
-    /// Appends an action, split into as many requests as necessary; `false`: the queue is full.
+    /// Appends an action, split into as many requests as necessary. Returns `false` if the queue is full.
     pub fn add(&mut self, operation: &Operation, targets: &[Target], now: Timestamp) -> bool {
         let chunks: Vec<&[Target]> =
             if targets.is_empty() { vec![&[]] } else { targets.chunks(TARGETS_MAX).collect() };
@@ -236,30 +239,30 @@ impl ActionQueue {
         true
     }
 
-    /// The action to send now; it counts as sent from then on.
+    /// Returns the next action if it can be sent now, and marks it as in flight.
     pub(crate) fn next_to_send(&mut self, now: Timestamp) -> Option<QueuedAction> {
         if self.sent || self.not_before.is_some_and(|at| now < at) {
             return None;
         }
-        let act = self.queue.front()?.clone();
+        let queued = self.queue.front()?.clone();
         self.sent = true;
         self.not_before = None;
-        Some(act)
+        Some(queued)
     }
 
-    /// Removes the action with this ticket, which was answered.
+    /// Removes and returns the action with this ticket once the server has responded to it.
     pub fn complete(&mut self, ticket: u64) -> Option<QueuedAction> {
-        if self.queue.front().is_none_or(|act| act.ticket != ticket) {
+        if self.queue.front().is_none_or(|queued| queued.ticket != ticket) {
             return None;
         }
         self.sent = false;
         self.queue.pop_front()
     }
 
-    /// Keeps the action with this ticket, which could not be sent, for another attempt.
+    /// Schedules another attempt for the action with this ticket after it could not be sent.
     pub(crate) fn retry_later(&mut self, ticket: u64, now: Timestamp, pause: Duration) {
-        if let Some(act) = self.queue.front_mut().filter(|act| act.ticket == ticket) {
-            act.tries = act.tries.saturating_add(1);
+        if let Some(queued) = self.queue.front_mut().filter(|queued| queued.ticket == ticket) {
+            queued.tries = queued.tries.saturating_add(1);
             self.sent = false;
             self.not_before = Some(now.plus(pause));
         }
@@ -267,7 +270,7 @@ impl ActionQueue {
 
     /// Removes and returns the last action, if it was never sent.
     pub(crate) fn cancel_last(&mut self) -> Option<QueuedAction> {
-        let never_sent = |act: &QueuedAction| act.tries == 0;
+        let never_sent = |queued: &QueuedAction| queued.tries == 0;
         let first_is_sent = usize::from(self.sent);
         if self.queue.len() > first_is_sent && self.queue.back().is_some_and(never_sent) {
             self.queue.pop_back()
@@ -276,8 +279,8 @@ impl ActionQueue {
         }
     }
 
-    /// The latest unconfirmed action on an incident.
+    /// Returns the latest unconfirmed action on an incident.
     pub(crate) fn latest_for(&self, number: u64) -> Option<&QueuedAction> {
-        self.queue.iter().rev().find(|act| act.targets.iter().any(|target| target.number == number))
+        self.queue.iter().rev().find(|queued| queued.targets.iter().any(|target| target.number == number))
     }
 }

@@ -4,12 +4,12 @@ use pd_base::time::Timestamp;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ConnectionState {
-    /// The first data have not arrived.
+    /// No data has arrived yet.
     Connecting { since: Timestamp },
-    /// The data are current.
+    /// The data is up to date.
     Live,
     /// The server is unreachable.
     Offline { since: Timestamp, retry_at: Timestamp, reason: String },
-    /// The server rejected the token: retrying is useless.
+    /// The server rejected the token, so retrying is pointless.
     TokenRejected { reason: String },
 }

@@ -1,4 +1,4 @@
-//! Data from the server: bounded, and without control characters.
+//! Data received from the server, limited in size and stripped of control characters.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -14,15 +14,15 @@ use super::read::{Reference, non_empty, time};
 use super::service_counts::ServiceCounts;
 use crate::text::{clean, clean_lines};
 
-/// Maximum number of known incidents; the oldest are dropped.
+/// Maximum number of incidents kept in memory. The oldest are dropped first.
 pub(crate) const INCIDENTS_MAX: usize = 50_000;
-/// Maximum number of known resolved incidents.
+/// Maximum number of resolved incidents kept in memory.
 pub(crate) const RESOLVED_MAX: usize = 500;
-/// Maximum number of log entries of all incidents.
+/// Maximum number of log entries kept across all incidents.
 pub(crate) const LOG_MAX: usize = 1000;
-/// Maximum number of services, and of users on call.
+/// Maximum length of the service list and of the on-call list.
 pub(crate) const LISTED_MAX: usize = 2000;
-/// Minutes for which the number of events is shown.
+/// Number of minutes covered by the event rate chart.
 pub(crate) const MINUTES: usize = 60;
 
 #[derive(Clone, Debug, Default)]
@@ -31,27 +31,28 @@ pub struct Data {
     pub hello: Option<Hello>,
     /// When data last arrived.
     pub as_of: Option<Timestamp>,
-    /// By number.
+    /// Incidents keyed by number.
     pub incidents: BTreeMap<u64, Incident>,
     pub counts: Counts,
     /// Open incidents by service.
     pub service_counts: ServiceCounts,
-    /// Resolved incidents, in the order in which that became known.
+    /// The numbers of the resolved incidents, in the order in which the UI learned that they were resolved.
     pub resolved: VecDeque<u64>,
-    /// Whether the recently resolved incidents are to be requested from the server.
+    /// Whether the recently resolved incidents need to be fetched from the server.
     pub wants_resolved: bool,
     /// Open incidents with a responder request that the user has not replied to.
     pub requests: BTreeSet<u64>,
     pub oncalls: Vec<OnCallEntry>,
     pub services: Vec<Service>,
     pub status: Option<Status>,
-    /// Events received in each of the last minutes, the newest last.
+    /// Number of events received in each recent minute, oldest first.
     pub traffic: Vec<u64>,
-    /// The newest last.
+    /// Recent log entries, oldest first.
     pub log: VecDeque<LogLine>,
-    /// Whether the first complete transfer is done.
+    /// Whether the first full sync has completed.
     pub synced: bool,
-    /// Incidents sent again since the stream restarted; `None`: no complete transfer is running.
+    /// The incidents that the server has resent since the stream restarted, or `None` if no full sync is in
+    /// progress.
     pub seen_since_restart: Option<BTreeSet<u64>>,
 }
 
@@ -59,30 +60,31 @@ pub struct Data {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Counts {
     pub triggered: usize,
-    /// Including snoozed ones.
+    /// Includes snoozed incidents.
     pub acknowledged: usize,
     pub held: usize,
-    /// Of any of these statuses.
+    /// Number of open P1 incidents, in any status.
     pub p1: usize,
-    /// Of the triggered ones.
+    /// Number of triggered incidents that have reached no one.
     pub unreached: usize,
 }
 
-/// A user is on call at a level of a policy.
+/// A user who is on call at one level of an escalation policy.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct OnCallEntry {
     pub policy: Reference,
     pub level: u64,
     pub schedule: Option<Reference>,
     pub user: Reference,
-    /// `None`: unlimited.
+    /// The start of the shift, or `None` if it is unbounded.
     pub start: Option<Timestamp>,
+    /// The end of the shift, or `None` if it is unbounded.
     pub end: Option<Timestamp>,
 }
 
 impl OnCallEntry {
     pub fn read_all(oncalls: &[Oncall]) -> Vec<Self> {
-        let one = |oncall: &Oncall| Self {
+        let read_one = |oncall: &Oncall| Self {
             policy: Reference::of(&oncall.escalation_policy),
             level: oncall.escalation_level.max(1).into(),
             schedule: oncall.schedule.as_deref().map(Reference::of),
@@ -90,7 +92,7 @@ impl OnCallEntry {
             start: time(oncall.start.as_deref()),
             end: time(oncall.end.as_deref()),
         };
-        let mut all: Vec<_> = oncalls.iter().take(LISTED_MAX).map(one).collect();
+        let mut all: Vec<_> = oncalls.iter().take(LISTED_MAX).map(read_one).collect();
         all.sort_by(|a, b| {
             (&a.policy.name, a.level, &a.user.name).cmp(&(&b.policy.name, b.level, &b.user.name))
         });
@@ -111,7 +113,7 @@ pub struct Service {
 
 impl Service {
     pub fn read_all(services: &[service::Service]) -> Vec<Self> {
-        let one = |service: &service::Service| {
+        let read_one = |service: &service::Service| {
             let Reference { id, name } = Reference::named(&service.head, &service.name);
             Self {
                 id,
@@ -122,7 +124,7 @@ impl Service {
                 last_incident_at: time(service.last_incident_timestamp.as_deref()),
             }
         };
-        let mut all: Vec<_> = services.iter().take(LISTED_MAX).map(one).collect();
+        let mut all: Vec<_> = services.iter().take(LISTED_MAX).map(read_one).collect();
         all.sort_by(|a, b| a.name.cmp(&b.name));
         all
     }
@@ -135,7 +137,7 @@ pub struct LogLine {
     pub at: Timestamp,
     /// `trigger`, `notify`, `acknowledge`, …
     pub kind: String,
-    /// A sentence.
+    /// A one-sentence description of the entry.
     pub summary: String,
     pub agent: Reference,
     pub note: Option<String>,
@@ -143,14 +145,14 @@ pub struct LogLine {
     pub number: Option<u64>,
     pub incident: Reference,
     pub service: Reference,
-    /// The result of a message.
+    /// The delivery result, if the entry is about a notification.
     pub notification: Option<Notification>,
-    /// Number of identical entries that this one stands for, and the time of the last.
+    /// The number of identical entries that this one represents, and the time of the last one.
     pub repeats: Option<(u64, Option<Timestamp>)>,
     pub mentioned_times: Vec<String>,
 }
 
-/// The result of a message.
+/// The delivery result of a notification.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Notification {
     /// `email`, `webhook`, …
@@ -162,7 +164,7 @@ pub struct Notification {
 }
 
 impl LogLine {
-    /// `None` without an id and a time.
+    /// Converts an API log entry. Returns `None` if it lacks an ID or a valid timestamp.
     pub fn read(entry: &LogEntry) -> Option<Self> {
         let incident = Reference::of(&entry.incident);
         let number = entry.incident.object().map(|incident| incident.incident_number);
@@ -176,10 +178,10 @@ impl LogLine {
             number: number.filter(|number| *number > 0).or_else(|| number_in_summary(&incident.name)),
             incident,
             service: Reference::of(&entry.service),
-            notification: entry.channel.notification.as_ref().map(|sent| Notification {
-                kind: clean(&sent.kind),
-                status: clean(&sent.status),
-                detail: non_empty(sent.cancel_reason.as_deref().or(sent.detail.as_deref())),
+            notification: entry.channel.notification.as_ref().map(|notification| Notification {
+                kind: clean(&notification.kind),
+                status: clean(&notification.status),
+                detail: non_empty(notification.cancel_reason.as_deref().or(notification.detail.as_deref())),
                 user: entry.user.as_ref().map(Reference::of).unwrap_or_default(),
             }),
             mentioned_times: entry.mentioned_times.clone(),
@@ -190,37 +192,37 @@ impl LogLine {
         })
     }
 
-    /// The sentence, with the note and the number of repetitions.
+    /// Returns the summary, followed by the note and the repeat count.
     pub fn text(&self) -> String {
-        let mut words =
+        let mut text =
             if self.summary.is_empty() { self.kind.replace('_', " ") } else { self.summary.clone() };
-        if let Some(note) = self.note.as_deref().map(clean).filter(|note| !words.contains(note.as_str())) {
-            words = format!("{words}: {note}");
+        if let Some(note) = self.note.as_deref().map(clean).filter(|note| !text.contains(note.as_str())) {
+            text = format!("{text}: {note}");
         }
         if let Some((count, _)) = self.repeats {
-            words = format!("{words} ({count} times)");
+            text = format!("{text} ({count} times)");
         }
-        words
+        text
     }
 
-    /// The same, with the line breaks of the note.
+    /// Like `text`, but preserves the line breaks in the note.
     pub fn full_text(&self) -> String {
-        let words = self.text();
+        let text = self.text();
         let note = self.note.as_deref().filter(|note| note.contains('\n'));
-        match note.and_then(|note| Some((words.strip_suffix(clean(note).as_str())?, note))) {
+        match note.and_then(|note| Some((text.strip_suffix(clean(note).as_str())?, note))) {
             Some((before, note)) => format!("{}\n{note}", before.trim_end()),
-            None => words,
+            None => text,
         }
     }
 }
 
-/// The number in a summary such as `[#12] disk full`.
+/// Extracts the incident number from a summary such as `[#12] disk full`.
 fn number_in_summary(summary: &str) -> Option<u64> {
     summary.strip_prefix("[#")?.split(']').next()?.parse().ok()
 }
 
 impl Data {
-    /// The id of the current user.
+    /// Returns the current user's ID.
     pub fn me(&self) -> Option<&str> {
         self.hello.as_ref()?.user_id()
     }
@@ -230,12 +232,12 @@ impl Data {
         self.incidents.get(self.requests.first()?)
     }
 
-    /// Adds an incident to the counts, or removes it if `by` is negative.
-    pub fn count(&mut self, incident: &Incident, by: isize) {
+    /// Adds an incident to the counts, or removes it if `delta` is negative.
+    pub fn count(&mut self, incident: &Incident, delta: isize) {
         use super::incident::Status;
-        self.service_counts.count(incident, by);
+        self.service_counts.count(incident, delta);
         let is_requested = incident.responder(self.me()).is_some_and(Responder::is_pending);
-        if by > 0 && is_requested && incident.status.is_open() {
+        if delta > 0 && is_requested && incident.status.is_open() {
             self.requests.insert(incident.number);
         } else {
             self.requests.remove(&incident.number);
@@ -246,12 +248,12 @@ impl Data {
             Status::Held => &mut self.counts.held,
             Status::Resolved => return,
         };
-        *counter = counter.saturating_add_signed(by);
+        *counter = counter.saturating_add_signed(delta);
         if incident.is_unreached {
-            self.counts.unreached = self.counts.unreached.saturating_add_signed(by);
+            self.counts.unreached = self.counts.unreached.saturating_add_signed(delta);
         }
         if incident.is_p1() {
-            self.counts.p1 = self.counts.p1.saturating_add_signed(by);
+            self.counts.p1 = self.counts.p1.saturating_add_signed(delta);
         }
     }
 }

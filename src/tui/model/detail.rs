@@ -1,4 +1,4 @@
-//! Loaded timelines, and the incident whose details are shown.
+//! The timeline cache and the state of the incident detail view.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,12 +13,12 @@ use super::read::time;
 use super::summary::Summary;
 use crate::text::{clean, count};
 
-/// Maximum number of timelines kept; the latest ones stay.
+/// Maximum number of cached timelines. The oldest are evicted first.
 const TIMELINES_MAX: usize = 64;
-/// Maximum number of lines in a timeline; the latest are kept.
+/// Maximum number of lines in a timeline. The oldest are dropped first.
 pub(crate) const TIMELINE_LINES_MAX: usize = 500;
 
-/// Data that are requested from the server.
+/// The loading state of data requested from the server.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum Loaded<T> {
     #[default]
@@ -27,15 +27,16 @@ pub enum Loaded<T> {
     Failed(String),
 }
 
-/// Timelines by the incident's number, oldest line first.
+/// Cached timelines by incident number. Each timeline has its oldest line first.
 #[derive(Clone, Debug, Default)]
 pub struct Timelines {
     cache: BTreeMap<u64, Loaded<Vec<LogLine>>>,
-    /// In the order of the requests.
+    /// Incident numbers in the order in which their timelines were requested.
     order: VecDeque<u64>,
-    /// The timeline being loaded: one at a time.
+    /// The incident whose timeline is being loaded. Only one is loaded at a time.
     pub loading: Option<u64>,
-    /// Its lines that the stream has sent meanwhile: the answer may be older than they are.
+    /// Lines that the stream delivered while that timeline was loading. The response may be too old to include
+    /// them.
     received_while_loading: VecDeque<LogLine>,
     /// Number of lines that the pane is scrolled up from the end.
     pub scrolled: usize,
@@ -46,7 +47,7 @@ impl Timelines {
         self.cache.get(&number)
     }
 
-    /// Stores the result of a request, and what has happened since it was sent.
+    /// Stores the result of a timeline request, then applies the lines that arrived while it was in flight.
     pub fn finish_loading(&mut self, number: u64, result: Result<Vec<LogLine>, String>) {
         self.loading = None;
         self.put(number, result.map_or_else(Loaded::Failed, Loaded::Ready));
@@ -66,9 +67,9 @@ impl Timelines {
         }
     }
 
-    /// Drops what is loaded: it may be out of date.
+    /// Drops all loaded timelines, because they may be out of date.
     pub fn clear(&mut self) {
-        self.cache.retain(|_, it| matches!(it, Loaded::Loading));
+        self.cache.retain(|_, timeline| matches!(timeline, Loaded::Loading));
         self.order.retain(|number| self.cache.contains_key(number));
     }
 
@@ -76,7 +77,7 @@ impl Timelines {
     pub fn retry(&mut self, number: u64) {
         if matches!(self.cache.get(&number), Some(Loaded::Failed(_))) {
             self.cache.remove(&number);
-            self.order.retain(|it| *it != number);
+            self.order.retain(|cached| *cached != number);
         }
     }
 
@@ -84,7 +85,7 @@ impl Timelines {
     pub(crate) fn reload(&mut self, number: u64) {
         if self.loading != Some(number) {
             self.cache.remove(&number);
-            self.order.retain(|known| *known != number);
+            self.order.retain(|cached| *cached != number);
         }
     }
 
@@ -99,11 +100,11 @@ impl Timelines {
         let Some(Loaded::Ready(lines)) = line.number.and_then(|number| self.cache.get_mut(&number)) else {
             return;
         };
-        match lines.iter().rposition(|it| it.id == line.id) {
-            Some(place) => lines[place] = line.clone(),
+        match lines.iter().rposition(|existing| existing.id == line.id) {
+            Some(index) => lines[index] = line.clone(),
             None => {
-                let place = lines.partition_point(|it| it.at <= line.at);
-                lines.insert(place, line.clone());
+                let index = lines.partition_point(|existing| existing.at <= line.at);
+                lines.insert(index, line.clone());
                 if lines.len() > TIMELINE_LINES_MAX {
                     lines.remove(0);
                 }
@@ -123,19 +124,20 @@ pub struct Alert {
     pub created_at: Option<Timestamp>,
     pub last_event_at: Option<Timestamp>,
     pub source: String,
-    /// The event's links and details, in lines.
+    /// The event's links and details, formatted as lines.
     pub details: Vec<String>,
 }
 
-/// Maximum bytes of an event's details that are shown: there are events of half a megabyte.
+/// Maximum number of bytes of an event's details to show. Some events are half a megabyte in size.
 const DETAILS_BYTES_MAX: usize = 100_000;
 
-/// An event's links and details, in the same layout as in mails and web pages.
+/// Formats an event's links and details with the same layout as in emails and on web pages.
 fn event_details(body: &AlertBody) -> Vec<String> {
-    let of = |kind: &str| body.contexts.iter().filter(|context| context.kind == kind).collect::<Vec<_>>();
+    let contexts_of_kind =
+        |kind: &str| body.contexts.iter().filter(|context| context.kind == kind).collect::<Vec<_>>();
     let source = &body.cef_details;
     let event = json!({
-        "client": source.client, "client_url": source.client_url, "links": of("link"), "images": of("image"),
+        "client": source.client, "client_url": source.client_url, "links": contexts_of_kind("link"), "images": contexts_of_kind("image"),
         "payload": {"custom_details": body.details},
     });
     let details = Details::from_event(&event).truncated(DETAILS_BYTES_MAX);
@@ -160,15 +162,15 @@ impl Alert {
     }
 }
 
-/// The incident whose details are shown.
+/// The state of the incident detail view.
 #[derive(Clone, Debug)]
 pub struct Detail {
     pub number: u64,
     pub offset: usize,
-    /// Whether it is scrolled to the end, and stays there when lines are added.
+    /// Whether the view is scrolled to the end, in which case it follows new lines.
     pub at_end: bool,
     pub alerts: Loaded<Vec<Alert>>,
-    /// `None` while it is loading, and on servers that have none.
+    /// The summary, or `None` while it is loading or if the server does not support summaries.
     pub summary: Option<Summary>,
     /// Whether every alert and the full text of long fields are shown.
     pub is_unfolded: bool,

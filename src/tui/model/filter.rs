@@ -11,7 +11,7 @@ use super::picker::INPUT_MAX;
 use super::read::Reference;
 use crate::text::{clean, variants};
 
-/// A filter, and the text that it was read from.
+/// A parsed filter and its source text.
 #[derive(Clone, Debug, Default)]
 pub struct Filter {
     text: String,
@@ -26,14 +26,14 @@ enum Kind {
     Not(Vec<Alternative>),
     Fuzzy(Pattern),
     Labels(Vec<(Label, String)>),
-    /// Exactly this service, by its id.
+    /// Matches only the service with this ID.
     Service(String),
 }
 
-/// Texts that must follow each other, optionally from the start or up to the end.
+/// A sequence of substrings that must appear in order, optionally anchored at the start or the end.
 #[derive(Clone, Debug)]
 struct Alternative {
-    /// Prepared once, because each keystroke searches every incident.
+    /// The finders are built once, because every keystroke searches all incidents.
     parts: Vec<Finder<'static>>,
     from_start: bool,
     to_end: bool,
@@ -47,7 +47,7 @@ impl PartialEq for Filter {
 
 impl Filter {
     /// # Errors
-    /// What is wrong with the text.
+    /// Returns an error message if `text` is not a valid filter.
     pub fn parse(text: &str) -> Result<Self, String> {
         let text: String = clean(text).trim().chars().take(INPUT_MAX).collect();
         let kind = if text.is_empty() {
@@ -67,7 +67,8 @@ impl Filter {
         Ok(Self { text, kind })
     }
 
-    /// Matches incidents of this service, and of no other whose name contains this one's.
+    /// Returns a filter for exactly this service. Unlike a name filter, it excludes services whose names merely
+    /// contain this one's.
     pub(crate) fn for_service(service: &Reference) -> Self {
         Self { text: format!("-l service={}", service.name), kind: Kind::Service(service.id.clone()) }
     }
@@ -77,12 +78,12 @@ impl Filter {
         &self.text
     }
 
-    /// Whether it matches everything.
+    /// Whether the filter is empty and so matches everything.
     pub fn is_empty(&self) -> bool {
         matches!(self.kind, Kind::All)
     }
 
-    /// Whether it matches an incident.
+    /// Whether the filter matches `incident`.
     pub fn matches(&self, incident: &Incident) -> bool {
         match &self.kind {
             Kind::Labels(labels) => labels.iter().all(|(label, value)| incident.matches_label(*label, value)),
@@ -93,29 +94,30 @@ impl Filter {
         }
     }
 
-    /// Whether it matches a text in lower case; the values of labels are searched in the text.
-    pub(crate) fn matches_text(&self, hay: &str) -> bool {
+    /// Whether the filter matches the given lowercase text. A label filter matches if the text contains each of its
+    /// values.
+    pub(crate) fn matches_text(&self, haystack: &str) -> bool {
         match &self.kind {
             Kind::All | Kind::Service(_) => true,
-            Kind::Text(any) => any.iter().any(|it| it.matches(hay)),
-            Kind::Not(any) => !any.iter().any(|it| it.matches(hay)),
-            Kind::Fuzzy(pattern) => fuzzy(pattern, hay).is_some(),
-            Kind::Labels(labels) => labels.iter().all(|(_, value)| hay.contains(value)),
+            Kind::Text(any) => any.iter().any(|alternative| alternative.matches(haystack)),
+            Kind::Not(any) => !any.iter().any(|alternative| alternative.matches(haystack)),
+            Kind::Fuzzy(pattern) => fuzzy(pattern, haystack).is_some(),
+            Kind::Labels(labels) => labels.iter().all(|(_, value)| haystack.contains(value)),
         }
     }
 }
 
-/// Score of a fuzzy match; `None`: no match.
-pub(crate) fn fuzzy(pattern: &Pattern, hay: &str) -> Option<u32> {
+/// Returns the fuzzy match score, or `None` if there is no match.
+pub(crate) fn fuzzy(pattern: &Pattern, haystack: &str) -> Option<u32> {
     thread_local! {
-        // The matcher's scratch memory is some 100 KiB.
+        // Reuse the matcher, because its scratch memory is about 100 KiB.
         static MATCHER: RefCell<(Matcher, Vec<char>)> =
             RefCell::new((Matcher::new(Config::DEFAULT), Vec::new()));
     }
-    MATCHER.with_borrow_mut(|(matcher, chars)| pattern.score(Utf32Str::new(hay, chars), matcher))
+    MATCHER.with_borrow_mut(|(matcher, chars)| pattern.score(Utf32Str::new(haystack, chars), matcher))
 }
 
-/// `a|b`, `a.*b`, `^a`, `b$`.
+/// Parses a pattern such as `a|b`, `a.*b`, `^a` or `b$`.
 fn alternatives(text: &str) -> Vec<Alternative> {
     let alternative = |text: &str| {
         let (text, from_start) = text.strip_prefix('^').map_or((text, false), |rest| (rest, true));
@@ -123,7 +125,7 @@ fn alternatives(text: &str) -> Vec<Alternative> {
         let parts = text.split(".*").map(|part| Finder::new(part).into_owned()).collect();
         Alternative { parts, from_start, to_end }
     };
-    text.to_lowercase().trim().split('|').filter(|it| !it.is_empty()).map(alternative).collect()
+    text.to_lowercase().trim().split('|').filter(|pattern| !pattern.is_empty()).map(alternative).collect()
 }
 
 impl Alternative {
@@ -137,8 +139,8 @@ impl Alternative {
         self.matches(&incident.search_text)
     }
 
-    fn matches(&self, hay: &str) -> bool {
-        let mut rest = hay.as_bytes();
+    fn matches(&self, haystack: &str) -> bool {
+        let mut rest = haystack.as_bytes();
         for (n, finder) in self.parts.iter().enumerate() {
             let part = finder.needle();
             let last = n + 1 == self.parts.len();

@@ -1,4 +1,4 @@
-//! The two dialogs that collect an operation's arguments: a choice among objects on the server, and a line of text.
+//! The two dialogs that collect an operation's arguments: a chooser for objects on the server, and a text prompt.
 
 use tui_input::Input;
 
@@ -23,7 +23,7 @@ pub enum ChoiceKind {
 pub struct Choice {
     pub kind: ChoiceKind,
     pub reference: Reference,
-    /// The shifts of a cover request.
+    /// For a cover request, the period that its shifts span.
     pub period: Option<TimeRange>,
 }
 
@@ -33,7 +33,7 @@ impl Choice {
     }
 }
 
-/// `ann, database`
+/// Joins the names of the choices with commas: `ann, database`.
 pub(crate) fn choice_names(choices: &[Choice]) -> String {
     choices.iter().map(|choice| choice.reference.name.as_str()).collect::<Vec<_>>().join(", ")
 }
@@ -41,7 +41,7 @@ pub(crate) fn choice_names(choices: &[Choice]) -> String {
 #[derive(Clone, Debug)]
 pub struct Chooser {
     pub purpose: ChoicePurpose,
-    /// `None` is the entry that removes the current value.
+    /// The entries to choose from. A `None` entry clears the current value.
     pub picker: Picker<Option<Choice>>,
     /// The entries marked with Tab.
     pub marked: Vec<Choice>,
@@ -94,7 +94,7 @@ impl ChoicePurpose {
         }
     }
 
-    /// What the list contains, in the plural.
+    /// Returns the plural noun for the objects in the list.
     pub(crate) fn noun(&self) -> &'static str {
         match self {
             Self::Assign(_) | Self::Lead(_) | Self::Responders(_) | Self::Page => "users",
@@ -114,7 +114,7 @@ impl ChoicePurpose {
 pub struct Prompt {
     pub purpose: TextPurpose,
     pub input: Input,
-    /// Shown above the input, such as who will be notified.
+    /// Text shown above the input, such as who will be notified.
     pub hint: String,
     pub is_hint_a_warning: bool,
     /// Why the input was rejected.
@@ -128,9 +128,9 @@ pub enum TextPurpose {
     StatusUpdate(Target),
     ResponderMessage(Target, Vec<Choice>),
     Page(Choice),
-    /// For this schedule.
+    /// A note for a cover request on this schedule.
     CoverNote(Reference),
-    /// For this schedule.
+    /// The handoff note for this schedule.
     HandoffNote(Reference),
 }
 
@@ -149,7 +149,8 @@ impl TextPurpose {
         }
     }
 
-    /// At most the server's limit, so that a long text is not typed and then rejected.
+    /// Returns the maximum input length. It is within the server's limit, so that the user cannot type a long text
+    /// only to have it rejected.
     pub(crate) fn chars_max(&self) -> usize {
         match self {
             Self::CoverNote(_) => 500,

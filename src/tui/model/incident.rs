@@ -1,4 +1,4 @@
-//! An incident: its fields, how they are read, and what filters and copies use.
+//! The UI's representation of an incident, its conversion from the API type, and helpers for filtering and copying.
 
 use pd_base::time::Timestamp;
 use pd_base::triage::{Phase, Rank};
@@ -25,7 +25,7 @@ impl Status {
         self.into()
     }
 
-    /// The letter that stands beside the symbol.
+    /// Returns the letter shown next to the status icon.
     pub fn letter(self) -> char {
         match self {
             Self::Triggered => 'T',
@@ -52,14 +52,14 @@ pub struct Incident {
     pub service: Reference,
     pub policy: Reference,
     pub level: u8,
-    /// Whether its policy is known to have no level after this one.
+    /// Whether the escalation policy is known to have no level after the current one.
     pub is_on_last_level: bool,
     pub assignees: Vec<Reference>,
     pub acknowledged_by: Vec<Reference>,
     pub alerts: u64,
     pub open_alerts: u64,
     pub priority: Option<String>,
-    /// 1 for P1.
+    /// The numeric priority, such as 1 for P1.
     pub priority_level: Option<u8>,
     pub rank: Rank,
     /// Whether the incident itself names the current user.
@@ -74,16 +74,16 @@ pub struct Incident {
     pub created_at: Timestamp,
     pub changed_at: Timestamp,
     pub snoozed_until: Option<Timestamp>,
-    /// Why nobody is paged: `maintenance`, `paused`, `suppressed`.
+    /// The reason why no one is being paged: `maintenance`, `paused` or `suppressed`.
     pub hold: Option<String>,
-    /// Its whole escalation has reached nobody.
+    /// Whether the incident went through its entire escalation without reaching anyone.
     pub is_unreached: bool,
-    /// Automatic changes to come, soonest first.
+    /// Scheduled automatic actions, soonest first.
     pub pending: Vec<(String, Timestamp)>,
     pub html_url: String,
     pub key: Option<String>,
     pub merged_into: Option<String>,
-    /// Text that filters search, in lower case.
+    /// The lowercase text that filters search.
     pub search_text: String,
 }
 
@@ -92,7 +92,7 @@ pub struct Incident {
 pub struct Post {
     pub author: String,
     pub at: Timestamp,
-    /// May have several lines.
+    /// The message, which may span several lines.
     pub text: String,
 }
 
@@ -107,12 +107,12 @@ pub struct Responder {
 }
 
 impl Responder {
-    pub fn read(sent: &responder::Responder) -> Self {
+    pub fn read(responder: &responder::Responder) -> Self {
         Self {
-            user: Reference::of(&sent.user),
-            state: clean(&sent.state),
-            requester: clean(sent.requester.name()),
-            message: clean(&sent.message),
+            user: Reference::of(&responder.user),
+            state: clean(&responder.state),
+            requester: clean(responder.requester.name()),
+            message: clean(&responder.message),
         }
     }
 
@@ -133,73 +133,74 @@ pub struct Revision {
     is_open: bool,
 }
 
-/// Maximum number of names kept of a list.
+/// Maximum number of entries kept from each list, such as the assignees.
 const LIST_ENTRIES_MAX: usize = 20;
-/// The server's limit.
+/// Maximum number of responders, which matches the server's limit.
 const RESPONDERS_MAX: usize = 100;
 const DESCRIPTION_CHARS_MAX: usize = 2000;
 
 impl Incident {
-    /// `None` without a number, an id and a status. `me` is the ID of the current user.
-    pub fn read(sent: &wire::Incident, me: Option<&str>) -> Option<Self> {
-        if sent.incident_number == 0 || sent.head.id.is_empty() || sent.status.as_str().is_empty() {
+    /// Converts an API incident. Returns `None` if it lacks a number, an ID or a status. `me` is the current user's
+    /// ID.
+    pub fn read(raw: &wire::Incident, me: Option<&str>) -> Option<Self> {
+        if raw.incident_number == 0 || raw.head.id.is_empty() || raw.status.as_str().is_empty() {
             return None;
         }
-        let hold = non_empty(sent.hold.as_ref().map(|hold| hold.kind.as_str()));
-        let snoozed_until = time(sent.snoozed_until.as_deref());
-        let status = match sent.phase() {
+        let hold = non_empty(raw.hold.as_ref().map(|hold| hold.kind.as_str()));
+        let snoozed_until = time(raw.snoozed_until.as_deref());
+        let status = match raw.phase() {
             Phase::Triggered => Status::Triggered,
             Phase::Acknowledged => Status::Acknowledged,
             Phase::Snoozed => Status::Snoozed,
             Phase::Held => Status::Held,
             Phase::Resolved => Status::Resolved,
         };
-        let created_at = Timestamp::parse(&sent.created_at).unwrap_or(Timestamp::EPOCH);
-        let assignments = sent.assignments.iter().take(LIST_ENTRIES_MAX);
-        let acknowledgements = sent.acknowledgements.iter().take(LIST_ENTRIES_MAX);
+        let created_at = Timestamp::parse(&raw.created_at).unwrap_or(Timestamp::EPOCH);
+        let assignments = raw.assignments.iter().take(LIST_ENTRIES_MAX);
+        let acknowledgements = raw.acknowledgements.iter().take(LIST_ENTRIES_MAX);
         let pending =
             |action: &wire::PendingAction| Some((clean(&action.kind), Timestamp::parse(&action.at)?));
-        let merged_into = sent.resolve_reason.as_ref().and_then(|reason| reason.incident.as_ref());
-        let description = sent.body.as_ref().and_then(|body| body.details.as_deref());
+        let merged_into = raw.resolve_reason.as_ref().and_then(|reason| reason.incident.as_ref());
+        let description = raw.body.as_ref().and_then(|body| body.details.as_deref());
         let mut incident = Self {
-            number: sent.incident_number,
-            id: clean(&sent.head.id),
-            title: clean(&sent.title),
+            number: raw.incident_number,
+            id: clean(&raw.head.id),
+            title: clean(&raw.title),
             status,
-            is_high_urgency: sent.urgency != Urgency::Low,
-            service: Reference::of(&sent.service),
-            policy: Reference::of(&sent.escalation_policy),
-            level: sent.current_escalation_level,
-            is_on_last_level: (1..=sent.current_escalation_level.into()).contains(&sent.escalation_levels),
+            is_high_urgency: raw.urgency != Urgency::Low,
+            service: Reference::of(&raw.service),
+            policy: Reference::of(&raw.escalation_policy),
+            level: raw.current_escalation_level,
+            is_on_last_level: (1..=raw.current_escalation_level.into()).contains(&raw.escalation_levels),
             assignees: assignments.map(|assignment| Reference::of(&assignment.assignee)).collect(),
             acknowledged_by: acknowledgements.map(|ack| Reference::of(&ack.acknowledger)).collect(),
-            alerts: sent.alert_counts.all,
-            open_alerts: sent.alert_counts.triggered,
-            priority: sent
+            alerts: raw.alert_counts.all,
+            open_alerts: raw.alert_counts.triggered,
+            priority: raw
                 .priority
                 .as_ref()
                 .map(|priority| Reference::named(&priority.head, &priority.name).name),
-            priority_level: sent.priority_level(),
-            rank: sent.rank(),
-            involves_me: me.is_some_and(|me| sent.involves(me)),
+            priority_level: raw.priority_level(),
+            rank: raw.rank(),
+            involves_me: me.is_some_and(|me| raw.involves(me)),
             is_handed_over: false,
-            lead: sent.lead.as_ref().map(Reference::of),
-            bridge: sent.conference_bridge.as_ref().and_then(read_bridge),
-            latest_update: sent.latest_status_update.as_ref().map(|update| {
+            lead: raw.lead.as_ref().map(Reference::of),
+            bridge: raw.conference_bridge.as_ref().and_then(read_bridge),
+            latest_update: raw.latest_status_update.as_ref().map(|update| {
                 let at = Timestamp::parse(&update.created_at).unwrap_or(created_at);
                 Box::new(Post { author: clean(update.sender.name()), at, text: clean_lines(&update.message) })
             }),
-            responders: sent.incidents_responders.iter().take(RESPONDERS_MAX).map(Responder::read).collect(),
+            responders: raw.incidents_responders.iter().take(RESPONDERS_MAX).map(Responder::read).collect(),
             description: description
                 .map(|text| clean_lines(&text.chars().take(DESCRIPTION_CHARS_MAX).collect::<String>())),
             created_at,
-            changed_at: Timestamp::parse(&sent.last_status_change_at).unwrap_or(created_at),
+            changed_at: Timestamp::parse(&raw.last_status_change_at).unwrap_or(created_at),
             snoozed_until,
             hold,
-            is_unreached: sent.unreached,
-            pending: sent.pending_actions.iter().take(LIST_ENTRIES_MAX).filter_map(pending).collect(),
-            html_url: non_empty(sent.head.html_url.as_deref()).unwrap_or_default(),
-            key: non_empty(sent.incident_key.as_deref()),
+            is_unreached: raw.unreached,
+            pending: raw.pending_actions.iter().take(LIST_ENTRIES_MAX).filter_map(pending).collect(),
+            html_url: non_empty(raw.head.html_url.as_deref()).unwrap_or_default(),
+            key: non_empty(raw.incident_key.as_deref()),
             merged_into: non_empty(merged_into.map(|target| target.name())),
             search_text: String::new(),
         };
@@ -225,12 +226,12 @@ impl Incident {
         if self.is_high_urgency { "high" } else { "low" }
     }
 
-    /// Names of the assignees.
+    /// Returns the assignees' names, separated by commas.
     pub fn assignee_names(&self) -> String {
         names(&self.assignees)
     }
 
-    /// `#12 disk full`
+    /// Returns the number and title, as in `#12 disk full`.
     pub fn headline(&self) -> String {
         format!("#{} {}", self.number, self.title)
     }
@@ -243,7 +244,7 @@ impl Incident {
         self.priority_level == Some(1)
     }
 
-    /// The responder request to this user.
+    /// Returns this user's responder entry, if they were asked to help.
     pub fn responder(&self, user_id: Option<&str>) -> Option<&Responder> {
         self.responders.iter().find(|responder| Some(responder.user.id.as_str()) == user_id)
     }
@@ -252,7 +253,8 @@ impl Incident {
         Revision { alerts: self.alerts, open_alerts: self.open_alerts, is_open: self.status.is_open() }
     }
 
-    /// What can be copied, with a name that begins with its own letter.
+    /// Returns the values that can be copied, with their names. Each name starts with a different letter, which
+    /// serves as its shortcut.
     pub(crate) fn identifiers(&self) -> Vec<(&'static str, String)> {
         let mut all = vec![
             ("id", self.id.clone()),
@@ -266,7 +268,7 @@ impl Incident {
         all
     }
 
-    /// Whether a field matches the value of a filter, which is in lower case.
+    /// Whether the field named by `label` matches `value`, which must be lowercase.
     pub fn matches_label(&self, label: Label, value: &str) -> bool {
         let contains = |text: &str| text.to_lowercase().contains(value);
         match label {
@@ -276,22 +278,22 @@ impl Incident {
             Label::Status => self.status.as_str().starts_with(value),
             Label::Assignee if value == "me" => self.is_mine(),
             Label::Assignee if value.is_empty() => self.assignees.is_empty(),
-            Label::Assignee => self.assignees.iter().any(|who| contains(&who.name)),
+            Label::Assignee => self.assignees.iter().any(|assignee| contains(&assignee.name)),
             Label::Policy => contains(&self.policy.name),
             Label::Priority => self.priority.as_deref().map_or(value.is_empty(), contains),
         }
     }
 }
 
-fn read_bridge(sent: &ConferenceBridge) -> Option<Box<ConferenceBridge>> {
+fn read_bridge(raw: &ConferenceBridge) -> Option<Box<ConferenceBridge>> {
     let bridge = ConferenceBridge {
-        conference_number: non_empty(sent.conference_number.as_deref()),
-        conference_url: non_empty(sent.conference_url.as_deref()),
+        conference_number: non_empty(raw.conference_number.as_deref()),
+        conference_url: non_empty(raw.conference_url.as_deref()),
     };
     (bridge != ConferenceBridge::default()).then(|| Box::new(bridge))
 }
 
-/// A key of the filter `-l key=value`.
+/// A key in a `-l key=value` filter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, EnumString, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "lowercase")]
 pub enum Label {

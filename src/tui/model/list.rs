@@ -1,6 +1,7 @@
-//! The list of incidents: filtered and sorted, with a cursor that stays on its incident.
+//! The filtered and sorted incident list, with a cursor that follows its incident as rows move.
 //!
-//! Changed incidents are moved one by one; the list is rebuilt only when the filter or the sort order changes.
+//! Changed incidents are repositioned individually. The list is rebuilt only when the filter or the sort order
+//! changes.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,7 +29,7 @@ impl Sort {
         self.into()
     }
 
-    /// A total order: the newer incident comes first if all else is equal.
+    /// Compares two incidents. Ties go to the newer incident, which makes this a total order.
     pub fn compare(self, a: &Incident, b: &Incident) -> Ordering {
         self.key(a).cmp(&self.key(b)).then(b.number.cmp(&a.number))
     }
@@ -45,7 +46,8 @@ impl Sort {
     }
 }
 
-/// Sorting these is several times faster than comparing incidents, which are spread over megabytes.
+/// A compact sort key. Sorting these is several times faster than comparing the incidents, which are spread over
+/// megabytes of memory.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum SortKey<'a> {
     Rank(Rank),
@@ -64,15 +66,16 @@ pub struct List {
     pub only_mine: bool,
     /// Numbers of the shown incidents, in order.
     pub rows: Vec<u64>,
-    /// Number of the incident under the cursor, and its row.
+    /// The number of the incident under the cursor.
     pub cursor: Option<u64>,
+    /// The index of the row under the cursor.
     pub at: usize,
     /// The first visible row.
     pub offset: usize,
     pub selected: BTreeSet<u64>,
-    /// Where a range selection begins, and what was selected before.
+    /// During a range selection, the incident where it started and the selection before it started.
     pub range: Option<(u64, BTreeSet<u64>)>,
-    /// While the list is frozen, the changes that it does not show.
+    /// The changes held back while the list is frozen, or `None` if it is not frozen.
     pub frozen: Option<HiddenChanges>,
 }
 
@@ -90,54 +93,55 @@ impl List {
             && self.filter.matches(incident)
     }
 
-    /// An incident has changed from `before`, or is new. `all` contains its new state.
-    pub fn update(&mut self, all: &Incidents, before: Option<&Incident>, now: &Incident) {
-        let shown = self.shows(now);
-        let place = before.and_then(|before| self.find(all, before));
-        if let Some(held) = &mut self.frozen {
-            match (place, shown) {
+    /// Updates the list for a new or changed incident. `before` is its previous state, if any, and `all` must
+    /// already contain its new state.
+    pub fn update(&mut self, all: &Incidents, before: Option<&Incident>, after: &Incident) {
+        let shown = self.shows(after);
+        let old_row = before.and_then(|before| self.find(all, before));
+        if let Some(hidden) = &mut self.frozen {
+            match (old_row, shown) {
                 (Some(_), _) => {
-                    held.changed.insert(now.number);
+                    hidden.changed.insert(after.number);
                 }
                 (None, true) => {
-                    held.added.insert(now.number);
+                    hidden.added.insert(after.number);
                 }
                 (None, false) => {
-                    held.added.remove(&now.number);
+                    hidden.added.remove(&after.number);
                 }
             }
             return;
         }
-        if let Some(place) = place {
-            self.rows.remove(place);
+        if let Some(row) = old_row {
+            self.rows.remove(row);
         }
         if shown {
-            let place = self.sorted_position(all, now);
-            self.rows.insert(place.min(self.rows.len()), now.number);
+            let row = self.sorted_position(all, after);
+            self.rows.insert(row.min(self.rows.len()), after.number);
         } else {
-            self.deselect(now.number);
+            self.deselect(after.number);
         }
-        self.restore_cursor(all, place);
+        self.restore_cursor(all, old_row);
     }
 
-    /// An incident was removed, also from `all`.
+    /// Removes an incident from the list. It must already have been removed from `all`.
     pub fn remove(&mut self, all: &Incidents, before: &Incident) {
-        if let Some(held) = &mut self.frozen {
-            held.added.remove(&before.number);
-            held.changed.insert(before.number);
+        if let Some(hidden) = &mut self.frozen {
+            hidden.added.remove(&before.number);
+            hidden.changed.insert(before.number);
             return;
         }
-        let place = self.find(all, before);
-        if let Some(place) = place {
-            self.rows.remove(place);
+        let old_row = self.find(all, before);
+        if let Some(row) = old_row {
+            self.rows.remove(row);
         }
         self.deselect(before.number);
-        self.restore_cursor(all, place);
+        self.restore_cursor(all, old_row);
     }
 
-    /// Rebuilds all rows, after a change of the filter or the sort order.
+    /// Rebuilds all rows after the filter or the sort order has changed.
     pub fn rebuild(&mut self, all: &Incidents) {
-        // Newest first, which the stable sort keeps among equal keys.
+        // Start with the newest first. The stable sort preserves that order among equal keys.
         let shown = all.values().rev().filter(|incident| self.shows(incident));
         let mut shown: Vec<_> = shown.map(|incident| (self.sort.key(incident), incident.number)).collect();
         shown.sort_by(|(first, _), (second, _)| first.cmp(second));
@@ -149,11 +153,11 @@ impl List {
                 before.retain(|number| numbers.contains(number));
             }
         }
-        if let Some(held) = &mut self.frozen {
-            *held = HiddenChanges::default();
+        if let Some(hidden) = &mut self.frozen {
+            *hidden = HiddenChanges::default();
         }
-        let was = self.cursor.and_then(|number| self.rows.iter().position(|it| *it == number));
-        self.at = was.unwrap_or(self.at);
+        let cursor_row = self.cursor.and_then(|number| self.rows.iter().position(|listed| *listed == number));
+        self.at = cursor_row.unwrap_or(self.at);
         self.clamp_cursor();
     }
 
@@ -164,33 +168,34 @@ impl List {
         }
     }
 
-    /// The row of `incident`, given its state before the change.
+    /// Returns the row of `incident`, which must be given in its state before the change.
     fn find(&self, all: &Incidents, incident: &Incident) -> Option<usize> {
         if self.frozen.is_some() {
             // Frozen rows may be out of order.
             return self.rows.iter().position(|number| *number == incident.number);
         }
-        let place = self.sorted_position(all, incident);
-        let near = place.saturating_sub(1)..(place + 2).min(self.rows.len());
+        let expected_row = self.sorted_position(all, incident);
+        let near = expected_row.saturating_sub(1)..(expected_row + 2).min(self.rows.len());
         near.into_iter().find(|row| self.rows[*row] == incident.number)
     }
 
-    /// The row at which `incident` belongs. Its own old row may still be in the list.
+    /// Returns the row where `incident` belongs in sort order. Its old row may still be in the list.
     fn sorted_position(&self, all: &Incidents, incident: &Incident) -> usize {
         self.rows.partition_point(|number| {
-            // Its old row is compared by its old state.
+            // For the incident's own row, use the given state, because `all` may already hold a newer one.
             let other = if *number == incident.number { Some(incident) } else { all.get(number) };
             other.is_none_or(|other| self.sort.compare(other, incident) == Ordering::Less)
         })
     }
 
-    /// After a change of rows, moves the cursor to its incident, or to where that was.
+    /// Moves the cursor back to its incident after the rows have changed, or to where that incident was if it is
+    /// gone.
     fn restore_cursor(&mut self, all: &Incidents, removed: Option<usize>) {
         let known = self.cursor.and_then(|number| all.get(&number));
-        let place = known.and_then(|incident| self.find(all, incident));
-        match (place, removed) {
-            (Some(place), _) => self.at = place,
-            // The row that took its place.
+        let cursor_row = known.and_then(|incident| self.find(all, incident));
+        match (cursor_row, removed) {
+            (Some(row), _) => self.at = row,
+            // Move to the row that took the incident's place.
             (None, Some(removed)) if removed < self.at => self.at -= 1,
             _ => {}
         }
@@ -204,18 +209,18 @@ impl List {
     }
 
     /// Moves the cursor by a number of rows.
-    pub fn move_by(&mut self, by: isize) {
-        self.move_to(self.at.saturating_add_signed(by));
+    pub fn move_by(&mut self, delta: isize) {
+        self.move_to(self.at.saturating_add_signed(delta));
     }
 
-    /// Moves the cursor to a row, or to the last one.
+    /// Moves the cursor to `row`, or to the last row if `row` is out of range.
     pub(crate) fn move_to(&mut self, row: usize) {
         self.at = row;
         self.clamp_cursor();
         self.extend_range();
     }
 
-    /// Scrolls until the cursor is within `height` rows.
+    /// Scrolls so that the cursor is visible in a viewport of `height` rows.
     pub(crate) fn scroll(&mut self, height: usize) {
         self.offset = super::pane::scroll(self.offset, self.at, height, self.rows.len());
     }
@@ -242,7 +247,8 @@ impl List {
     fn extend_range(&mut self) {
         let Some((start, before)) = &self.range else { return };
         let Some(start) = self.rows.iter().position(|number| number == start) else { return };
-        let (from, to) = (start.min(self.at), start.max(self.at));
+        let from = start.min(self.at);
+        let to = start.max(self.at);
         self.selected =
             before.iter().chain(self.rows.iter().skip(from).take(to + 1 - from)).copied().collect();
     }
@@ -257,7 +263,7 @@ impl List {
         }
     }
 
-    /// Incidents that an action applies to: the selected ones, or the one under the cursor.
+    /// Returns the incidents that an action applies to: the selected ones, or else the one under the cursor.
     pub fn targets(&self) -> Vec<u64> {
         if self.selected.is_empty() {
             return self.cursor.into_iter().collect();

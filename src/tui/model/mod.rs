@@ -1,4 +1,4 @@
-//! Everything that the screen shows, and nothing else: the view is a function of the model.
+//! All the state that the screen displays, and nothing else. The view is a pure function of the model.
 
 pub(crate) mod action_queue;
 pub(crate) mod connection;
@@ -54,7 +54,7 @@ pub enum Screen {
 impl Screen {
     pub const ALL: &'static [Self] = Self::VARIANTS;
 
-    /// Name in the palette and the header.
+    /// Returns the screen's name as shown in the command palette and the header.
     pub fn name(self) -> &'static str {
         self.into()
     }
@@ -81,7 +81,7 @@ pub enum Focus {
     Timeline,
 }
 
-/// Whether the focused pane has the whole screen.
+/// Whether the focused pane is maximized.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, VariantArray)]
 pub enum Expanded {
     #[default]
@@ -100,7 +100,7 @@ pub struct Notice {
 /// A line of the demo's story.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct StoryLine {
-    /// Since the beginning, in the time of the story.
+    /// Seconds since the story began, in story time.
     pub second: u64,
     pub text: String,
 }
@@ -124,7 +124,7 @@ pub struct Model {
     pub notice: Option<Notice>,
     pub actions: ActionQueue,
     pub oncall: Pane,
-    /// Shifts and policies of the on-call screen.
+    /// Shifts and policies for the on-call screen.
     pub oncall_data: OnCallData,
     pub services: Pane,
     pub notifications: Pane,
@@ -138,7 +138,8 @@ pub struct Model {
     pub story: Vec<StoryLine>,
     /// Whether the terminal has the focus, if it reports that.
     pub has_focus: bool,
-    /// A request to quit or to switch the context, which waits for unsent actions; repeating it acts at once.
+    /// A request to quit or switch contexts that is waiting for queued actions to be sent. Repeating the request
+    /// exits immediately.
     pub pending_exit: Option<Command>,
     pub quit: bool,
 }
@@ -149,13 +150,13 @@ impl Model {
         self.localize_times(line, &line.text())
     }
 
-    /// The same, with the line breaks of a note.
+    /// Like `entry_text`, but preserves the line breaks in a note.
     pub(crate) fn full_entry_text(&self, line: &data::LogLine) -> String {
         self.localize_times(line, &line.full_text())
     }
 
-    fn localize_times(&self, line: &data::LogLine, words: &str) -> String {
-        times::format_mentioned(words, &line.mentioned_times, |at| self.settings.clock(at, self.now))
+    fn localize_times(&self, line: &data::LogLine, text: &str) -> String {
+        times::format_mentioned(text, &line.mentioned_times, |at| self.settings.clock(at, self.now))
     }
 
     pub fn new(settings: Settings, now: Timestamp) -> Self {
@@ -191,7 +192,7 @@ impl Model {
         }
     }
 
-    /// Cursor and filter of the current screen; `None` on the incidents screen.
+    /// Returns the cursor and filter state of the current screen, or `None` on the incidents screen.
     pub(crate) fn pane(&self) -> Option<&Pane> {
         match self.screen {
             Screen::Incidents => None,
@@ -232,7 +233,7 @@ impl Model {
         self.screen == Screen::Incidents && self.detail.is_none()
     }
 
-    /// Why incidents cannot be changed; `None`: they can.
+    /// Returns the reason why incidents cannot be changed, or `None` if they can.
     pub fn read_only(&self) -> Option<&'static str> {
         if self.settings.read_only {
             return Some("read-only");

@@ -1,4 +1,4 @@
-//! Data of the on-call screen: schedules with their shifts, policies with their levels, and the time that is shown.
+//! Data for the on-call screen: schedules and their shifts, policies and their levels, and the visible time range.
 
 use std::time::Duration;
 
@@ -14,11 +14,11 @@ use crate::text::clean;
 pub(crate) const SCHEDULES_MAX: usize = 40;
 /// Maximum number of policies loaded.
 pub(crate) const POLICIES_MAX: usize = 100;
-/// Maximum number of layers of a schedule, levels of a policy, and targets of a level.
+/// Maximum number of layers per schedule, levels per policy, and targets per level.
 const ROWS_MAX: usize = 30;
 /// Maximum number of shifts in a layer.
 const SHIFTS_MAX: usize = 2000;
-/// Age at which the data are loaded again, even if no change was reported.
+/// Age at which the data is reloaded even if no change was reported.
 const REFRESH_AGE: Duration = Duration::from_secs(120);
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -40,14 +40,14 @@ pub struct Schedule {
     pub id: String,
     pub name: String,
     pub zone: String,
-    /// When its first layer began, before which it did not exist; `None`: it has no layers.
+    /// The start of the earliest layer, before which the schedule did not exist, or `None` if there are no layers.
     pub since: Option<Timestamp>,
     pub overrides: Vec<Shift>,
-    /// The highest first.
+    /// The layers, highest precedence first.
     pub layers: Vec<Layer>,
     /// The final schedule.
     pub final_shifts: Vec<Shift>,
-    /// Policies that use it.
+    /// The escalation policies that use this schedule.
     pub policies: Vec<Reference>,
 }
 
@@ -73,7 +73,7 @@ impl Schedule {
         }
     }
 
-    /// Who is on call at this time.
+    /// Returns the shift that covers the given time.
     pub fn at(&self, at: Timestamp) -> Option<&Shift> {
         self.final_shifts.iter().find(|shift| shift.start <= at && at < shift.end)
     }
@@ -83,13 +83,13 @@ impl Schedule {
         self.final_shifts.iter().find(|shift| shift.start >= at)
     }
 
-    /// Times without anybody on call.
+    /// Returns the periods with no one on call.
     pub fn gaps(&self, from: Timestamp, until: Timestamp) -> Vec<(Timestamp, Timestamp)> {
         gaps(&self.final_shifts, from, until)
     }
 }
 
-/// The rendered entries of a part of a schedule, in order.
+/// Converts rendered schedule entries to shifts, sorted by start time.
 fn shifts(entries: &[Entry]) -> Vec<Shift> {
     let shift = |entry: &Entry| {
         Some(Shift {
@@ -103,9 +103,10 @@ fn shifts(entries: &[Entry]) -> Vec<Shift> {
     shifts
 }
 
-/// Gaps between shifts, which must be in order.
+/// Returns the gaps between `shifts`, which must be sorted by start time.
 pub fn gaps(shifts: &[Shift], from: Timestamp, until: Timestamp) -> Vec<(Timestamp, Timestamp)> {
-    let (mut gaps, mut at) = (Vec::new(), from);
+    let mut gaps = Vec::new();
+    let mut at = from;
     for shift in shifts {
         if shift.start >= until {
             break;
@@ -121,7 +122,7 @@ pub fn gaps(shifts: &[Shift], from: Timestamp, until: Timestamp) -> Vec<(Timesta
     gaps
 }
 
-/// A target of a level.
+/// A target in an escalation level.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Target {
     pub who: Reference,
@@ -175,7 +176,7 @@ pub enum ScheduleResult {
     Failed { schedule: Reference, reason: String },
 }
 
-/// All data of the on-call screen.
+/// All the data for the on-call screen.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct OnCallResponse {
     pub schedules: Vec<ScheduleResult>,
@@ -184,7 +185,7 @@ pub struct OnCallResponse {
     pub more: bool,
 }
 
-/// Length of the time that is shown.
+/// The length of the visible time range.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, VariantArray)]
 pub enum Zoom {
     Hours,
@@ -208,12 +209,12 @@ impl Zoom {
         }
     }
 
-    /// Whether the range starts at midnight, not at the full hour.
+    /// Whether the range starts at midnight rather than on the hour.
     pub(crate) fn starts_at_midnight(self) -> bool {
         self >= Self::Week
     }
 
-    /// Name on the screen.
+    /// Returns the display name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Hours => "6 h",
@@ -223,7 +224,7 @@ impl Zoom {
         }
     }
 
-    /// For "… view".
+    /// Returns the name in the form used before "view", as in "6-hour view".
     pub fn adjective(self) -> &'static str {
         match self {
             Self::Hours => "6-hour",
@@ -233,59 +234,59 @@ impl Zoom {
         }
     }
 
-    /// The next longer or shorter range; the same at the end.
+    /// Returns the zoom level `delta` steps away, clamped to the shortest and longest range.
     #[must_use]
-    pub fn step(self, by: isize) -> Self {
-        Self::VARIANTS[(self as usize).saturating_add_signed(by).min(Self::VARIANTS.len() - 1)]
+    pub fn step(self, delta: isize) -> Self {
+        Self::VARIANTS[(self as usize).saturating_add_signed(delta).min(Self::VARIANTS.len() - 1)]
     }
 }
 
-/// Maximum distance from the present, in seconds.
+/// Maximum scroll distance from the current time, in seconds.
 const SCROLL_MAX: i64 = 366 * 24 * 3600;
 
 #[derive(Clone, Debug, Default)]
 pub struct OnCallData {
     pub zoom: Zoom,
-    /// Offset of the screen from the present, in seconds.
+    /// Offset of the visible range from the current time, in seconds.
     pub scroll: i64,
     pub response: Option<OnCallResponse>,
-    /// Range of the loaded data, and when they were loaded.
+    /// The range that the loaded data covers, and when it was loaded.
     pub loaded: Option<(TimeRange, Timestamp)>,
-    /// Range that is being loaded.
+    /// The range that is being loaded.
     pub loading: Option<TimeRange>,
     /// Whether a change was reported since the last request.
     pub outdated: bool,
-    /// Reason of the last failure, number of failed attempts, and time of the next.
+    /// The reason for the last failure, the number of failed attempts, and the time of the next attempt.
     pub failed: Option<(String, u32, Timestamp)>,
-    /// Id of the schedule whose details are shown.
+    /// The ID of the schedule whose details are shown.
     pub open: Option<String>,
 }
 
 impl OnCallData {
-    /// Scrolls by a quarter of the screen.
-    pub(crate) fn scroll(&mut self, by: i64) {
+    /// Scrolls by `steps` quarters of the visible range.
+    pub(crate) fn scroll(&mut self, steps: i64) {
         let quarter = i64::try_from(self.zoom.hours()).unwrap_or(24) * 900;
-        self.scroll = (self.scroll + by * quarter).clamp(-SCROLL_MAX, SCROLL_MAX);
+        self.scroll = (self.scroll + steps * quarter).clamp(-SCROLL_MAX, SCROLL_MAX);
     }
 
-    /// A change of who is on call was reported.
+    /// Records that the server reported an on-call change, so that the data is reloaded.
     pub(crate) fn mark_outdated(&mut self) {
         self.outdated = true;
     }
 
-    /// The range to load for drawing `view`; `None`: nothing is to be loaded now. It includes as much time on both
-    /// sides, so that not every step of scrolling needs a request.
+    /// Returns the range to load in order to draw `view`, or `None` if no request is due. The range extends one
+    /// view length on each side, so that not every scroll step needs a request.
     pub(crate) fn range_to_load(&self, view: TimeRange, now: Timestamp) -> Option<TimeRange> {
         if self.loading.is_some() || self.failed.as_ref().is_some_and(|(_, _, due)| now < *due) {
             return None;
         }
-        let known = !self.outdated
+        let is_cached = !self.outdated
             && self.loaded.is_some_and(|(window, at)| window.contains(view) && now.since(at) < REFRESH_AGE);
         let length = view.length();
-        (!known).then(|| TimeRange { from: view.from.minus(length), until: view.until.plus(length) })
+        (!is_cached).then(|| TimeRange { from: view.from.minus(length), until: view.until.plus(length) })
     }
 
-    /// Loading has started.
+    /// Records that a request for `window` is in flight.
     pub(crate) fn start_loading(&mut self, window: TimeRange) {
         self.loading = Some(window);
         self.outdated = false;
@@ -310,9 +311,9 @@ impl OnCallData {
                 self.loaded = Some((window, now));
                 self.failed = None;
             }
-            // Older data stay, and their age is shown.
-            Err((reason, again_in)) => {
-                self.failed = Some((reason, self.tries().saturating_add(1), now.plus(again_in)));
+            // Keep the older data. The screen shows its age.
+            Err((reason, retry_in)) => {
+                self.failed = Some((reason, self.tries().saturating_add(1), now.plus(retry_in)));
             }
         }
     }
@@ -321,9 +322,9 @@ impl OnCallData {
         self.response.as_ref().map_or(&[], |response| &response.schedules)
     }
 
-    /// A loaded schedule.
+    /// Returns the schedule with this ID, if it was loaded successfully.
     pub fn schedule(&self, id: &str) -> Option<&Schedule> {
-        let mut loaded = self.schedules().iter().filter_map(|it| match it {
+        let mut loaded = self.schedules().iter().filter_map(|result| match result {
             ScheduleResult::Loaded(schedule) => Some(schedule),
             ScheduleResult::Failed { .. } => None,
         });

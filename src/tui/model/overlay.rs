@@ -1,4 +1,4 @@
-//! Dialogues over the screen: text input, a choice, a confirmation, the help.
+//! Dialogs shown on top of the screen: text input, choosers, confirmations and the help.
 
 use tui_input::Input;
 
@@ -14,7 +14,7 @@ use crate::theme::ThemeName;
 
 #[derive(Clone, Debug)]
 pub enum Overlay {
-    /// The old filter returns if the input is cancelled.
+    /// Edit the filter. The previous filter is restored if the input is canceled.
     Filter {
         input: Input,
         before: Filter,
@@ -29,7 +29,7 @@ pub enum Overlay {
         picker: Picker<u64>,
     },
     Copy(Picker<String>),
-    /// Confirm an action; `repeat_key` is the key that requested it, and confirms it, too.
+    /// Confirm an action. `repeat_key` is the key that requested it, and pressing that key again also confirms.
     Confirm {
         operation: Operation,
         targets: Vec<Target>,
@@ -47,12 +47,12 @@ pub enum Overlay {
     },
     Help {
         offset: usize,
-        /// Whether every key is described, not only those of the current screen.
+        /// Whether the help lists every key rather than only those for the current screen.
         is_complete: bool,
     },
 }
 
-/// What an entry of the palette does.
+/// The effect of a command palette entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum PaletteEntry {
     OpenScreen(Screen),

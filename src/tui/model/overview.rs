@@ -14,7 +14,7 @@ use super::read::{Reference, time};
 use crate::text::{clean, clean_lines};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// Keeps an alert storm from causing one request per change.
+/// Minimum time between requests, so that an alert storm does not cause one request per change.
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 const LISTED_MAX: usize = 50;
 const HANDED_OVER_MAX: usize = 10_000;
@@ -57,14 +57,14 @@ pub struct CoverRequest {
 }
 
 impl Overview {
-    pub fn read(sent: &wire::Overview) -> Self {
+    pub fn read(raw: &wire::Overview) -> Self {
         let shifts = |shifts: &[wire::OwnShift]| shifts.iter().take(LISTED_MAX).map(OwnShift::read).collect();
         let (backups, first_levels): (Vec<_>, Vec<_>) =
-            sent.direct_levels.iter().take(LISTED_MAX).partition(|direct| direct.is_backup());
-        let destinations = sent.destinations.iter().take(LISTED_MAX);
+            raw.direct_levels.iter().take(LISTED_MAX).partition(|direct| direct.is_backup());
+        let destinations = raw.destinations.iter().take(LISTED_MAX);
         Self {
-            current_shifts: shifts(&sent.current_shifts),
-            next_shifts: shifts(&sent.next_shifts),
+            current_shifts: shifts(&raw.current_shifts),
+            next_shifts: shifts(&raw.next_shifts),
             first_level_policies: first_levels
                 .iter()
                 .map(|direct| clean(direct.escalation_policy.name()))
@@ -73,17 +73,17 @@ impl Overview {
                 .iter()
                 .map(|direct| (clean(direct.escalation_policy.name()), direct.level))
                 .collect(),
-            incidents: sent
+            incidents: raw
                 .incidents
                 .iter()
                 .take(LISTED_MAX)
                 .map(|own| own.incident.incident_number)
                 .collect(),
-            incident_count: sent.incident_count,
-            handed_over: sent.handed_over.iter().take(HANDED_OVER_MAX).copied().collect(),
-            cover_requests: sent.cover_requests.iter().take(LISTED_MAX).map(CoverRequest::read).collect(),
+            incident_count: raw.incident_count,
+            handed_over: raw.handed_over.iter().take(HANDED_OVER_MAX).copied().collect(),
+            cover_requests: raw.cover_requests.iter().take(LISTED_MAX).map(CoverRequest::read).collect(),
             destinations: destinations.map(|destination| clean(&destination.to_string())).collect(),
-            contact_problems: sent.contact_problems.iter().take(LISTED_MAX).map(|text| clean(text)).collect(),
+            contact_problems: raw.contact_problems.iter().take(LISTED_MAX).map(|text| clean(text)).collect(),
         }
     }
 
@@ -95,7 +95,7 @@ impl Overview {
         self.current_shifts.iter().filter_map(|shift| shift.handoff_note.as_ref())
     }
 
-    /// When the latest of the current shifts began, or its note was written.
+    /// Returns the latest time at which a current shift began or its handoff note was written.
     fn last_handoff_at(&self) -> Option<Timestamp> {
         let starts = self.current_shifts.iter().map(|shift| shift.start);
         starts.chain(self.handoff_notes().map(|note| note.at)).max()
@@ -103,13 +103,13 @@ impl Overview {
 }
 
 impl OwnShift {
-    fn read(sent: &wire::OwnShift) -> Self {
+    fn read(raw: &wire::OwnShift) -> Self {
         Self {
-            schedule: Reference::of(&sent.schedule),
-            start: Timestamp::parse(&sent.start).unwrap_or(Timestamp::EPOCH),
-            end: time(sent.end.as_deref()),
-            next_user: sent.next_user.as_ref().map(Reference::of),
-            handoff_note: sent.handoff_note.as_ref().map(read_note),
+            schedule: Reference::of(&raw.schedule),
+            start: Timestamp::parse(&raw.start).unwrap_or(Timestamp::EPOCH),
+            end: time(raw.end.as_deref()),
+            next_user: raw.next_user.as_ref().map(Reference::of),
+            handoff_note: raw.handoff_note.as_ref().map(read_note),
         }
     }
 }
@@ -123,33 +123,33 @@ pub(crate) fn read_note(note: &HandoffNote) -> Post {
 }
 
 impl CoverRequest {
-    pub fn read(sent: &Cover) -> Self {
-        let from = time(sent.shifts.first().map(|shift| shift.start.as_str())).unwrap_or(Timestamp::EPOCH);
-        let until = time(sent.shifts.last().map(|shift| shift.end.as_str())).unwrap_or(from);
+    pub fn read(raw: &Cover) -> Self {
+        let from = time(raw.shifts.first().map(|shift| shift.start.as_str())).unwrap_or(Timestamp::EPOCH);
+        let until = time(raw.shifts.last().map(|shift| shift.end.as_str())).unwrap_or(from);
         Self {
-            id: clean(&sent.id),
-            user: Reference::of(&sent.user),
-            schedule: Reference::of(&sent.schedule),
+            id: clean(&raw.id),
+            user: Reference::of(&raw.user),
+            schedule: Reference::of(&raw.schedule),
             period: TimeRange { from, until },
-            note: clean(&sent.note),
-            asked: sent.asked.iter().take(LISTED_MAX).map(Reference::of).collect(),
+            note: clean(&raw.note),
+            asked: raw.asked.iter().take(LISTED_MAX).map(Reference::of).collect(),
         }
     }
 
-    /// `bob on primary`, with the request's ID.
+    /// Returns a reference with the request's ID and a name such as `bob on primary`.
     pub fn reference(&self) -> Reference {
         Reference { id: self.id.clone(), name: format!("{} on {}", self.user.name, self.schedule.name) }
     }
 }
 
-/// The latest overview, and when to request the next.
+/// The latest overview, and the state that decides when to request the next one.
 #[derive(Clone, Debug, Default)]
 pub struct OverviewData {
     pub latest: Loaded<Overview>,
     requested_at: Option<Timestamp>,
     is_loading: bool,
     is_outdated: bool,
-    /// The handoff that the user has seen, by [`Overview::last_handoff_at`].
+    /// The [`Overview::last_handoff_at`] of the most recent handoff that the user has seen.
     seen_handoff: Option<Timestamp>,
 }
 
@@ -165,7 +165,7 @@ impl OverviewData {
         self.is_outdated = true;
     }
 
-    /// Whether a request is due. If so, it counts as sent.
+    /// Returns whether a request is due and, if so, records it as sent.
     pub(crate) fn start_loading(&mut self, now: Timestamp) -> bool {
         let pause = if self.is_outdated { PAUSE_MIN } else { POLL_INTERVAL };
         if self.is_loading || self.requested_at.is_some_and(|at| now.since(at) < pause) {
@@ -177,7 +177,7 @@ impl OverviewData {
         true
     }
 
-    /// After a failure, an earlier overview is kept.
+    /// Stores the result of a request. On failure, any earlier overview is kept.
     pub(crate) fn store(&mut self, result: Result<Overview, String>) {
         self.is_loading = false;
         match result {

@@ -1,4 +1,4 @@
-//! Cursor, scroll position and filter of a simple screen.
+//! The cursor, scroll position and filter of a screen other than the incidents screen.
 
 use super::data::LogLine;
 use super::filter::Filter;
@@ -9,9 +9,9 @@ pub struct Pane {
     /// The first visible row.
     pub offset: usize,
     pub filter: Filter,
-    /// Id and row of the entry under the cursor, so that the cursor stays on it while rows change.
+    /// The ID and row of the entry under the cursor, so that the cursor can follow it when rows change.
     anchor: Option<(String, usize)>,
-    /// While the screen is frozen, what it shows.
+    /// The content shown while the screen is frozen, or `None` if it is not frozen.
     pub frozen: Option<Frozen>,
 }
 
@@ -19,36 +19,37 @@ pub struct Pane {
 #[derive(Clone, Debug, Default)]
 pub struct Frozen {
     pub lines: Vec<LogLine>,
-    /// Number of entries that have arrived since.
+    /// Number of entries that have arrived since the screen was frozen.
     pub new: usize,
 }
 
 impl Pane {
-    /// Keeps the cursor on its entry after a change of rows, unless the user has moved it. With `newest`, a cursor at
-    /// the top stays there.
-    pub(crate) fn restore_cursor(&mut self, ids: &[String], newest: bool) {
+    /// Keeps the cursor on its entry after the rows have changed, unless the user has moved it. If `follow_newest`
+    /// is set, a cursor on the top row stays on the top row.
+    pub(crate) fn restore_cursor(&mut self, ids: &[String], follow_newest: bool) {
         if let Some((id, at)) = &self.anchor
             && *at == self.at
-            && !(newest && self.at == 0)
-            && let Some(place) = ids.iter().position(|it| it == id)
+            && !(follow_newest && self.at == 0)
+            && let Some(row) = ids.iter().position(|row_id| row_id == id)
         {
-            self.at = place;
+            self.at = row;
         }
         self.at = self.at.min(ids.len().saturating_sub(1));
         self.anchor = ids.get(self.at).map(|id| (id.clone(), self.at));
     }
 
-    /// Scrolls until the cursor is within `height` of `rows` rows.
+    /// Scrolls so that the cursor is visible, given a viewport of `height` rows and `rows` rows in total.
     pub(crate) fn scroll(&mut self, height: usize, rows: usize) {
         self.at = self.at.min(rows.saturating_sub(1));
         self.offset = scroll(self.offset, self.at, height, rows);
     }
 }
 
-/// The first visible row, so that row `at` is within `height` of `rows`; as close to `offset` as possible.
+/// Returns the scroll offset closest to `offset` that keeps row `at` visible, given a viewport of `height` rows and
+/// `rows` rows in total.
 pub(crate) fn scroll(offset: usize, at: usize, height: usize, rows: usize) -> usize {
     let height = height.max(1);
     let first = (at + 1).saturating_sub(height);
-    // Without empty rows below the last one.
+    // Avoid blank rows below the last one.
     offset.clamp(first, at).min(rows.saturating_sub(height))
 }

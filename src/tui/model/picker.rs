@@ -1,4 +1,4 @@
-//! A list to choose from, filtered by typing. The prompts of the command line use it, too.
+//! A list of choices that is filtered by typing. The command-line prompts also use it.
 
 use std::cmp::Reverse;
 
@@ -18,9 +18,9 @@ const PAGE: isize = 10;
 #[derive(Clone, Debug)]
 pub struct Picker<T> {
     pub input: Input,
-    /// Texts that are searched, and the values that they stand for.
+    /// Each choice's searchable label and its value.
     pub choices: Vec<(String, T)>,
-    /// Indices of the `choices` that match the input, the best first.
+    /// Indices of the `choices` that match the input, best match first.
     pub shown: Vec<usize>,
     pub at: usize,
 }
@@ -36,11 +36,11 @@ impl<T> Picker<T> {
     pub(crate) fn apply_filter(&mut self) {
         self.at = 0;
         let pattern = Pattern::parse(self.input.value(), CaseMatching::Ignore, Normalization::Smart);
-        let score = |(place, (text, _)): (usize, &(String, T))| Some((fuzzy(&pattern, text)?, place));
+        let score = |(index, (text, _)): (usize, &(String, T))| Some((fuzzy(&pattern, text)?, index));
         let mut found: Vec<_> = self.choices.iter().enumerate().filter_map(score).collect();
         // Equally good matches keep their order.
-        found.sort_by_key(|(score, place)| (Reverse(*score), *place));
-        self.shown = found.into_iter().map(|(_, place)| place).collect();
+        found.sort_by_key(|(score, index)| (Reverse(*score), *index));
+        self.shown = found.into_iter().map(|(_, index)| index).collect();
     }
 
     /// Moves the cursor, or edits the input that filters the list.
@@ -61,29 +61,29 @@ impl<T> Picker<T> {
         }
     }
 
-    /// Adds a text to the input.
+    /// Appends pasted text to the input.
     pub(crate) fn paste(&mut self, text: &str) {
         paste(&mut self.input, text, INPUT_MAX);
         self.apply_filter();
     }
 
-    pub fn move_by(&mut self, by: isize) {
-        self.at = self.at.saturating_add_signed(by).min(self.shown.len().saturating_sub(1));
+    pub fn move_by(&mut self, delta: isize) {
+        self.at = self.at.saturating_add_signed(delta).min(self.shown.len().saturating_sub(1));
     }
 
     pub fn current(&self) -> Option<&(String, T)> {
         self.choices.get(*self.shown.get(self.at)?)
     }
 
-    /// The rows that are visible in a list of this height: whether the cursor is there, the index of the choice, and
-    /// the choice.
+    /// Returns the rows that are visible in a list of the given height, each as
+    /// `(is_under_cursor, choice_index, choice)`.
     pub fn visible(&self, height: usize) -> impl Iterator<Item = (bool, usize, &(String, T))> {
         let rows = self.shown.iter().enumerate().skip((self.at + 1).saturating_sub(height)).take(height);
-        rows.filter_map(move |(row, place)| Some((row == self.at, *place, self.choices.get(*place)?)))
+        rows.filter_map(move |(row, index)| Some((row == self.at, *index, self.choices.get(*index)?)))
     }
 }
 
-/// Edits an input with a key; returns whether the text has changed.
+/// Applies a key press to `input`. Returns whether the text changed.
 pub(crate) fn edit(input: &mut Input, event: &KeyEvent) -> bool {
     edit_up_to(input, event, INPUT_MAX)
 }
@@ -96,7 +96,7 @@ pub(crate) fn edit_up_to(input: &mut Input, event: &KeyEvent, chars_max: usize) 
     input.handle_event(&Event::Key(*event)).is_some_and(|changed| changed.value)
 }
 
-/// Adds a text at the end of an input.
+/// Appends `text` to `input`, up to a total of `chars_max` characters.
 pub(crate) fn paste(input: &mut Input, text: &str, chars_max: usize) {
     *input = Input::new(input.value().chars().chain(text.chars()).take(chars_max).collect());
 }

@@ -9,9 +9,9 @@ use super::incident::{Incident, Status};
 /// The open incidents of a service.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct OpenIncidents {
-    /// Triggered ones, the oldest first.
+    /// The creation times and numbers of the triggered incidents, oldest first.
     unacknowledged: BTreeSet<(Timestamp, u64)>,
-    /// Including snoozed ones.
+    /// Includes snoozed incidents.
     pub acknowledged: usize,
     pub held: usize,
 }
@@ -21,13 +21,13 @@ impl OpenIncidents {
         self.unacknowledged.len()
     }
 
-    /// Since when the oldest triggered incident has waited for an acknowledgement.
+    /// Returns the creation time of the oldest incident that is still unacknowledged.
     pub(crate) fn waiting_since(&self) -> Option<Timestamp> {
         self.unacknowledged.first().map(|(at, _)| *at)
     }
 }
 
-/// By the service's id; services without open incidents are left out.
+/// Open incidents keyed by service ID. Services without open incidents are omitted.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ServiceCounts(BTreeMap<String, OpenIncidents>);
 
@@ -36,21 +36,21 @@ impl ServiceCounts {
         self.0.get(service)
     }
 
-    /// Adds an incident to the counts, or removes it if `by` is negative.
-    pub fn count(&mut self, incident: &Incident, by: isize) {
+    /// Adds an incident to the counts, or removes it if `delta` is negative.
+    pub fn count(&mut self, incident: &Incident, delta: isize) {
         let open = self.0.entry(incident.service.id.clone()).or_default();
-        let place = (incident.created_at, incident.number);
+        let key = (incident.created_at, incident.number);
         match incident.status {
-            Status::Triggered if by > 0 => {
-                open.unacknowledged.insert(place);
+            Status::Triggered if delta > 0 => {
+                open.unacknowledged.insert(key);
             }
             Status::Triggered => {
-                open.unacknowledged.remove(&place);
+                open.unacknowledged.remove(&key);
             }
             Status::Acknowledged | Status::Snoozed => {
-                open.acknowledged = open.acknowledged.saturating_add_signed(by)
+                open.acknowledged = open.acknowledged.saturating_add_signed(delta)
             }
-            Status::Held => open.held = open.held.saturating_add_signed(by),
+            Status::Held => open.held = open.held.saturating_add_signed(delta),
             Status::Resolved => {}
         }
         if *open == OpenIncidents::default() {

@@ -13,12 +13,12 @@ use crate::theme::{Theme, ThemeName};
 
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Name of the context, or the URL.
+    /// The context name, or the server's URL.
     pub server: String,
     /// Names of all contexts.
     pub contexts: Vec<String>,
     pub theme: Theme,
-    /// The context's own colour.
+    /// The context's accent color.
     pub accent: Option<Color>,
     pub icons: bool,
     /// Whether the terminal supports hyperlinks.
@@ -29,9 +29,9 @@ pub struct Settings {
     pub zone: TimeZone,
     /// Random prefix of the idempotency keys.
     pub key_prefix: String,
-    /// An error from the start, to be shown first.
+    /// An error that occurred during startup, which is shown as the first notice.
     pub startup_error: Option<String>,
-    /// The file with the story of `pd demo`.
+    /// The file to which `pd demo` writes its story.
     pub story: Option<PathBuf>,
 }
 
@@ -56,17 +56,17 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// `12:01`, or `Fri 2 Jan 12:01` on another day.
+    /// Formats a time as `12:01`, or as `Fri 2 Jan 12:01` if it is not today.
     pub fn clock(&self, at: Timestamp, now: Timestamp) -> String {
         self.formatter().format_near(at, now)
     }
 
-    /// `12:01 to Fri 2 Jan 09:00`
+    /// Formats a time range, as in `12:01 to Fri 2 Jan 09:00`.
     pub(crate) fn period(&self, period: TimeRange, now: Timestamp) -> String {
         format!("{} to {}", self.clock(period.from, now), self.clock(period.until, now))
     }
 
-    /// `12:01:33`
+    /// Formats a time with seconds, as in `12:01:33`.
     pub fn seconds(&self, at: Timestamp) -> String {
         self.formatter().format_time_exact(at)
     }
@@ -75,7 +75,7 @@ impl Settings {
         Zone::from(self.zone.clone())
     }
 
-    /// In the user's time zone.
+    /// Converts a timestamp to the user's time zone.
     pub(crate) fn zoned(&self, at: Timestamp) -> Option<jiff::Zoned> {
         Some(jiff::Timestamp::from_millisecond(at.as_millis()).ok()?.to_zoned(self.zone.clone()))
     }

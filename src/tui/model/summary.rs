@@ -1,4 +1,5 @@
-//! What the server adds to an incident's own fields: similar alerts, recent changes and earlier occurrences.
+//! The context that the server adds to an incident: groups of similar alerts, recent changes and earlier
+//! occurrences.
 
 use pd_base::time::Timestamp;
 use pd_wire::rest::summary as wire;
@@ -25,7 +26,7 @@ pub struct AlertGroup {
     pub severity: String,
     pub count: usize,
     pub open_count: usize,
-    /// `web-1, web-2 and 38 more`
+    /// The alert sources, as in `web-1, web-2 and 38 more`.
     pub sources: String,
 }
 
@@ -40,13 +41,13 @@ pub struct RecentChange {
 pub struct EarlierIncident {
     pub number: u64,
     pub at: Timestamp,
-    /// `Resolved by ann`
+    /// How the incident ended, as in `Resolved by ann`.
     pub outcome: String,
     pub note: Option<String>,
 }
 
 impl Summary {
-    pub fn read(sent: &wire::IncidentSummary) -> Self {
+    pub fn read(raw: &wire::IncidentSummary) -> Self {
         let group = |group: &wire::AlertGroup| AlertGroup {
             summary: clean(&group.summary),
             severity: clean(&group.severity),
@@ -67,10 +68,10 @@ impl Summary {
             })
         };
         Self {
-            resolution: non_empty(sent.resolution.as_deref()),
-            alert_groups: sent.alert_groups.iter().take(GROUPS_MAX).map(group).collect(),
-            changes: sent.changes.iter().take(LISTED_MAX).filter_map(change).collect(),
-            earlier: sent.earlier.iter().take(LISTED_MAX).filter_map(earlier).collect(),
+            resolution: non_empty(raw.resolution.as_deref()),
+            alert_groups: raw.alert_groups.iter().take(GROUPS_MAX).map(group).collect(),
+            changes: raw.changes.iter().take(LISTED_MAX).filter_map(change).collect(),
+            earlier: raw.earlier.iter().take(LISTED_MAX).filter_map(earlier).collect(),
         }
     }
 }

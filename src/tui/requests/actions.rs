@@ -1,4 +1,4 @@
-//! Sends the queued actions, and reads what the server did.
+//! Sends queued actions to the server and converts the responses to receipts.
 
 use std::time::Duration;
 
@@ -31,24 +31,24 @@ use crate::model::overview::CoverRequest;
 use crate::model::read::Reference;
 use crate::text::{clean, count};
 
-pub(crate) async fn send_action(client: Client, ids: SharedIds, act: QueuedAction) -> Message {
-    let outcome = match perform(&client, &act).await {
+pub(crate) async fn send_action(client: Client, ids: SharedIds, queued: QueuedAction) -> Message {
+    let outcome = match perform(&client, &queued).await {
         Ok(receipt) => Outcome::Done(receipt),
         Err(error) if error.is_unavailable() => {
-            let again_in = BACKOFF.after(act.tries).next_pause(&*ids);
-            Outcome::Unreachable { reason: error.to_string(), retry_in: again_in }
+            let retry_in = BACKOFF.after(queued.tries).next_pause(&*ids);
+            Outcome::Unreachable { reason: error.to_string(), retry_in }
         }
         Err(error) => Outcome::Failed(error_text(&error)),
     };
-    Message::ActionResult { ticket: act.ticket, outcome }
+    Message::ActionResult { ticket: queued.ticket, outcome }
 }
 
 /// Every request carries the action's idempotency key, so a retry has no further effect.
-async fn perform(client: &Client, act: &QueuedAction) -> Result<Receipt, Error> {
-    let key = act.key.clone();
-    let incident_id = act.targets.first().map_or("", |target| target.id.as_str());
-    let references = || act.targets.iter().map(|target| ReferenceInput::incident(&target.id)).collect();
-    match &act.action {
+async fn perform(client: &Client, queued: &QueuedAction) -> Result<Receipt, Error> {
+    let key = queued.key.clone();
+    let incident_id = queued.targets.first().map_or("", |target| target.id.as_str());
+    let references = || queued.targets.iter().map(|target| ReferenceInput::incident(&target.id)).collect();
+    match &queued.action {
         Operation::Acknowledge
         | Operation::Resolve
         | Operation::Escalate
@@ -58,7 +58,8 @@ async fn perform(client: &Client, act: &QueuedAction) -> Result<Receipt, Error> 
         | Operation::SetLead(_)
         | Operation::SetBridge(_)
         | Operation::Rename(_) => {
-            let updates = act.targets.iter().map(|target| incident_update(&act.action, target)).collect();
+            let updates =
+                queued.targets.iter().map(|target| incident_update(&queued.action, target)).collect();
             let changed = client.page(&endpoints::UPDATE_INCIDENTS.send(Many(updates)).with_key(key)).await?;
             Ok(incidents(changed.iter().map(|incident| &**incident)))
         }
@@ -72,8 +73,8 @@ async fn perform(client: &Client, act: &QueuedAction) -> Result<Receipt, Error> 
             let call = endpoints::MERGE_INCIDENTS.send_to(&into.id, Merge { source_incidents: references() });
             Ok(incidents([&*client.one(&call.with_key(key)).await?]))
         }
-        Operation::Note(content) => note(client, act, content).await.map(|()| Receipt::Notes),
-        Operation::Undo => undo(client, act).await.map(Receipt::Undone),
+        Operation::Note(content) => note(client, queued, content).await.map(|()| Receipt::Notes),
+        Operation::Undo => undo(client, queued).await.map(Receipt::Undone),
         Operation::StatusUpdate(message) => {
             let update = StatusUpdateCreate { message: message.clone(), subject: None };
             let call = endpoints::CREATE_STATUS_UPDATE.send_to(incident_id, update);
@@ -92,7 +93,7 @@ async fn perform(client: &Client, act: &QueuedAction) -> Result<Receipt, Error> 
         }
         Operation::Page { target, message } => page(client, key, target, message).await,
         Operation::Override { schedule, user_id, seconds } => {
-            create_override(client, act, schedule, user_id, Duration::from_secs(*seconds)).await
+            create_override(client, queued, schedule, user_id, Duration::from_secs(*seconds)).await
         }
         Operation::RequestCover { schedule, note } => {
             let schedule = ReferenceInput::new(Kind::Schedule, &schedule.id);
@@ -125,7 +126,7 @@ fn incident_update(operation: &Operation, target: &Target) -> IncidentUpdate {
     let mut update = IncidentUpdate {
         id: Some(target.id.clone()),
         kind: Some("incident_reference".to_owned()),
-        // Skips incidents that are resolved by now, instead of rejecting the whole request.
+        // Skip incidents that were resolved in the meantime instead of rejecting the whole request.
         if_open: matches!(operation, Operation::Acknowledge | Operation::Resolve),
         ..IncidentUpdate::default()
     };
@@ -153,7 +154,7 @@ fn incident_update(operation: &Operation, target: &Target) -> IncidentUpdate {
     update
 }
 
-/// For a choice that can be paged.
+/// Returns the API reference for a choice that can be paged.
 fn target_reference(choice: &Choice) -> ReferenceInput {
     let kind = match choice.kind {
         ChoiceKind::Team => Kind::Team,
@@ -178,10 +179,11 @@ async fn request_responders(
         message: Some(message.to_owned()),
         responder_request_targets: targets.collect(),
     };
-    let sent = client.one(&endpoints::REQUEST_RESPONDERS.send_to(incident_id, request).with_key(key)).await?;
-    let targets = sent.responder_request_targets.iter().map(|target| &target.responder_request_target);
+    let response =
+        client.one(&endpoints::REQUEST_RESPONDERS.send_to(incident_id, request).with_key(key)).await?;
+    let targets = response.responder_request_targets.iter().map(|target| &target.responder_request_target);
     let responders = targets.flat_map(|target| &target.incidents_responders).map(Responder::read).collect();
-    // The request has succeeded, so a failed lookup only shortens the message.
+    // The request has already succeeded. If this lookup fails, the message just omits the recipients.
     let summary = client.one(&endpoints::GET_INCIDENT_SUMMARY.call_at(incident_id)).await.ok();
     Ok(Receipt::Responders {
         responders,
@@ -198,34 +200,35 @@ async fn page(client: &Client, key: String, target: &Choice, message: &str) -> R
         priority: None,
         service: None,
     };
-    let sent = client.one(&endpoints::SEND_PAGE.send(One(page)).with_key(key)).await?.into_inner();
-    let incident = Incident::read(&sent.incident, None).ok_or_else(|| Error::InvalidResponse {
+    let response = client.one(&endpoints::SEND_PAGE.send(One(page)).with_key(key)).await?.into_inner();
+    let incident = Incident::read(&response.incident, None).ok_or_else(|| Error::InvalidResponse {
         url: "/pages".to_owned(),
         reason: "it names no incident".to_owned(),
     })?;
-    Ok(Receipt::Page { incident: Box::new(incident), recipients: sent.recipients })
+    Ok(Receipt::Page { incident: Box::new(incident), recipients: response.recipients })
 }
 
 async fn create_override(
     client: &Client,
-    act: &QueuedAction,
+    queued: &QueuedAction,
     schedule: &Reference,
     user_id: &str,
     length: Duration,
 ) -> Result<Receipt, Error> {
-    // From the time of the key press, so that every retry sends the same body.
-    let start = act.requested_at;
+    // Start at the time of the key press, so that every retry sends the same body.
+    let start = queued.requested_at;
     let end = start.plus(length);
     let user = ReferenceInput::new(Kind::User, user_id);
     let new = OverridesCreate {
         one: Some(OverrideCreate { start: start.to_iso(), end: end.to_iso(), user }),
         many: None,
     };
-    // PagerDuty and older servers have no previews. If the override is invalid, creating it reports why.
+    // PagerDuty and older servers do not support previews, so errors are ignored. If the override is invalid,
+    // creating it reports why.
     let preview = client.one(&endpoints::PREVIEW_OVERRIDES.send_to(&schedule.id, new.clone())).await;
     let warnings = preview.iter().flat_map(|effect| &effect.warnings).map(|warning| clean(warning)).collect();
     let request =
-        Request::from(&endpoints::CREATE_OVERRIDES.send_to(&schedule.id, new).with_key(act.key.clone()));
+        Request::from(&endpoints::CREATE_OVERRIDES.send_to(&schedule.id, new).with_key(queued.key.clone()));
     let created = client.one_at::<Override>(&request, "override").await?;
     let shift = Shift {
         start: Timestamp::parse(&created.start).unwrap_or(start),
@@ -236,27 +239,28 @@ async fn create_override(
 }
 
 /// Adds the same note to each incident.
-async fn note(client: &Client, act: &QueuedAction, content: &str) -> Result<(), Error> {
+async fn note(client: &Client, queued: &QueuedAction, content: &str) -> Result<(), Error> {
     let body = One(NoteCreate { content: content.to_owned() });
-    for target in &act.targets {
+    for target in &queued.targets {
         let request = endpoints::CREATE_NOTE.send_to(&target.id, body.clone());
-        client.call(&request.with_key(format!("{}-{}", act.key, target.number))).await?;
+        client.call(&request.with_key(format!("{}-{}", queued.key, target.number))).await?;
     }
     Ok(())
 }
 
-/// Undoes the last action; returns what the server did.
-async fn undo(client: &Client, act: &QueuedAction) -> Result<String, Error> {
-    let request = endpoints::UNDO.call().with_key(act.key.clone());
+/// Undoes the last action and returns a description of the result.
+async fn undo(client: &Client, queued: &QueuedAction) -> Result<String, Error> {
+    let request = endpoints::UNDO.call().with_key(queued.key.clone());
     let undo = client.one::<Undo>(&request).await?;
     Ok(describe_undo(&undo))
 }
 
-/// `undid the acknowledgment of #12, #13`, and which incidents were left as they are, with the reason.
+/// Describes an undo, as in `undid the acknowledgment of #12, #13`. Also reports any incidents that were left
+/// unchanged, and why.
 fn describe_undo(undo: &Undo) -> String {
     let action = clean(&pd_wire::rest::undo::action_noun(&undo.action));
     let restored: Vec<_> = undo.incidents.iter().map(|incident| incident_label(incident.name())).collect();
-    let of = match restored.len() {
+    let subject = match restored.len() {
         0 => String::new(),
         1..=3 => format!(" of {}", restored.join(", ")),
         many => format!(" of {}", count(many, "incident")),
@@ -274,10 +278,10 @@ fn describe_undo(undo: &Undo) -> String {
     if restored.is_empty() && !left.is_empty() {
         return format!("nothing undone{left}");
     }
-    format!("undid the {action}{of}{left}")
+    format!("undid the {action}{subject}{left}")
 }
 
-/// `#12` of `[#12] disk full`.
+/// Extracts `#12` from `[#12] disk full`.
 fn incident_label(summary: &str) -> String {
     clean(summary.strip_prefix('[').and_then(|rest| rest.split(']').next()).unwrap_or(summary))
 }
@@ -289,7 +293,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn says_what_an_undo_came_to() {
+    fn undo_description_lists_restored_and_unchanged_incidents() {
         let incident = |n: u64| json!({"summary": format!("[#{n}] disk full")});
         let left = |n| json!({"incident": incident(n), "reason": "bob has acted on it since"});
         for (incidents, left, expected) in [

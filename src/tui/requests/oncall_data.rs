@@ -1,4 +1,5 @@
-//! Loads the data of the on-call screen: the policies, the schedules, and the shifts of each, one after the other.
+//! Loads the data for the on-call screen with sequential requests: the policies, the schedules, and each schedule's
+//! shifts.
 
 use std::time::Duration;
 
@@ -15,11 +16,11 @@ use crate::model::oncall_data::{
 use crate::model::read::Reference;
 use crate::text::clean;
 
-/// Pauses before another attempt.
+/// Backoff between attempts.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(4), Duration::from_secs(60));
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
-/// Loads the data; `tries` attempts have failed.
+/// Loads the data for `window`. `tries` is the number of failed attempts so far.
 pub(crate) async fn load_oncall_data(
     client: Client,
     ids: SharedIds,
@@ -45,9 +46,9 @@ async fn load(client: &Client, window: TimeRange) -> Result<OnCallResponse, Erro
             .with(param::TIME_ZONE, "UTC");
         match client.one::<wire::Schedule>(&request).await {
             Ok(response) => schedules.push(ScheduleResult::Loaded(Schedule::read(&response))),
-            // It was deleted meanwhile.
+            // The schedule was deleted after it was listed.
             Err(Error::NotFound { .. }) => {}
-            // The other requests would fail, too.
+            // The remaining requests would also fail.
             Err(error) if error.is_unavailable() => return Err(error),
             Err(error) => {
                 schedules.push(ScheduleResult::Failed { schedule, reason: clean(&error.to_string()) });

@@ -1,4 +1,4 @@
-//! The dialogs for coordinating a response, and the messages that report their results.
+//! Tests for the incident coordination dialogs and the messages that report their results.
 
 use super::*;
 use crate::message::Hint;
@@ -6,14 +6,14 @@ use crate::model::Operation;
 use crate::model::form::TextPurpose;
 use crate::model::incident::Responder;
 
-/// Completes the one action that was sent.
-fn complete(world: &mut Harness, receipt: Receipt) -> Operation {
-    let act = world.actions().remove(0);
-    world.send(Message::ActionResult { ticket: act.ticket, outcome: Outcome::Done(receipt) });
-    act.action
+/// Completes the action that was sent with `receipt`, and returns its operation.
+fn complete(tui: &mut Harness, receipt: Receipt) -> Operation {
+    let queued = tui.actions().remove(0);
+    tui.send(Message::ActionResult { ticket: queued.ticket, outcome: Outcome::Done(receipt) });
+    queued.action
 }
 
-/// Incident 5 as the server returns it, with these fields replaced.
+/// Returns a receipt that contains incident 5 with the given fields replaced.
 fn changed(fields: Value) -> Receipt {
     let mut value = sample_incidents().remove(4);
     for (name, field) in fields.as_object().unwrap() {
@@ -22,8 +22,8 @@ fn changed(fields: Value) -> Receipt {
     Receipt::Incidents(vec![read(&value)])
 }
 
-fn offer_users(world: &mut Harness) -> &mut Harness {
-    world.offer(&[(ChoiceKind::User, "bob"), (ChoiceKind::User, "ann"), (ChoiceKind::User, "carol")])
+fn offer_users(tui: &mut Harness) -> &mut Harness {
+    tui.offer(&[(ChoiceKind::User, "bob"), (ChoiceKind::User, "ann"), (ChoiceKind::User, "carol")])
 }
 
 fn pending(name: &str) -> Value {
@@ -33,15 +33,15 @@ fn pending(name: &str) -> Value {
 
 #[test]
 fn priority_is_set_and_removed() {
-    let mut world = Harness::new(80, 24);
+    let mut tui = Harness::new(80, 24);
     let priorities = [(ChoiceKind::Priority, "P1"), (ChoiceKind::Priority, "P2")];
-    world.press("p2").offer(&priorities).press("<enter>");
-    let sent = complete(&mut world, changed(json!({"priority": {"name": "P2"}})));
+    tui.press("p2").offer(&priorities).press("<enter>");
+    let sent = complete(&mut tui, changed(json!({"priority": {"name": "P2"}})));
     assert_eq!(sent, Operation::SetPriority(Some(named("P2"))));
-    world.assert_shows("set the priority of #5 to P2");
-    world.press("p").offer(&priorities).press("none<enter>");
-    assert_eq!(complete(&mut world, changed(json!({}))), Operation::SetPriority(None));
-    world.assert_shows("removed the priority of #5");
+    tui.assert_shows("set the priority of #5 to P2");
+    tui.press("p").offer(&priorities).press("none<enter>");
+    assert_eq!(complete(&mut tui, changed(json!({}))), Operation::SetPriority(None));
+    tui.assert_shows("removed the priority of #5");
 }
 
 #[test]
@@ -55,32 +55,32 @@ fn lead_defaults_to_the_user_and_is_checked_in_the_result() {
         ),
         (json!({}), "! #5 has no lead; this server does not support incident leads"),
     ] {
-        let mut world = Harness::new(100, 24);
-        offer_users(world.press("L")).press("<enter>");
-        assert_eq!(complete(&mut world, changed(fields)), Operation::SetLead(Some(named("ann"))));
-        world.assert_shows(message);
+        let mut tui = Harness::new(100, 24);
+        offer_users(tui.press("L")).press("<enter>");
+        assert_eq!(complete(&mut tui, changed(fields)), Operation::SetLead(Some(named("ann"))));
+        tui.assert_shows(message);
     }
 }
 
 #[test]
 fn bridge_is_validated_before_it_is_sent() {
-    let mut world = Harness::new(80, 24);
-    world.press("bthe big room<enter>").assert_shows("is not a URL or a phone number");
-    world.press("<ctrl-u>meet.example.org/x<enter>");
+    let mut tui = Harness::new(80, 24);
+    tui.press("bthe big room<enter>").assert_shows("is not a URL or a phone number");
+    tui.press("<ctrl-u>meet.example.org/x<enter>");
     let sent = complete(
-        &mut world,
+        &mut tui,
         changed(json!({"conference_bridge": {"conference_url": "https://meet.example.org/x"}})),
     );
     assert!(matches!(sent, Operation::SetBridge(Some(_))));
-    world.assert_shows("bridge for #5: https://meet.example.org/x");
+    tui.assert_shows("bridge for #5: https://meet.example.org/x");
 }
 
 #[test]
-fn rename_starts_from_the_title() {
-    let mut world = Harness::new(80, 24);
-    world.press("jt in the EU<enter>");
-    assert_eq!(world.actions()[0].action, Operation::Rename("checkout is returning 500s in the EU".into()));
-    world.press("t<ctrl-u><enter>").assert_shows("the title cannot be empty");
+fn rename_prompt_is_prefilled_with_title() {
+    let mut tui = Harness::new(80, 24);
+    tui.press("jt in the EU<enter>");
+    assert_eq!(tui.actions()[0].action, Operation::Rename("checkout is returning 500s in the EU".into()));
+    tui.press("t<ctrl-u><enter>").assert_shows("the title cannot be empty");
 }
 
 #[test]
@@ -98,42 +98,42 @@ fn status_update_names_its_recipients_or_warns() {
         ),
         (None, " posted a status update on #5  "),
     ] {
-        let mut world = Harness::new(80, 24);
-        world.press("u<enter>").assert_shows("the message cannot be empty");
-        world.press("rolling back<enter>");
-        let sent = complete(&mut world, Receipt::StatusUpdate(recipients.as_ref().map(wire)));
+        let mut tui = Harness::new(80, 24);
+        tui.press("u<enter>").assert_shows("the message cannot be empty");
+        tui.press("rolling back<enter>");
+        let sent = complete(&mut tui, Receipt::StatusUpdate(recipients.as_ref().map(wire)));
         assert_eq!(sent, Operation::StatusUpdate("rolling back".into()));
-        world.assert_shows(message);
+        tui.assert_shows(message);
     }
 }
 
 #[test]
 fn rejected_status_update_keeps_its_text() {
-    let mut world = Harness::new(80, 24);
-    world.press("urolling back<enter>");
-    let ticket = world.actions().remove(0).ticket;
-    world.send(Message::ActionResult { ticket, outcome: Outcome::Failed("too many updates".into()) });
-    world.assert_shows("too many updates");
-    world.press(" now<enter>");
-    assert_eq!(world.actions()[0].action, Operation::StatusUpdate("rolling back now".into()));
+    let mut tui = Harness::new(80, 24);
+    tui.press("urolling back<enter>");
+    let ticket = tui.actions().remove(0).ticket;
+    tui.send(Message::ActionResult { ticket, outcome: Outcome::Failed("too many updates".into()) });
+    tui.assert_shows("too many updates");
+    tui.press(" now<enter>");
+    assert_eq!(tui.actions()[0].action, Operation::StatusUpdate("rolling back now".into()));
 }
 
 #[test]
 fn status_update_shows_its_audience_before_it_is_sent() {
-    let mut world = Harness::new(80, 24);
-    let Some(Command::Hint(purpose)) = world.press("u").commands.pop() else { panic!("no request") };
-    world.send(Message::Hint { purpose, hint: Hint::Audience(wire(&json!({"team_channels": ["ops"]}))) });
-    world.send(Message::Paste("We found the cause and are rolling back. ".repeat(6)));
-    insta::assert_snapshot!("update_80x24", world.screen());
+    let mut tui = Harness::new(80, 24);
+    let Some(Command::Hint(purpose)) = tui.press("u").commands.pop() else { panic!("no request") };
+    tui.send(Message::Hint { purpose, hint: Hint::Audience(wire(&json!({"team_channels": ["ops"]}))) });
+    tui.send(Message::Paste("We found the cause and are rolling back. ".repeat(6)));
+    insta::assert_snapshot!("update_80x24", tui.screen());
 }
 
 #[test]
-fn responders_are_requested_together() {
-    let mut world = Harness::new(120, 24);
-    offer_users(world.press("i")).press("bob<tab>car<tab><enter>");
-    world.assert_shows("ask bob, carol to help with #5");
-    world.press("<enter>");
-    let asked = |names: &[&str]| {
+fn several_responders_are_requested_in_one_action() {
+    let mut tui = Harness::new(120, 24);
+    offer_users(tui.press("i")).press("bob<tab>car<tab><enter>");
+    tui.assert_shows("ask bob, carol to help with #5");
+    tui.press("<enter>");
+    let receipt_for = |names: &[&str]| {
         let recipients = json!({
             "users": [{"user": pending("bob")["user"], "destinations": [{"channel": "SMS", "address": "+1 555 0100"}]}],
             "unreachable_users": [pending("carol")["user"], pending("dan")["user"]],
@@ -143,45 +143,45 @@ fn responders_are_requested_together() {
             recipients: Some(wire(&recipients)),
         }
     };
-    complete(&mut world, asked(&["bob", "carol"]));
-    world.assert_shows("asked bob, carol to help with #5; paging bob (SMS +1 555 0100)");
-    world.assert_shows("no working contact method for carol ");
+    complete(&mut tui, receipt_for(&["bob", "carol"]));
+    tui.assert_shows("asked bob, carol to help with #5; paging bob (SMS +1 555 0100)");
+    tui.assert_shows("no working contact method for carol ");
 
     let mut value = sample_incidents().remove(4);
     value["incident"]["incidents_responders"] = json!([pending("bob")]);
-    world.change(event("incident", &value));
-    offer_users(world.press("i")).press("<enter><enter>");
-    complete(&mut world, asked(&["bob"]));
-    world.assert_shows("nobody was paged");
+    tui.change(event("incident", &value));
+    offer_users(tui.press("i")).press("<enter><enter>");
+    complete(&mut tui, receipt_for(&["bob"]));
+    tui.assert_shows("nobody was paged");
 }
 
 #[test]
-fn responder_request_is_announced_and_answered() {
+fn responder_request_is_announced_and_can_be_accepted_or_declined() {
     for (key, joins, message) in
         [("J", true, "joined #2 as a responder"), ("D", false, "declined to help with #2")]
     {
-        let mut world = Harness::new(80, 24);
-        world.press(key).assert_shows("you have no responder request");
+        let mut tui = Harness::new(80, 24);
+        tui.press(key).assert_shows("you have no responder request");
         let mut value = sample_incidents().remove(1);
         value["incident"]["incidents_responders"] = json!([pending("ann")]);
-        world.change(event("incident", &value));
-        world.assert_shows("dan needs you on #2: check the replica (J join, D decline)");
-        assert_eq!(complete(world.press(key), Receipt::Replied { joins }), Operation::Reply { joins });
-        world.assert_shows(message);
-        world.change(event("incident", &sample_incidents()[1]));
-        world.assert_not_shown("needs you");
+        tui.change(event("incident", &value));
+        tui.assert_shows("dan needs you on #2: check the replica (J join, D decline)");
+        assert_eq!(complete(tui.press(key), Receipt::Replied { joins }), Operation::Reply { joins });
+        tui.assert_shows(message);
+        tui.change(event("incident", &sample_incidents()[1]));
+        tui.assert_not_shown("needs you");
     }
 }
 
 #[test]
 fn page_warns_if_the_person_cannot_be_reached() {
-    let mut world = Harness::new(160, 24);
-    offer_users(world.press("3P")).press("bob<enter>the replica is stuck<enter>");
+    let mut tui = Harness::new(160, 24);
+    offer_users(tui.press("3P")).press("bob<enter>the replica is stuck<enter>");
     let incident = Box::new(read(&incident(6, "triggered", "high", "x", "database", "carol", 0)));
     let recipients =
         wire(&json!({"users": [{"user": {"summary": "carol"}, "destinations": [{"channel": "SMS"}]}]}));
-    complete(&mut world, Receipt::Page { incident, recipients });
-    world.assert_shows("! opened #6 on service database; paging carol (SMS); bob cannot be reached");
+    complete(&mut tui, Receipt::Page { incident, recipients });
+    tui.assert_shows("! opened #6 on service database; paging carol (SMS); bob cannot be reached");
 }
 
 #[test]
@@ -200,51 +200,51 @@ fn shift_actions_ask_for_a_schedule() {
             Operation::SetHandoffNote { schedule: schedule(), text: "all quiet".into() },
         ),
     ] {
-        let mut world = Harness::new(80, 24);
-        world.press(key).offer(&[(ChoiceKind::Schedule, "primary")]).press("<enter>").press(rest);
-        assert_eq!(world.actions()[0].action, expected);
+        let mut tui = Harness::new(80, 24);
+        tui.press(key).offer(&[(ChoiceKind::Schedule, "primary")]).press("<enter>").press(rest);
+        assert_eq!(tui.actions()[0].action, expected);
     }
 }
 
 #[test]
 fn removing_a_handoff_note_needs_confirmation() {
-    let mut world = Harness::new(80, 24);
-    world.press("N").offer(&[(ChoiceKind::Schedule, "primary")]).press("<enter>");
+    let mut tui = Harness::new(80, 24);
+    tui.press("N").offer(&[(ChoiceKind::Schedule, "primary")]).press("<enter>");
     let note =
         crate::model::incident::Post { author: "bob".into(), at: NOW, text: "db-2 is rebuilding".into() };
-    world.send(Message::Hint {
+    tui.send(Message::Hint {
         purpose: TextPurpose::HandoffNote(named("primary")),
         hint: Hint::HandoffNote(Some(note)),
     });
-    world.assert_shows("Replaces the note from bob (12:01): db-2 is rebuilding");
-    world.press("<enter>").assert_shows("remove the handoff note for primary?");
-    assert!(world.actions().is_empty());
+    tui.assert_shows("Replaces the note from bob (12:01): db-2 is rebuilding");
+    tui.press("<enter>").assert_shows("remove the handoff note for primary?");
+    assert!(tui.actions().is_empty());
 }
 
 #[test]
 fn late_choices_do_not_fill_another_dialog() {
-    let mut world = Harness::new(80, 24);
-    world.press("p<esc>C");
+    let mut tui = Harness::new(80, 24);
+    tui.press("p<esc>C");
     let priorities = vec![Choice::new(ChoiceKind::Priority, named("P1"))];
-    world.send(Message::Choices { kinds: &[ChoiceKind::Priority], result: Ok(priorities) });
-    world.assert_not_shown("P1");
-    world.offer(&[]).assert_shows("there are no open cover requests");
+    tui.send(Message::Choices { kinds: &[ChoiceKind::Priority], result: Ok(priorities) });
+    tui.assert_not_shown("P1");
+    tui.offer(&[]).assert_shows("there are no open cover requests");
 }
 
 #[test]
 fn postmortem_is_viewed_and_saved_even_if_read_only() {
-    let mut world = Harness::new(80, 24);
-    world.model.settings.read_only = true;
-    world.press("w");
+    let mut tui = Harness::new(80, 24);
+    tui.model.settings.read_only = true;
+    tui.press("w");
     let markdown = format!("# Postmortem\n{}## Root cause", "line\n".repeat(50));
-    world.send(Message::Postmortem { number: 5, result: Ok(markdown.clone()) });
-    world.assert_shows("# Postmortem");
-    world.press("G").assert_shows("## Root cause");
-    assert_eq!(world.press("w").commands.pop(), Some(Command::SavePostmortem { number: 5, markdown }));
+    tui.send(Message::Postmortem { number: 5, result: Ok(markdown.clone()) });
+    tui.assert_shows("# Postmortem");
+    tui.press("G").assert_shows("## Root cause");
+    assert_eq!(tui.press("w").commands.pop(), Some(Command::SavePostmortem { number: 5, markdown }));
 }
 
 #[test]
-fn existing_actions_report_the_result() {
+fn action_messages_reflect_server_response() {
     let carol = json!([{"assignee": {"id": "PCAROL", "summary": "carol"}}]);
     for (keys, fields, message) in [
         ("a", json!({"status": "resolved"}), "#5: already resolved, nothing changed  "),
@@ -260,8 +260,8 @@ fn existing_actions_report_the_result() {
             "snoozed #5 until 12:16",
         ),
     ] {
-        let mut world = Harness::new(80, 24);
-        complete(world.press(keys), changed(fields));
-        world.assert_shows(message);
+        let mut tui = Harness::new(80, 24);
+        complete(tui.press(keys), changed(fields));
+        tui.assert_shows(message);
     }
 }

@@ -1,4 +1,4 @@
-//! Appearance: snapshots at three sizes, styles in four themes, small screens, odd titles.
+//! Tests for rendering: snapshots at three sizes, styles in all four themes, small screens, and unusual titles.
 
 use ratatui::style::{Color, Modifier};
 
@@ -8,71 +8,72 @@ use crate::model::detail::Alert;
 use crate::theme::{Theme, ThemeName};
 
 fn with_timeline(width: u16, height: u16) -> Harness {
-    let mut world = Harness::new(width, height);
-    world.press("j");
-    // First the one that was requested first, then the one under the cursor.
-    world.send(Message::Timeline { number: 5, result: Ok(Vec::new()) });
-    world.send(Message::Timeline { number: 4, result: Ok(sample_timeline(4)) });
-    world
+    let mut tui = Harness::new(width, height);
+    tui.press("j");
+    // Timelines load one at a time, so complete the initial request before the one for the incident under the
+    // cursor.
+    tui.send(Message::Timeline { number: 5, result: Ok(Vec::new()) });
+    tui.send(Message::Timeline { number: 4, result: Ok(sample_timeline(4)) });
+    tui
 }
 
 #[test]
-fn the_list_at_three_sizes() {
+fn list_renders_at_three_sizes() {
     for (width, height) in [(40, 12), (80, 24), (160, 50)] {
-        let world = with_timeline(width, height);
-        insta::assert_snapshot!(format!("list_{width}x{height}"), world.screen());
+        let tui = with_timeline(width, height);
+        insta::assert_snapshot!(format!("list_{width}x{height}"), tui.screen());
     }
 }
 
 #[test]
-fn one_whole_at_three_sizes() {
+fn detail_view_renders_at_three_sizes() {
     for (width, height) in [(40, 12), (80, 24), (160, 50)] {
-        let mut world = with_timeline(width, height);
-        world.send(Message::Timeline { number: 4, result: Ok(sample_timeline(4)) });
-        world.press("<enter>");
+        let mut tui = with_timeline(width, height);
+        tui.send(Message::Timeline { number: 4, result: Ok(sample_timeline(4)) });
+        tui.press("<enter>");
         let alert = json!({
             "summary": "checkout is returning 500s", "alert_key": "checkout", "severity": "critical",
             "status": "triggered", "events": 3, "last_event_at": NOW.to_iso(),
             "body": {"cef_details": {"source_origin": "shop-2"}, "details": {"rate": "12 %", "since": 5}},
         });
-        world.send(Message::Alerts { number: 4, result: Ok(vec![Alert::read(&wire(&alert))]) });
-        insta::assert_snapshot!(format!("detail_{width}x{height}"), world.screen());
-        world.press("G");
+        tui.send(Message::Alerts { number: 4, result: Ok(vec![Alert::read(&wire(&alert))]) });
+        insta::assert_snapshot!(format!("detail_{width}x{height}"), tui.screen());
+        tui.press("G");
         let mut more = entry(4, 7, "annotate", "somebody looks at it", 1);
         more["log_entry"]["note"] = json!("lastly");
-        world.change(event("log_entry", &more));
-        world.assert_shows("lastly");
-        world.press("<esc>");
-        assert!(world.model.detail.is_none());
+        tui.change(event("log_entry", &more));
+        tui.assert_shows("lastly");
+        tui.press("<esc>");
+        assert!(tui.model.detail.is_none());
     }
 }
 
 #[test]
-fn a_long_name_of_a_service_leaves_titles_their_room() {
+fn long_service_name_does_not_crowd_out_titles() {
     let title = "certificate for shop.example.org expires in 9d";
-    for (width, seen) in [(60, 26), (80, 28), (100, 40), (120, 28), (160, 40), (200, 46)] {
-        let mut world = Harness::empty(width, 24);
-        world.send_hello(false);
+    for (width, visible_chars) in [(60, 26), (80, 28), (100, 40), (120, 28), (160, 40), (200, 46)] {
+        let mut tui = Harness::empty(width, 24);
+        tui.send_hello(false);
         let service = "a service whose name somebody has made of everything that is known of it";
-        world.change(event("incident", &incident(1, "triggered", "high", title, service, "ann", 3)));
-        world.change(event("incident", &incident(8, "triggered", "high", "x", "web", "ann", 3)));
-        world.change(Change::Synced);
-        let screen = world.screen();
+        tui.change(event("incident", &incident(1, "triggered", "high", title, service, "ann", 3)));
+        tui.change(event("incident", &incident(8, "triggered", "high", "x", "web", "ann", 3)));
+        tui.change(Change::Synced);
+        let screen = tui.screen();
         let row = screen.lines().find(|row| row.contains("a serv")).unwrap();
-        assert!(row.contains(&title[..seen]), "{width}: {row}");
+        assert!(row.contains(&title[..visible_chars]), "{width}: {row}");
     }
     // Short names reserve no extra room.
-    let mut world = Harness::empty(90, 24);
-    world.send_hello(false);
-    world.change(event("incident", &incident(1, "triggered", "high", title, "web", "ann", 3)));
-    world.change(Change::Synced);
-    world.assert_shows(&format!("{title}        web"));
+    let mut tui = Harness::empty(90, 24);
+    tui.send_hello(false);
+    tui.change(event("incident", &incident(1, "triggered", "high", title, "web", "ann", 3)));
+    tui.change(Change::Synced);
+    tui.assert_shows(&format!("{title}        web"));
 }
 
 #[test]
-fn details_are_lines_and_all_of_them_can_be_read() {
-    let mut world = Harness::new(60, 24);
-    world.press("x");
+fn multiline_details_keep_line_breaks_and_are_fully_scrollable() {
+    let mut tui = Harness::new(60, 24);
+    tui.press("x");
     let output: String = (1..=40).map(|n| format!("Labels:\n - node = node-{n}\r\n")).collect();
     let alert = json!({
         "summary": "nodes", "alert_key": "k", "severity": "critical", "status": "triggered",
@@ -81,11 +82,11 @@ fn details_are_lines_and_all_of_them_can_be_read() {
             "details": {"output": output, "nodes": [{"name": "a", "up": false}, "b"]},
         },
     });
-    world.send(Message::Alerts { number: 5, result: Ok(vec![Alert::read(&wire(&alert))]) });
+    tui.send(Message::Alerts { number: 5, result: Ok(vec![Alert::read(&wire(&alert))]) });
     let mut seen = String::new();
     for _ in 0..200 {
-        seen += &world.screen();
-        world.press("j");
+        seen += &tui.screen();
+        tui.press("j");
     }
     for line in [
         "\n   runbook: https://runbook.example.org/node\n",
@@ -105,41 +106,41 @@ fn details_are_lines_and_all_of_them_can_be_read() {
 }
 
 #[test]
-fn the_demo_tells_beside_the_list() {
+fn demo_story_is_shown_with_list_but_not_details() {
     for (width, height) in [(40, 12), (80, 24), (120, 40)] {
-        let mut world = with_timeline(width, height);
-        let beat = |second, text: &str| StoryLine { second, text: text.to_owned() };
-        world.send(Message::Story(vec![
-            beat(3, "checkout: 31 % of payments are declined. It is critical, so bob is paged"),
-            beat(28, "bob acknowledges the payments: nobody else is paged for them"),
+        let mut tui = with_timeline(width, height);
+        let story_line = |second, text: &str| StoryLine { second, text: text.to_owned() };
+        tui.send(Message::Story(vec![
+            story_line(3, "checkout: 31 % of payments are declined. It is critical, so bob is paged"),
+            story_line(28, "bob acknowledges the payments: nobody else is paged for them"),
         ]));
-        insta::assert_snapshot!(format!("story_{width}x{height}"), world.screen());
-        world.press("<enter>");
-        world.assert_not_shown("bob acknowledges");
+        insta::assert_snapshot!(format!("story_{width}x{height}"), tui.screen());
+        tui.press("<enter>");
+        tui.assert_not_shown("bob acknowledges");
     }
 }
 
 #[test]
-fn help_and_palette_and_choices() {
+fn help_palette_and_pickers_match_snapshots() {
     for (name, keys) in [("help", "?"), ("palette", ":the"), ("snooze", "s"), ("copy", "y")] {
-        let mut world = with_timeline(80, 24);
-        world.press(keys);
-        insta::assert_snapshot!(format!("{name}_80x24"), world.screen());
+        let mut tui = with_timeline(80, 24);
+        tui.press(keys);
+        insta::assert_snapshot!(format!("{name}_80x24"), tui.screen());
     }
 }
 
 #[test]
-fn the_help_is_the_table() {
-    let mut world = Harness::new(100, 120);
-    world.press("??");
+fn full_help_lists_every_action() {
+    let mut tui = Harness::new(100, 120);
+    tui.press("??");
     for action in crate::keys::Action::ALL {
-        world.assert_shows(action.binding().help);
+        tui.assert_shows(action.binding().help);
     }
 }
 
 #[test]
-fn other_screens_show_what_is_known() {
-    let mut world = Harness::new(80, 24);
+fn other_screens_show_data_or_empty_state() {
+    let mut tui = Harness::new(80, 24);
     for (key, text) in [
         ("2", "default  ann"),
         ("3", "critical"),
@@ -147,48 +148,48 @@ fn other_screens_show_what_is_known() {
         ("4", "no notifications since"),
         ("6", "no data yet"),
     ] {
-        world.press(key);
-        world.assert_shows(text);
+        tui.press(key);
+        tui.assert_shows(text);
     }
     let mut sent = entry(4, 9, "notify", "Notified ann by email", 5);
     sent["log_entry"]["channel"]["notification"] = json!({"type": "email", "status": "failed"});
-    world.change(event("log_entry", &sent));
-    world.press("4");
-    world.assert_shows("✗ FAILED");
+    tui.change(event("log_entry", &sent));
+    tui.press("4");
+    tui.assert_shows("✗ FAILED");
 }
 
 #[test]
-fn a_small_screen_shows_the_list_and_a_very_small_one_counts() {
-    let mut world = Harness::new(59, 14);
-    world.assert_shows("checkout");
-    world.assert_not_shown("on call");
-    world.send(Message::Resize(19, 5));
-    assert_eq!(world.screen().trim(), "T4 A1");
-    world.send(Message::Resize(20, 4));
-    assert_eq!(world.screen().trim(), "T4 A1");
+fn small_screen_shows_list_and_tiny_screen_shows_counts() {
+    let mut tui = Harness::new(59, 14);
+    tui.assert_shows("checkout");
+    tui.assert_not_shown("on call");
+    tui.send(Message::Resize(19, 5));
+    assert_eq!(tui.screen().trim(), "T4 A1");
+    tui.send(Message::Resize(20, 4));
+    assert_eq!(tui.screen().trim(), "T4 A1");
     for size in [(0, 0), (1, 1), (3, 2), (20, 5), (21, 6), (60, 15), (300, 5), (20, 200)] {
-        world.send(Message::Resize(size.0, size.1));
-        world.screen();
+        tui.send(Message::Resize(size.0, size.1));
+        tui.screen();
     }
 }
 
 #[test]
-fn what_somebody_wrote_does_not_steer_the_terminal() {
-    let mut world = Harness::new(80, 24);
+fn untrusted_text_cannot_inject_escape_sequences() {
+    let mut tui = Harness::new(80, 24);
     let title = "\u{1b}[2Jall \u{202e}gone\n\u{7} e\u{301}\u{200d} 漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢";
-    world.change(event("incident", &incident(9, "triggered", "high", title, "s\u{9b}31m", "a\tnn", 0)));
-    world.press("g");
-    let text = world.screen();
+    tui.change(event("incident", &incident(9, "triggered", "high", title, "s\u{9b}31m", "a\tnn", 0)));
+    tui.press("g");
+    let text = tui.screen();
     assert!(!text.contains(|c: char| c.is_control() && c != '\n' || c == '\u{202e}'), "{text:?}");
-    world.assert_shows("[2Jall");
+    tui.assert_shows("[2Jall");
     // Wide characters do not shift the columns after them.
-    let buffer = world.buffer();
+    let buffer = tui.buffer();
     assert_eq!(find(&buffer, "s\u{fffd}31m").0, find(&buffer, "shop ").0, "{text}");
-    world.press("<enter>");
-    world.screen();
+    tui.press("<enter>");
+    tui.screen();
 }
 
-/// Position of a text on the screen.
+/// Returns the position of `text` on the screen.
 fn find(buffer: &Buffer, text: &str) -> (u16, u16) {
     let first = text.chars().next().unwrap().to_string();
     for y in 0..buffer.area.height {
@@ -205,13 +206,13 @@ fn find(buffer: &Buffer, text: &str) -> (u16, u16) {
 }
 
 #[test]
-fn themes_say_the_same_in_their_colours_and_never_by_colour_alone() {
-    let mut looks = std::collections::BTreeSet::new();
+fn themes_differ_but_never_rely_on_color_alone() {
+    let mut distinct_styles = std::collections::BTreeSet::new();
     for &name in ThemeName::ALL {
-        let mut world = with_timeline(80, 24);
-        world.model.settings.theme = Theme::of(name);
-        let theme = world.model.settings.theme;
-        let buffer = world.buffer();
+        let mut tui = with_timeline(80, 24);
+        tui.model.settings.theme = Theme::of(name);
+        let theme = tui.model.settings.theme;
+        let buffer = tui.buffer();
         let cell = |text: &str| buffer[find(&buffer, text)].clone();
         assert_eq!(cell("●T ▲ -   #1").fg, theme.triggered.fg.unwrap_or(Color::Reset), "{name:?}");
         assert_eq!(cell("◐A ▲").fg, theme.acknowledged.fg.unwrap_or(Color::Reset), "{name:?}");
@@ -225,35 +226,31 @@ fn themes_say_the_same_in_their_colours_and_never_by_colour_alone() {
         } else {
             assert_eq!(Some(marked.bg), theme.cursor.bg, "{name:?}");
         }
-        looks.insert(format!("{:?}{:?}", cell("●T ▲ -   #1").fg, marked.bg));
-        // Letters stand beside the symbols, and the text is the same in each theme.
-        world.model.settings.icons = false;
-        world.assert_shows("!T ^ -   #4");
-        assert!(
-            world.screen().replace(['队', '列', '訂', '單', '…', '·'], "").is_ascii(),
-            "{}",
-            world.screen()
-        );
+        distinct_styles.insert(format!("{:?}{:?}", cell("●T ▲ -   #1").fg, marked.bg));
+        // Every status icon is accompanied by a letter, and the text is the same in every theme.
+        tui.model.settings.icons = false;
+        tui.assert_shows("!T ^ -   #4");
+        assert!(tui.screen().replace(['队', '列', '訂', '單', '…', '·'], "").is_ascii(), "{}", tui.screen());
     }
-    assert_eq!(looks.len(), ThemeName::ALL.len(), "themes differ");
+    assert_eq!(distinct_styles.len(), ThemeName::ALL.len(), "themes differ");
 }
 
 #[test]
 fn remapped_keys_are_in_the_footer_and_in_the_help() {
-    let mut world = Harness::new(100, 60);
+    let mut tui = Harness::new(100, 60);
     let key = crate::keys::Key::parse("x").unwrap();
     let remapped = std::collections::BTreeMap::from([(crate::keys::Action::Acknowledge, vec![key])]);
-    world.model.settings.keymap = crate::keys::Keymap::with(&remapped).unwrap();
-    world.assert_shows("x ack");
-    world.press("a");
-    assert!(world.actions().is_empty());
-    world.press("x");
-    assert_eq!(world.actions().len(), 1);
-    world.press("?");
-    world.assert_shows(" x  acknowledge");
+    tui.model.settings.keymap = crate::keys::Keymap::with(&remapped).unwrap();
+    tui.assert_shows("x ack");
+    tui.press("a");
+    assert!(tui.actions().is_empty());
+    tui.press("x");
+    assert_eq!(tui.actions().len(), 1);
+    tui.press("?");
+    tui.assert_shows(" x  acknowledge");
 }
 
-/// The link of each cell.
+/// Returns `symbol -> url` for each cell that is a hyperlink.
 fn links(buffer: &Buffer) -> Vec<String> {
     let linked = buffer.content().iter().filter_map(|cell| {
         let (url, rest) = cell.symbol().strip_prefix("\x1b]8;;")?.split_once("\x1b\\")?;
@@ -263,21 +260,21 @@ fn links(buffer: &Buffer) -> Vec<String> {
 }
 
 #[test]
-fn numbers_and_addresses_lead_to_the_page_if_the_terminal_can() {
-    let mut world = Harness::new(100, 24);
-    assert!(links(&world.buffer()).is_empty(), "not every terminal knows them");
-    world.model.settings.links = true;
+fn numbers_and_urls_are_hyperlinked_when_supported() {
+    let mut tui = Harness::new(100, 24);
+    assert!(links(&tui.buffer()).is_empty(), "not every terminal knows them");
+    tui.model.settings.links = true;
     let mut hostile = incident(6, "triggered", "high", "x", "web", "ann", 1);
     hostile["incident"]["html_url"] = json!("https://x/\u{1b}]52;c;eA==\u{7}");
-    world.change(event("incident", &hostile));
-    let all = links(&world.buffer());
+    tui.change(event("incident", &hostile));
+    let all = links(&tui.buffer());
     for number in 1..=5 {
-        for sign in ["#".to_owned(), number.to_string()] {
-            let link = format!("{sign} -> https://pd.example.com/i/{number}");
+        for symbol in ["#".to_owned(), number.to_string()] {
+            let link = format!("{symbol} -> https://pd.example.com/i/{number}");
             assert!(all.contains(&link), "{link}: {all:?}");
         }
     }
     assert_eq!(all.len(), 10, "{all:?}");
-    world.press("j<enter>");
-    assert!(links(&world.buffer()).len() > 20, "the address is a link as a whole");
+    tui.press("j<enter>");
+    assert!(links(&tui.buffer()).len() > 20, "the address is a link as a whole");
 }

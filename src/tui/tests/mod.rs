@@ -41,26 +41,26 @@ struct Harness {
 }
 
 impl Harness {
-    /// An empty screen.
+    /// Creates a session that has not connected yet.
     fn empty(width: u16, height: u16) -> Self {
         let settings = Settings { server: "prod".to_owned(), zone: TimeZone::UTC, ..Settings::default() };
-        let mut world = Self { model: Model::new(settings, NOW), commands: Vec::new() };
-        world.send(Message::Resize(width, height));
-        world
+        let mut tui = Self { model: Model::new(settings, NOW), commands: Vec::new() };
+        tui.send(Message::Resize(width, height));
+        tui
     }
 
-    /// A screen with a few incidents.
+    /// Creates a connected session with a few incidents.
     fn new(width: u16, height: u16) -> Self {
-        let mut world = Self::empty(width, height);
-        world.send_hello(false);
+        let mut tui = Self::empty(width, height);
+        tui.send_hello(false);
         for value in sample_incidents() {
-            world.change(event("incident", &value));
+            tui.change(event("incident", &value));
         }
-        world.change(event("oncalls", &oncalls()));
-        world.change(event("services", &services()));
-        world.change(event("traffic", &json!({"events": (0..60).collect::<Vec<u64>>()})));
-        world.change(Change::Synced);
-        world
+        tui.change(event("oncalls", &oncalls()));
+        tui.change(event("services", &services()));
+        tui.change(event("traffic", &json!({"events": (0..60).collect::<Vec<u64>>()})));
+        tui.change(Change::Synced);
+        tui
     }
 
     fn send_hello(&mut self, resumed: bool) {
@@ -80,17 +80,17 @@ impl Harness {
 
     fn change(&mut self, change: Change) {
         self.send(Message::Change(change));
-        // As before each frame.
+        // The event loop sends a tick before each frame.
         self.send(Message::Tick(self.model.now));
     }
 
-    /// Lets time pass.
+    /// Advances the clock.
     fn wait(&mut self, seconds: u64) {
         let later = self.model.now.plus(std::time::Duration::from_secs(seconds));
         self.send(Message::Tick(later));
     }
 
-    /// Presses keys: letters, and names in `<…>`.
+    /// Presses keys. Each character is one key press, and named keys are written as `<name>`.
     fn press(&mut self, keys: &str) -> &mut Self {
         for key in script(keys) {
             self.send(Message::Key(key));
@@ -98,16 +98,16 @@ impl Harness {
         self
     }
 
-    /// Actions that were sent since the last call.
+    /// Returns the actions that were sent since the last call.
     fn actions(&mut self) -> Vec<QueuedAction> {
         let commands = std::mem::take(&mut self.commands);
         commands
             .into_iter()
-            .filter_map(|it| if let Command::SendAction(act) = it { Some(act) } else { None })
+            .filter_map(|command| if let Command::SendAction(action) = command { Some(action) } else { None })
             .collect()
     }
 
-    /// The server lists these objects for the open chooser.
+    /// Simulates the server returning these choices for the open chooser.
     fn offer(&mut self, choices: &[(ChoiceKind, &str)]) -> &mut Self {
         let Some(Overlay::Choose(chooser)) = &self.model.overlay else { panic!("{}", self.screen()) };
         let kinds = chooser.purpose.kinds();
@@ -117,18 +117,19 @@ impl Harness {
         self
     }
 
-    /// The server confirms an action, and returns its incidents as the model has them.
-    fn confirm(&mut self, act: &QueuedAction) {
-        let incidents = act.targets.iter().filter_map(|target| self.model.data.incidents.get(&target.number));
+    /// Simulates the server confirming an action and returning its incidents as the model currently has them.
+    fn confirm(&mut self, action: &QueuedAction) {
+        let incidents =
+            action.targets.iter().filter_map(|target| self.model.data.incidents.get(&target.number));
         let receipt = Receipt::Incidents(incidents.cloned().collect());
-        self.send(Message::ActionResult { ticket: act.ticket, outcome: Outcome::Done(receipt) });
+        self.send(Message::ActionResult { ticket: action.ticket, outcome: Outcome::Done(receipt) });
     }
 
     fn buffer(&self) -> Buffer {
         draw(&self.model)
     }
 
-    /// The text of the screen, without spaces at the ends of lines.
+    /// Returns the text on the screen, without trailing spaces.
     fn screen(&self) -> String {
         buffer_text(&self.buffer())
     }
@@ -141,7 +142,7 @@ impl Harness {
         assert!(!self.screen().contains(text), "{text:?} is on:\n{}", self.screen());
     }
 
-    /// The numbers in the list.
+    /// Returns the incident numbers in the list, in order.
     fn listed(&self) -> Vec<u64> {
         self.model.list.rows.clone()
     }
@@ -155,7 +156,7 @@ fn read(value: &Value) -> Incident {
     Incident::read(&wire(&value["incident"]), None).unwrap()
 }
 
-/// An event of the stream, as the server sends it.
+/// Builds a change stream event as the server would send it.
 pub(super) fn event(name: &str, data: &Value) -> Change {
     Change::parse(name, &data.to_string()).unwrap()
 }
@@ -181,12 +182,12 @@ fn incident(
     urgency: &str,
     title: &str,
     service: &str,
-    who: &str,
+    assignee: &str,
     age: u64,
 ) -> Value {
     let at = NOW.minus(std::time::Duration::from_secs(age * 60)).to_iso();
-    let user = json!({"id": format!("P{}", who.to_uppercase()), "summary": who});
-    let assignments = if who.is_empty() || status == "resolved" {
+    let user = json!({"id": format!("P{}", assignee.to_uppercase()), "summary": assignee});
+    let assignments = if assignee.is_empty() || status == "resolved" {
         json!([])
     } else {
         json!([{"at": at, "assignee": user}])
@@ -249,7 +250,7 @@ fn services() -> Value {
     json!({"services": [one("database", "critical"), one("web", "warning"), one("mail", "active")]})
 }
 
-/// A timeline entry of an incident, `ago` seconds old.
+/// A timeline entry for an incident, created `ago` seconds ago.
 fn entry(number: u64, n: u64, kind: &str, summary: &str, ago: u64) -> Value {
     json!({"log_entry": {
         "id": format!("R{number:06}{n:07}"),

@@ -1,4 +1,5 @@
-//! Random keys and events: nothing panics, and the list equals a rebuilt one.
+//! Property test with random keys and events: nothing panics, and the incrementally updated list matches a rebuilt
+//! one.
 
 use std::time::Duration;
 
@@ -57,86 +58,87 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 0..80)
 }
 
-fn apply_step(world: &mut Harness, step: Step) {
+fn apply_step(tui: &mut Harness, step: Step) {
     match step {
-        Step::Key(code, modifiers) => world.send(Message::Key(KeyEvent::new(code, modifiers))),
-        Step::Incident(number, status, high, who) => {
+        Step::Key(code, modifiers) => tui.send(Message::Key(KeyEvent::new(code, modifiers))),
+        Step::Incident(number, status, high, variant) => {
             let mut value = incident(
                 number,
                 ["triggered", "acknowledged", "resolved", "triggered", "acknowledged"][usize::from(status)],
                 if high { "high" } else { "low" },
-                ["disk", "漢字 e\u{301}", "\u{1b}[2J", ""][usize::from(who)],
-                ["db", "web", "shop", ""][usize::from(who)],
-                ["ann", "bob", "carol", ""][usize::from(who)],
+                ["disk", "漢字 e\u{301}", "\u{1b}[2J", ""][usize::from(variant)],
+                ["db", "web", "shop", ""][usize::from(variant)],
+                ["ann", "bob", "carol", ""][usize::from(variant)],
                 number,
             );
-            value["incident"]["priority"] = json!({"name": format!("P{}", who + 1)});
+            value["incident"]["priority"] = json!({"name": format!("P{}", variant + 1)});
             if status == 3 {
                 value["incident"]["hold"] = json!({"type": "maintenance"});
             }
-            world.change(event("incident", &value));
+            tui.change(event("incident", &value));
         }
-        Step::Gone(number) => world.change(event("incident_gone", &json!({"incident_number": number}))),
-        Step::Entry(number, n) => world.change(event("log_entry", &entry(number, n, "notify", "x", n))),
-        Step::Hello(resumed) => world.send_hello(resumed),
-        Step::Synced => world.change(Change::Synced),
+        Step::Gone(number) => tui.change(event("incident_gone", &json!({"incident_number": number}))),
+        Step::Entry(number, n) => tui.change(event("log_entry", &entry(number, n, "notify", "x", n))),
+        Step::Hello(resumed) => tui.send_hello(resumed),
+        Step::Synced => tui.change(Change::Synced),
         Step::Disconnected => {
-            world.send(Message::Disconnected { reason: "gone".into(), retry_in: Duration::from_secs(3) });
+            tui.send(Message::Disconnected { reason: "gone".into(), retry_in: Duration::from_secs(3) });
         }
-        Step::Tick(seconds) => world.wait(seconds),
-        Step::Resize(width, height) => world.send(Message::Resize(width, height)),
-        Step::Paste(text) => world.send(Message::Paste(text)),
-        Step::Click(column, row) => world.send(Message::Mouse(MouseEvent {
+        Step::Tick(seconds) => tui.wait(seconds),
+        Step::Resize(width, height) => tui.send(Message::Resize(width, height)),
+        Step::Paste(text) => tui.send(Message::Paste(text)),
+        Step::Click(column, row) => tui.send(Message::Mouse(MouseEvent {
             kind: MouseEventKind::Down(MouseButton::Left),
             column,
             row,
             modifiers: KeyModifiers::NONE,
         })),
-        Step::Respond(how) => respond(world, how),
+        Step::Respond(kind) => respond(tui, kind),
     }
 }
 
-/// Answers pending commands.
-fn respond(world: &mut Harness, how: u8) {
-    for command in std::mem::take(&mut world.commands) {
+/// Responds to all pending commands. For actions, `kind` selects success (0), failure (1) or an unreachable server.
+fn respond(tui: &mut Harness, kind: u8) {
+    for command in std::mem::take(&mut tui.commands) {
         match command {
-            Command::SendAction(act) => {
-                let outcome = match how {
+            Command::SendAction(action) => {
+                let outcome = match kind {
                     0 => Outcome::Done(Receipt::Incidents(Vec::new())),
                     1 => Outcome::Failed("no".into()),
                     _ => Outcome::Unreachable { reason: "gone".into(), retry_in: Duration::from_secs(1) },
                 };
-                world.send(Message::ActionResult { ticket: act.ticket, outcome });
+                tui.send(Message::ActionResult { ticket: action.ticket, outcome });
             }
             Command::Timeline { number, .. } => {
-                let result = if how == 1 { Err("no".into()) } else { Ok(sample_timeline(number)) };
-                world.send(Message::Timeline { number, result });
+                let result = if kind == 1 { Err("no".into()) } else { Ok(sample_timeline(number)) };
+                tui.send(Message::Timeline { number, result });
             }
-            Command::Alerts { number, .. } => world.send(Message::Alerts { number, result: Ok(Vec::new()) }),
+            Command::Alerts { number, .. } => tui.send(Message::Alerts { number, result: Ok(Vec::new()) }),
             Command::Choices(kinds) => {
                 let choices = kinds.iter().map(|kind| Choice::new(*kind, named("ann"))).collect();
-                world.send(Message::Choices { kinds, result: Ok(choices) });
+                tui.send(Message::Choices { kinds, result: Ok(choices) });
             }
             Command::Postmortem { number, .. } => {
-                world.send(Message::Postmortem { number, result: Ok("# 漢字\n".repeat(30)) });
+                tui.send(Message::Postmortem { number, result: Ok("# 漢字\n".repeat(30)) });
             }
             Command::EditNote { targets, .. } => {
-                world.send(Message::NoteWritten { targets, text: Ok(Some("note".into())) });
+                tui.send(Message::NoteWritten { targets, text: Ok(Some("note".into())) });
             }
             _ => {}
         }
     }
 }
 
-fn assert_invariants(world: &Harness) {
-    let (list, data) = (&world.model.list, &world.model.data);
+fn assert_invariants(tui: &Harness) {
+    let list = &tui.model.list;
+    let data = &tui.model.data;
     assert_eq!(list.cursor, list.rows.get(list.at).copied(), "the cursor is on its row");
     assert!(list.at == 0 || list.at < list.rows.len());
     assert!(list.selected.iter().all(|number| list.rows.contains(number)), "what is selected is listed");
     if list.frozen.is_none() {
-        let mut anew = list.clone();
-        anew.rebuild(&data.incidents);
-        assert_eq!(anew.rows, list.rows, "{:?}", list.sort);
+        let mut rebuilt = list.clone();
+        rebuilt.rebuild(&data.incidents);
+        assert_eq!(rebuilt.rows, list.rows, "{:?}", list.sort);
     }
     let mut counted = data.clone();
     counted.counts = Default::default();
@@ -144,23 +146,23 @@ fn assert_invariants(world: &Harness) {
         counted.count(incident, 1);
     }
     assert_eq!(counted.counts, data.counts);
-    let height = usize::from(crate::view::layout::of(&world.model).rows());
+    let height = usize::from(crate::view::layout::of(&tui.model).rows());
     if height > 0 {
         assert!(list.at >= list.offset && list.at < list.offset + height || list.rows.is_empty());
     }
-    assert!(world.model.actions.queue.len() <= crate::model::action_queue::QUEUED_ACTIONS_MAX);
+    assert!(tui.model.actions.queue.len() <= crate::model::action_queue::QUEUED_ACTIONS_MAX);
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, ..ProptestConfig::default() })]
 
     #[test]
-    fn nothing_panics_and_the_list_is_what_it_should_be(steps in steps()) {
-        let mut world = Harness::new(80, 24);
+    fn random_input_never_panics_or_breaks_list_invariants(steps in steps()) {
+        let mut tui = Harness::new(80, 24);
         for step in steps {
-            apply_step(&mut world, step);
-            assert_invariants(&world);
-            draw(&world.model);
+            apply_step(&mut tui, step);
+            assert_invariants(&tui);
+            draw(&tui.model);
         }
     }
 }

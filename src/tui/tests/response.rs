@@ -1,4 +1,4 @@
-//! Running a major incident: priorities, the user's own incidents, the summary, and the help.
+//! Tests for handling a major incident: priorities, the user's own incidents, the summary, and the help.
 
 use super::*;
 use crate::keys::{Action, Group};
@@ -27,16 +27,16 @@ fn outage() -> Value {
     value
 }
 
-/// A P1, then 16 incidents of P3 to P5.
+/// Creates a session with one P1 incident and 16 incidents with priorities from P3 to P5.
 fn storm(width: u16, height: u16) -> Harness {
-    let mut world = Harness::empty(width, height);
-    world.send_hello(false);
-    world.change(event("incident", &outage()));
+    let mut tui = Harness::empty(width, height);
+    tui.send_hello(false);
+    tui.change(event("incident", &outage()));
     for number in 2..=17 {
-        world.change(event("incident", &with_priority(number, 3 + number % 3, "slow queries on app1")));
+        tui.change(event("incident", &with_priority(number, 3 + number % 3, "slow queries on app1")));
     }
-    world.change(Change::Synced);
-    world
+    tui.change(Change::Synced);
+    tui
 }
 
 fn handoff() -> Message {
@@ -59,27 +59,27 @@ fn handoff() -> Message {
 
 #[test]
 fn p1_is_first_and_marked() {
-    let world = storm(80, 24);
-    assert_eq!(world.listed()[..3], [1, 15, 12]);
-    insta::assert_snapshot!("storm_80x24", world.screen());
+    let tui = storm(80, 24);
+    assert_eq!(tui.listed()[..3], [1, 15, 12]);
+    insta::assert_snapshot!("storm_80x24", tui.screen());
 }
 
 #[test]
 fn unattended_list_keeps_the_p1_on_screen() {
-    let mut world = storm(80, 24);
-    world.press("j").wait(60);
+    let mut tui = storm(80, 24);
+    tui.press("j").wait(60);
     for number in 18..60 {
-        world.change(event("incident", &with_priority(number, 3, "slow queries")));
+        tui.change(event("incident", &with_priority(number, 3, "slow queries")));
     }
-    world.assert_shows("P1! #1 ");
+    tui.assert_shows("P1! #1 ");
 }
 
 #[test]
 fn filters_find_priorities_but_not_hosts() {
     for (filter, count) in [("P1", 1), ("p1|p4", 6), ("!P1", 16), ("-l priority=P1", 1), ("app1", 16)] {
-        let mut world = storm(80, 24);
-        world.press("/").press(filter);
-        assert_eq!(world.listed().len(), count, "{filter}");
+        let mut tui = storm(80, 24);
+        tui.press("/").press(filter);
+        assert_eq!(tui.listed().len(), count, "{filter}");
     }
 }
 
@@ -94,91 +94,91 @@ fn priorities_differ_in_every_theme() {
 }
 
 #[test]
-fn h_only_means_held() {
-    let mut world = Harness::new(80, 24);
-    assert!(!world.screen().contains('H'), "{}", world.screen());
+fn letter_h_is_used_only_for_held_status() {
+    let mut tui = Harness::new(80, 24);
+    assert!(!tui.screen().contains('H'), "{}", tui.screen());
     let mut held = with_priority(6, 3, "patching");
     held["incident"]["hold"] = json!({"type": "maintenance"});
-    world.change(event("incident", &held));
-    world.assert_shows("◌H ▲ P3  #6");
+    tui.change(event("incident", &held));
+    tui.assert_shows("◌H ▲ P3  #6");
 }
 
 #[test]
 fn bulk_acknowledge_names_its_p1() {
-    let mut world = storm(40, 12);
-    world.press("<ctrl-a>a");
-    world.assert_shows("including P1");
-    world.send(Message::Resize(80, 24));
-    world.assert_shows("acknowledge 17 incidents, including P1 #1? a or y: yes, n: no");
+    let mut tui = storm(40, 12);
+    tui.press("<ctrl-a>a");
+    tui.assert_shows("including P1");
+    tui.send(Message::Resize(80, 24));
+    tui.assert_shows("acknowledge 17 incidents, including P1 #1? a or y: yes, n: no");
 }
 
 #[test]
 fn rows_show_alert_counts_and_snoozes() {
-    let mut world = storm(80, 24);
-    world.assert_shows("checkout is returning 500s (41 alerts)");
+    let mut tui = storm(80, 24);
+    tui.assert_shows("checkout is returning 500s (41 alerts)");
     let mut snoozed = with_priority(2, 2, "replica lag");
     snoozed["incident"]["status"] = json!("acknowledged");
     snoozed["incident"]["snoozed_until"] = json!("2026-01-05T20:01:00Z");
-    world.change(event("incident", &snoozed));
-    world.assert_shows("◔S ▲ P2  #2  replica lag (until 20:01)");
+    tui.change(event("incident", &snoozed));
+    tui.assert_shows("◔S ▲ P2  #2  replica lag (until 20:01)");
 }
 
 #[test]
 fn mine_includes_requested_and_handed_over_incidents() {
     for keys in ["M", "/-l assignee=me<enter>"] {
-        let mut world = storm(80, 24);
-        assert!(world.press(keys).listed().is_empty());
+        let mut tui = storm(80, 24);
+        assert!(tui.press(keys).listed().is_empty());
         let mut requested = with_priority(2, 3, "replica lag");
         requested["incident"]["involved_user_ids"] = json!(["PANN"]);
-        world.change(event("incident", &requested));
-        world.send(handoff());
-        assert_eq!(world.listed(), [1, 2], "{keys}");
-        world.change(event("incident", &outage()));
-        assert_eq!(world.listed(), [1, 2], "an update keeps it handed over");
+        tui.change(event("incident", &requested));
+        tui.send(handoff());
+        assert_eq!(tui.listed(), [1, 2], "{keys}");
+        tui.change(event("incident", &outage()));
+        assert_eq!(tui.listed(), [1, 2], "an update keeps it handed over");
     }
 }
 
 #[test]
 fn handoff_is_announced_until_it_is_read() {
-    let mut world = storm(80, 24);
-    world.send(handoff());
-    world.assert_shows("handoff  1 incident; note from bob: db-2 is rebuilding.");
-    world.assert_shows("cover    carol on primary, Tue 6 Jan 09:00 to Wed 7 Jan 09:00 (C to accept)");
-    insta::assert_snapshot!("me_80x24", world.press("7").screen());
-    world.press("/needs cover<enter><enter>");
-    world.assert_shows("cover for carol on primary?");
-    world.press("n<esc>G<enter>");
-    world.assert_shows("handed over to you");
-    world.press("<esc>").assert_not_shown("note from bob");
+    let mut tui = storm(80, 24);
+    tui.send(handoff());
+    tui.assert_shows("handoff  1 incident; note from bob: db-2 is rebuilding.");
+    tui.assert_shows("cover    carol on primary, Tue 6 Jan 09:00 to Wed 7 Jan 09:00 (C to accept)");
+    insta::assert_snapshot!("me_80x24", tui.press("7").screen());
+    tui.press("/needs cover<enter><enter>");
+    tui.assert_shows("cover for carol on primary?");
+    tui.press("n<esc>G<enter>");
+    tui.assert_shows("handed over to you");
+    tui.press("<esc>").assert_not_shown("note from bob");
 }
 
 #[test]
 fn overview_is_polled_and_optional() {
-    let mut world = storm(80, 24);
+    let mut tui = storm(80, 24);
     let requests =
-        |world: &Harness| world.commands.iter().filter(|command| **command == Command::Overview).count();
-    world.wait(120);
-    assert_eq!(requests(&world), 1, "one at a time");
-    world.send(Message::Overview(Err("no such path".into())));
-    world.assert_not_shown("no such path");
-    assert_eq!(requests(&world), 2);
-    world.press("7").assert_shows("cannot load your shifts: no such path");
+        |tui: &Harness| tui.commands.iter().filter(|command| **command == Command::Overview).count();
+    tui.wait(120);
+    assert_eq!(requests(&tui), 1, "one at a time");
+    tui.send(Message::Overview(Err("no such path".into())));
+    tui.assert_not_shown("no such path");
+    assert_eq!(requests(&tui), 2);
+    tui.press("7").assert_shows("cannot load your shifts: no such path");
 }
 
-fn load_alerts(world: &mut Harness) {
+fn load_alerts(tui: &mut Harness) {
     let alert = |host: u64| {
         let body = json!({"cef_details": {"source_origin": format!("web-{host}")}});
         Alert::read(&wire(
             &json!({"summary": format!("500s on web-{host}"), "severity": "critical", "body": body}),
         ))
     };
-    world.send(Message::Alerts { number: 1, result: Ok((1..=41).map(alert).collect()) });
+    tui.send(Message::Alerts { number: 1, result: Ok((1..=41).map(alert).collect()) });
 }
 
 #[test]
 fn details_start_with_a_summary_and_fold_alerts() {
-    let mut world = storm(80, 24);
-    world.press("<enter>");
+    let mut tui = storm(80, 24);
+    tui.press("<enter>");
     let hosts: Vec<_> = (1..=40).map(|host| json!({"source": format!("web-{host}")})).collect();
     let summary = json!({
         "alert_groups": [
@@ -191,34 +191,34 @@ fn details_start_with_a_summary_and_fold_alerts() {
             "note": "rolled back the deploy",
         }],
     });
-    world.send(Message::Summary { number: 1, result: Ok(Summary::read(&wire(&summary))) });
-    world.send(Message::Timeline { number: 1, result: Ok(sample_timeline(1)) });
-    load_alerts(&mut world);
-    insta::assert_snapshot!("outage_80x24", world.screen());
-    world.press("x").assert_shows("500s on web-2");
-    world.press("<enter>").assert_not_shown("500s on web-2");
+    tui.send(Message::Summary { number: 1, result: Ok(Summary::read(&wire(&summary))) });
+    tui.send(Message::Timeline { number: 1, result: Ok(sample_timeline(1)) });
+    load_alerts(&mut tui);
+    insta::assert_snapshot!("outage_80x24", tui.screen());
+    tui.press("x").assert_shows("500s on web-2");
+    tui.press("<enter>").assert_not_shown("500s on web-2");
 
-    world.commands.clear();
+    tui.commands.clear();
     let mut grown = outage();
     grown["incident"]["alert_counts"]["all"] = json!(42);
-    world.change(event("incident", &grown));
-    world.wait(5);
-    assert!(matches!(world.commands[..], [Command::Summary { .. }, Command::Alerts { .. }]));
+    tui.change(event("incident", &grown));
+    tui.wait(5);
+    assert!(matches!(tui.commands[..], [Command::Summary { .. }, Command::Alerts { .. }]));
 }
 
 #[test]
 fn details_work_without_a_summary() {
-    let mut world = storm(80, 24);
-    world.press("<enter>");
-    world.send(Message::Summary { number: 1, result: Err("no such path".into()) });
-    load_alerts(&mut world);
-    world.assert_shows("and 36 more alerts");
-    world.assert_not_shown("no such path");
+    let mut tui = storm(80, 24);
+    tui.press("<enter>");
+    tui.send(Message::Summary { number: 1, result: Err("no such path".into()) });
+    load_alerts(&mut tui);
+    tui.assert_shows("and 36 more alerts");
+    tui.assert_not_shown("no such path");
 }
 
 #[test]
-fn long_hostile_text_leaves_the_briefing_on_the_first_screen() {
-    let mut world = storm(80, 24);
+fn long_hostile_text_keeps_key_details_on_first_screen() {
+    let mut tui = storm(80, 24);
     let mut value = outage();
     let noise = "\u{1b}[2J\u{202e}noise\n".repeat(100);
     value["incident"]["title"] = json!(noise);
@@ -226,24 +226,24 @@ fn long_hostile_text_leaves_the_briefing_on_the_first_screen() {
     value["incident"]["lead"]["summary"] = json!(noise);
     value["incident"]["conference_bridge"]["conference_number"] = json!(noise);
     value["incident"]["latest_status_update"]["message"] = json!(format!("Rolling back {noise}"));
-    world.change(event("incident", &value));
-    world.press("<enter>");
+    tui.change(event("incident", &value));
+    tui.press("<enter>");
     for text in [" lead ", "https://meet.example.org/outage", "Rolling back"] {
-        world.assert_shows(text);
+        tui.assert_shows(text);
     }
-    assert!(!world.screen().contains(['\u{1b}', '\u{202e}']));
+    assert!(!tui.screen().contains(['\u{1b}', '\u{202e}']));
 }
 
 #[test]
 fn resolved_list_includes_yesterday_and_archived_incidents() {
-    let mut world = Harness::new(80, 24);
-    world.press("R");
-    assert!(world.commands.contains(&Command::RecentlyResolved));
+    let mut tui = Harness::new(80, 24);
+    tui.press("R");
+    assert!(tui.commands.contains(&Command::RecentlyResolved));
     let resolved =
         |number| read(&incident(number, "resolved", "high", "yesterday's outage", "shop", "", 34 * 60));
-    world.send(Message::RecentlyResolved(Ok(vec![resolved(9), resolved(4)])));
-    world.change(event("incident_gone", &json!({"incident_number": 9})));
-    assert_eq!(world.listed(), [5, 4, 1, 2, 3, 9], "the stream's version of #4 is kept");
+    tui.send(Message::RecentlyResolved(Ok(vec![resolved(9), resolved(4)])));
+    tui.change(event("incident_gone", &json!({"incident_number": 9})));
+    assert_eq!(tui.listed(), [5, 4, 1, 2, 3, 9], "the stream's version of #4 is kept");
 }
 
 #[test]
@@ -256,46 +256,46 @@ fn help_fits_and_starts_with_the_current_screen() {
         ("4", "related"),
         ("7", "open the"),
     ] {
-        let mut world = Harness::new(80, 24);
-        let screen = world.press(keys).press("?").screen();
+        let mut tui = Harness::new(80, 24);
+        let screen = tui.press(keys).press("?").screen();
         let top = screen.lines().skip_while(|line| !line.contains("keys:")).nth(1).unwrap();
         assert!(top.contains(first), "{screen}");
-        assert!(crate::view::help::lines(&world.model, false).len() <= 20, "{screen}");
-        assert_eq!(screen.contains("acknowledge"), world.model.screen == Screen::Incidents, "{screen}");
+        assert!(crate::view::help::lines(&tui.model, false).len() <= 20, "{screen}");
+        assert_eq!(screen.contains("acknowledge"), tui.model.screen == Screen::Incidents, "{screen}");
     }
 }
 
 #[test]
 fn every_responder_action_is_in_the_short_help_and_the_palette() {
     for action in [Group::Act, Group::Coordinate, Group::OnCall].into_iter().flat_map(Group::actions) {
-        let mut world = Harness::new(80, 24);
-        let key = world.model.settings.keymap.first(action).unwrap();
-        world.press("?").assert_shows(&format!(" {key}  "));
-        world.press("<esc>:").press(action.name()).assert_shows(&action.binding().help[..7]);
+        let mut tui = Harness::new(80, 24);
+        let key = tui.model.settings.keymap.first(action).unwrap();
+        tui.press("?").assert_shows(&format!(" {key}  "));
+        tui.press("<esc>:").press(action.name()).assert_shows(&action.binding().help[..7]);
     }
 }
 
 #[test]
 fn sparkline_never_covers_a_tab() {
-    let mut world = storm(80, 24);
-    world.change(event("traffic", &json!({"events": vec![9; 60]})));
+    let mut tui = storm(80, 24);
+    tui.change(event("traffic", &json!({"events": vec![9; 60]})));
     let tabs: Vec<_> = Group::Screen.actions().map(Action::name).collect();
     for width in 120..=170 {
-        world.send(Message::Resize(width, 24));
-        let header = row(&world.buffer(), 0);
+        tui.send(Message::Resize(width, 24));
+        let header = row(&tui.buffer(), 0);
         assert!(tabs.iter().all(|tab| header.contains(&format!(" {tab} "))), "{header}");
     }
-    world.assert_shows("████  live");
+    tui.assert_shows("████  live");
 }
 
 #[test]
 fn timeline_folds_runs_of_alerts_until_it_is_unfolded() {
-    let mut world = storm(80, 24);
-    world.send(Message::Timeline { number: 1, result: Ok(sample_timeline(1)) });
+    let mut tui = storm(80, 24);
+    tui.send(Message::Timeline { number: 1, result: Ok(sample_timeline(1)) });
     for host in 10..50 {
-        world.change(event("log_entry", &entry(1, host, "trigger", &format!("Alert added: web-{host}"), 60)));
+        tui.change(event("log_entry", &entry(1, host, "trigger", &format!("Alert added: web-{host}"), 60)));
     }
-    world.assert_shows("and 39 similar entries until 12:00");
-    world.assert_shows("Notified ann by email");
-    world.press("xG").assert_shows("Alert added: web-49");
+    tui.assert_shows("and 39 similar entries until 12:00");
+    tui.assert_shows("Notified ann by email");
+    tui.press("xG").assert_shows("Alert added: web-49");
 }

@@ -1,4 +1,5 @@
-//! Actions: requested, confirmed when necessary, queued, answered, undone.
+//! The life cycle of an action: requesting it, confirming it if necessary, queuing it, handling its result, and
+//! undoing it.
 
 use super::{forms, report};
 use crate::keys::{Action, Key};
@@ -12,14 +13,14 @@ use crate::model::read::names;
 use crate::model::{ConnectionState, Incident, Model, Overlay, Screen, Status};
 use crate::text::clean;
 
-/// Shows the reason if it returns `false`.
+/// Returns whether actions are allowed, and shows the reason if they are not.
 pub(super) fn may_act(model: &mut Model) -> bool {
     let Some(why) = model.read_only() else { return true };
     model.show_error(format!("{why}: actions are disabled"));
     false
 }
 
-/// Shows the reason if it returns `false`.
+/// Returns whether the incidents screen is active, and shows an error if it is not.
 pub(super) fn is_on_incidents(model: &mut Model) -> bool {
     if model.screen != Screen::Incidents {
         model.show_error("only available on the incidents screen: press 1");
@@ -27,8 +28,12 @@ pub(super) fn is_on_incidents(model: &mut Model) -> bool {
     model.screen == Screen::Incidents
 }
 
-/// The incidents that an action applies to; shows a message with the reason if there are none.
-fn targets(model: &mut Model, fits: impl Fn(&Incident) -> bool, otherwise: &str) -> Option<Vec<Target>> {
+/// Returns the incidents that an action applies to. If there are none, shows the reason and returns `None`.
+fn targets(
+    model: &mut Model,
+    is_eligible: impl Fn(&Incident) -> bool,
+    ineligible_reason: &str,
+) -> Option<Vec<Target>> {
     if !may_act(model) || !is_on_incidents(model) {
         return None;
     }
@@ -36,15 +41,16 @@ fn targets(model: &mut Model, fits: impl Fn(&Incident) -> bool, otherwise: &str)
         Some(detail) => vec![detail.number],
         None => model.list.targets(),
     };
-    let meant: Vec<&Incident> =
+    let candidates: Vec<&Incident> =
         numbers.iter().filter_map(|number| model.data.incidents.get(number)).collect();
-    let one = (meant.len() == 1).then(|| meant[0].number);
-    let targets: Vec<_> = meant.iter().copied().filter(|incident| fits(incident)).map(Target::of).collect();
+    let single_number = (candidates.len() == 1).then(|| candidates[0].number);
+    let targets: Vec<_> =
+        candidates.iter().copied().filter(|incident| is_eligible(incident)).map(Target::of).collect();
     if targets.is_empty() {
-        model.show_message(match one {
-            Some(number) => format!("#{number} {otherwise}"),
-            None if meant.is_empty() => "no incident selected".to_owned(),
-            None => format!("every selected incident {otherwise}"),
+        model.show_message(match single_number {
+            Some(number) => format!("#{number} {ineligible_reason}"),
+            None if candidates.is_empty() => "no incident selected".to_owned(),
+            None => format!("every selected incident {ineligible_reason}"),
         });
         return None;
     }
@@ -58,13 +64,13 @@ fn is_open(incident: &Incident) -> bool {
 pub(super) fn acknowledge(model: &mut Model, key: Option<Key>) {
     // A requested responder joins by acknowledging, even if someone else already has.
     let me = model.data.me().map(str::to_owned);
-    let fits = |incident: &Incident| {
+    let is_eligible = |incident: &Incident| {
         let is_requested = incident.responder(me.as_deref()).is_some_and(Responder::is_pending);
         matches!(incident.status, Status::Triggered | Status::Held)
             || (is_requested && incident.status.is_open())
     };
-    let otherwise = cannot_acknowledge_reason(model);
-    if let Some(targets) = targets(model, fits, &otherwise) {
+    let ineligible_reason = cannot_acknowledge_reason(model);
+    if let Some(targets) = targets(model, is_eligible, &ineligible_reason) {
         confirm_or_queue(model, Operation::Acknowledge, targets, key);
     }
 }
@@ -75,30 +81,32 @@ pub(super) fn resolve(model: &mut Model, key: Option<Key>) {
     }
 }
 
-/// Pages the next level. Where none has one, it offers to assign instead.
+/// Pages the next level. If none of the incidents has a next level, offers to assign them instead.
 pub(super) fn escalate(model: &mut Model, key: Option<Key>, commands: &mut Vec<Command>) {
     let Some(mut targets) = targets(model, is_open, "is already resolved") else { return };
-    let all = describe_targets(&targets);
-    targets.retain(|target| model.data.incidents.get(&target.number).is_some_and(|it| !it.is_on_last_level));
+    let subject = describe_targets(&targets);
+    targets.retain(|target| {
+        model.data.incidents.get(&target.number).is_some_and(|incident| !incident.is_on_last_level)
+    });
     if !targets.is_empty() {
         return confirm(model, Operation::Escalate, targets, key);
     }
-    model.show_message(format!("cannot escalate {all} further: choose who to page"));
+    model.show_message(format!("cannot escalate {subject} further: choose who to page"));
     assign(model, commands);
 }
 
-/// `is acknowledged already by ann`
+/// Explains why the current incident cannot be acknowledged, as in `is already acknowledged by ann`.
 fn cannot_acknowledge_reason(model: &Model) -> String {
     match model.current() {
-        Some(it) if !it.status.is_open() => "is already resolved".to_owned(),
-        Some(it) if !it.acknowledged_by.is_empty() => {
-            format!("is already acknowledged by {}", names(&it.acknowledged_by))
+        Some(incident) if !incident.status.is_open() => "is already resolved".to_owned(),
+        Some(incident) if !incident.acknowledged_by.is_empty() => {
+            format!("is already acknowledged by {}", names(&incident.acknowledged_by))
         }
         Some(_) | None => "is already acknowledged".to_owned(),
     }
 }
 
-/// Opens the choice of assignees.
+/// Opens the assignee chooser.
 pub(super) fn assign(model: &mut Model, commands: &mut Vec<Command>) {
     if let Some(targets) = targets(model, is_open, "is already resolved") {
         forms::choose(model, ChoicePurpose::Assign(targets), commands);
@@ -111,7 +119,7 @@ pub(super) fn priority(model: &mut Model, commands: &mut Vec<Command>) {
     }
 }
 
-/// Opens the choice of a duration.
+/// Opens the snooze duration picker.
 pub(super) fn snooze(model: &mut Model) {
     if let Some(targets) = targets(model, is_open, "is already resolved") {
         let picker = super::dialog::duration_picker(&[15, 30, 60, 120, 240, 480, 720, 1440, 2880, 10_080]);
@@ -145,14 +153,14 @@ pub(super) fn merge(model: &mut Model, key: Option<Key>) {
     let Some(into) = into.filter(|_| model.detail.is_none() && !model.list.selected.is_empty()) else {
         return model.show_message("press Space to select incidents, highlight the one to keep, then merge");
     };
-    targets.retain(|it| it.number != into.number);
+    targets.retain(|target| target.number != into.number);
     if targets.is_empty() {
         return model.show_message(format!("select other incidents to merge into #{}", into.number));
     }
     confirm(model, Operation::Merge(into), targets, key);
 }
 
-/// Queues an action; for several incidents it first asks for confirmation.
+/// Queues an action, asking for confirmation first if it affects several incidents.
 pub(super) fn confirm_or_queue(
     model: &mut Model,
     operation: Operation,
@@ -166,11 +174,16 @@ pub(super) fn confirm_or_queue(
     }
 }
 
-pub(super) fn confirm(model: &mut Model, operation: Operation, targets: Vec<Target>, again: Option<Key>) {
-    model.overlay = Some(Overlay::Confirm { operation, targets, repeat_key: again });
+pub(super) fn confirm(
+    model: &mut Model,
+    operation: Operation,
+    targets: Vec<Target>,
+    repeat_key: Option<Key>,
+) {
+    model.overlay = Some(Overlay::Confirm { operation, targets, repeat_key });
 }
 
-/// Adds an action to the queue, which is sent at once if the server is connected.
+/// Adds an action to the queue. It is sent immediately if the server is connected.
 pub(super) fn queue(model: &mut Model, operation: &Operation, targets: &[Target]) {
     if !model.actions.add(operation, targets, model.now) {
         return model.show_error(format!("the action queue is full ({QUEUED_ACTIONS_MAX} actions)"));
@@ -183,13 +196,13 @@ pub(super) fn queue(model: &mut Model, operation: &Operation, targets: &[Target]
     }
 }
 
-/// Cancels the last queued action, or asks the server to undo the last one.
+/// Cancels the last action if it has not been sent yet, or else asks the server to undo it.
 pub(super) fn undo(model: &mut Model) {
     if !may_act(model) {
         return;
     }
-    if let Some(act) = model.actions.cancel_last() {
-        let what = act.action.description(&act.targets);
+    if let Some(queued) = model.actions.cancel_last() {
+        let what = queued.action.description(&queued.targets);
         return model.show_message(format!("canceled before sending: {what}"));
     }
     if !matches!(model.connection, ConnectionState::Live) {
@@ -201,33 +214,33 @@ pub(super) fn undo(model: &mut Model) {
 /// Handles the result of an action.
 pub(super) fn handle_result(model: &mut Model, ticket: u64, outcome: Outcome) {
     match outcome {
-        Outcome::Unreachable { reason, retry_in: again_in } => {
-            model.actions.retry_later(ticket, model.now, again_in);
+        Outcome::Unreachable { reason, retry_in } => {
+            model.actions.retry_later(ticket, model.now, retry_in);
             model.show_error(format!("server unreachable, will retry: {}", clean(&reason)));
         }
         Outcome::Done(receipt) => {
-            let Some(act) = model.actions.complete(ticket) else { return };
-            reload_affected(model, &act);
-            show_result(model, act, receipt);
+            let Some(queued) = model.actions.complete(ticket) else { return };
+            reload_affected(model, &queued);
+            show_result(model, queued, receipt);
         }
         Outcome::Failed(reason) => {
-            let Some(act) = model.actions.complete(ticket) else { return };
-            let what = act.action.description(&act.targets);
+            let Some(queued) = model.actions.complete(ticket) else { return };
+            let what = queued.action.description(&queued.targets);
             model.show_error(format!("cannot {what}: {}", clean(&reason)));
-            forms::reopen_rejected(model, act, &reason);
+            forms::reopen_rejected(model, queued, &reason);
         }
     }
 }
 
 /// Requests the data that the action may have changed and that the change stream does not carry.
-fn reload_affected(model: &mut Model, act: &QueuedAction) {
-    if act.targets.is_empty() {
+fn reload_affected(model: &mut Model, queued: &QueuedAction) {
+    if queued.targets.is_empty() {
         model.overview.mark_outdated();
         model.oncall_data.mark_outdated();
     }
-    if matches!(act.action, Operation::Note(_) | Operation::StatusUpdate(_)) {
-        for target in &act.targets {
-            // A resolved incident may be archived, and the stream has no entries for those.
+    if matches!(queued.action, Operation::Note(_) | Operation::StatusUpdate(_)) {
+        for target in &queued.targets {
+            // A resolved incident may be archived, and the stream carries no entries for archived incidents.
             if model.data.incidents.get(&target.number).is_some_and(|incident| !is_open(incident)) {
                 model.timelines.reload(target.number);
             }
@@ -235,8 +248,8 @@ fn reload_affected(model: &mut Model, act: &QueuedAction) {
     }
 }
 
-fn show_result(model: &mut Model, act: QueuedAction, mut receipt: Receipt) {
-    let QueuedAction { action, mut targets, batch, .. } = act;
+fn show_result(model: &mut Model, queued: QueuedAction, mut receipt: Receipt) {
+    let QueuedAction { action, mut targets, batch, .. } = queued;
     if let Receipt::Incidents(incidents) = &mut receipt {
         if let Some(earlier) = model.actions.partial.take().filter(|earlier| earlier.batch == batch) {
             targets.splice(0..0, earlier.targets);
@@ -253,7 +266,7 @@ fn show_result(model: &mut Model, act: QueuedAction, mut receipt: Receipt) {
     for warning in &report.warnings {
         text += &format!("; {warning}");
     }
-    // The server undoes one request, which is only a part of an action that was split.
+    // The server only undoes the last request, which would be just part of an action that was split.
     let can_undo = action.can_be_undone() && report.has_changed && targets.len() <= TARGETS_MAX;
     if let Some(key) = model.settings.keymap.first(Action::Undo).filter(|_| can_undo) {
         text += &format!(" ({key} to undo)");

@@ -1,4 +1,5 @@
-//! Details of an incident, its postmortem draft, its web page, and copies of its identifiers.
+//! Inspecting an incident: viewing its details or postmortem draft, opening its web page, and copying its
+//! identifiers.
 
 use std::time::Duration;
 
@@ -8,10 +9,10 @@ use crate::model::picker::Picker;
 use crate::model::summary::Summary;
 use crate::model::{ConnectionState, Model, Overlay, Screen};
 
-/// Keeps an incident that gains many alerts from causing one request for each.
+/// Minimum time between reloads, so that an incident that gains many alerts does not cause one request per alert.
 const RELOAD_PAUSE: Duration = Duration::from_secs(2);
 
-/// Shows the details of the incident under the cursor. In the details, it unfolds or folds them.
+/// Opens the details of the incident under the cursor. If the details are already open, unfolds or folds them.
 pub(super) fn detail(model: &mut Model) {
     if model.detail.is_some() {
         return unfold(model);
@@ -60,7 +61,7 @@ pub(super) fn alerts_loaded(model: &mut Model, number: u64, result: Result<Vec<A
     }
 }
 
-/// The details work without a summary, which servers before 0.4.0 do not have.
+/// Errors are ignored, because the detail view works without a summary and servers before 0.4.0 do not provide one.
 pub(super) fn summary_loaded(model: &mut Model, number: u64, result: Result<Summary, String>) {
     if let Some(detail) = complete_request(model, number) {
         detail.summary = result.ok().or(detail.summary.take());
@@ -109,7 +110,7 @@ pub(super) fn browse(model: &mut Model, commands: &mut Vec<Command>) {
     }
 }
 
-/// Opens the choice of what to copy.
+/// Opens the picker for the value to copy.
 pub(super) fn copy(model: &mut Model) {
     if model.screen != Screen::Incidents {
         return;

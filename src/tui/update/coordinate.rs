@@ -46,24 +46,26 @@ pub(super) fn status_update(model: &mut Model, commands: &mut Vec<Command>) {
     forms::prompt(model, purpose, "", "Sent to subscribers and team channels.");
 }
 
-/// Replies to the request for the current incident, or else to the one that is announced above the list.
+/// Replies to the responder request for the current incident, or else to the one that is announced above the list.
 pub(super) fn reply(model: &mut Model, joins: bool) {
     if !actions::may_act(model) {
         return;
     }
     let me = model.data.me();
     let current = model.current().filter(|_| model.screen == Screen::Incidents);
-    let asked = current.filter(|incident| incident.status.is_open() && incident.responder(me).is_some());
+    let current_request =
+        current.filter(|incident| incident.status.is_open() && incident.responder(me).is_some());
     let announced = model.data.first_request().filter(|_| model.shows_list());
-    // A request that is still pending goes before changing an earlier reply.
-    let pending = asked.filter(|incident| model.data.requests.contains(&incident.number));
-    match pending.or(announced).or(asked).map(Target::of) {
+    // Prefer a request that is still pending over changing an earlier reply.
+    let pending = current_request.filter(|incident| model.data.requests.contains(&incident.number));
+    match pending.or(announced).or(current_request).map(Target::of) {
         Some(target) => actions::queue(model, &Operation::Reply { joins }, &[target]),
         None => model.show_message("you have no responder request here"),
     }
 }
 
-/// The incident under the cursor, even if others are selected. Shows the reason if it cannot be changed.
+/// Returns the incident under the cursor, even if others are selected. If it cannot be changed, shows the reason
+/// and returns `None`.
 fn current_incident(model: &mut Model) -> Option<Incident> {
     if !actions::may_act(model) || !actions::is_on_incidents(model) {
         return None;

@@ -1,4 +1,4 @@
-//! Keys while a dialogue is open.
+//! Handles keys while a dialog is open.
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use tui_input::Input;
@@ -13,7 +13,7 @@ use crate::model::{Model, Overlay};
 use crate::text::{clean, span};
 use crate::view;
 
-/// Maximum duration of a snooze or an override in seconds.
+/// Maximum duration of a snooze or an override, in seconds.
 const DURATION_MAX: u64 = 7 * 86_400;
 
 pub(super) fn press(
@@ -27,18 +27,18 @@ pub(super) fn press(
     if control && event.code == KeyCode::Char('z') {
         return commands.push(Command::Suspend);
     }
-    let gives_up = event.code == KeyCode::Esc || control && event.code == KeyCode::Char('c');
+    let is_cancel = event.code == KeyCode::Esc || control && event.code == KeyCode::Char('c');
     if matches!(model.overlay, Some(Overlay::Filter { .. })) {
         let escape = KeyEvent::new(KeyCode::Esc, KeyModifiers::NONE);
-        return filter::press(model, if gives_up { &escape } else { event });
+        return filter::press(model, if is_cancel { &escape } else { event });
     }
     let Some(mut overlay) = model.overlay.take() else { return };
-    if !gives_up && press_in_overlay(model, &mut overlay, event, key, action, commands) {
+    if !is_cancel && press_in_overlay(model, &mut overlay, event, key, action, commands) {
         model.overlay = Some(overlay);
     }
 }
 
-/// Handles a key; returns whether the dialogue stays open.
+/// Handles a key and returns whether the dialog stays open.
 fn press_in_overlay(
     model: &mut Model,
     overlay: &mut Overlay,
@@ -48,21 +48,22 @@ fn press_in_overlay(
     commands: &mut Vec<Command>,
 ) -> bool {
     match (overlay, event.code) {
-        // It handles its own keys.
+        // The filter input handles its own keys.
         (Overlay::Filter { .. }, _) => return false,
-        (Overlay::Confirm { operation, targets, repeat_key: again }, code) => {
-            let yes = matches!(code, KeyCode::Enter | KeyCode::Char('y')) || Some(key) == *again;
-            if yes {
+        (Overlay::Confirm { operation, targets, repeat_key }, code) => {
+            let is_confirmed =
+                matches!(code, KeyCode::Enter | KeyCode::Char('y')) || Some(key) == *repeat_key;
+            if is_confirmed {
                 actions::queue(model, operation, targets);
             }
             // Other keys are ignored.
-            return !yes && !matches!(code, KeyCode::Char('n' | 'q'));
+            return !is_confirmed && !matches!(code, KeyCode::Char('n' | 'q'));
         }
         (Overlay::Help { offset, is_complete }, _) if action == Some(Action::Help) && !*is_complete => {
             *is_complete = true;
             *offset = 0;
         }
-        // Any other key closes the help, and does nothing else.
+        // Any key that does not scroll closes the help and has no other effect.
         (Overlay::Help { offset, is_complete }, _) => {
             return scroll(model, offset, view::help::lines(model, *is_complete).len(), action);
         }
@@ -117,8 +118,8 @@ fn press_in_overlay(
             return false;
         }
         (Overlay::Copy(picker), KeyCode::Char(c)) => {
-            let starts = |(name, _): &(String, String)| name.starts_with(c.to_ascii_lowercase());
-            let Some(at) = picker.choices.iter().position(starts) else { return true };
+            let starts_with_letter = |(name, _): &(String, String)| name.starts_with(c.to_ascii_lowercase());
+            let Some(at) = picker.choices.iter().position(starts_with_letter) else { return true };
             picker.at = at;
             browse::copy_selected(model, picker, commands);
             return false;
@@ -128,7 +129,8 @@ fn press_in_overlay(
     true
 }
 
-/// The typed duration, or else the selected one.
+/// Returns the typed duration, or else the selected one, in seconds. Returns `None` if it is missing or out of
+/// range.
 fn duration(picker: &Picker<u64>) -> Option<u64> {
     let typed = picker.input.value().trim();
     let seconds = match pd_base::time::parse::length(typed) {
@@ -138,12 +140,12 @@ fn duration(picker: &Picker<u64>) -> Option<u64> {
     (1..=DURATION_MAX).contains(&seconds).then_some(seconds)
 }
 
-/// A choice among these numbers of minutes.
+/// Returns a picker for the given durations in minutes.
 pub(super) fn duration_picker(minutes: &[u64]) -> Picker<u64> {
     Picker::new(minutes.iter().map(|minutes| (span(minutes * 60), minutes * 60)).collect())
 }
 
-/// Scrolls a text of this many lines in a box; returns whether the action is one that scrolls.
+/// Scrolls a box that holds `lines` lines. Returns whether `action` is a scrolling action.
 fn scroll(model: &Model, offset: &mut usize, lines: usize, action: Option<Action>) -> bool {
     let height = view::document::height(model);
     let last = lines.saturating_sub(height);
@@ -174,7 +176,7 @@ pub(super) fn paste(model: &mut Model, text: &str) {
         Some(Overlay::Choose(chooser)) => chooser.picker.paste(&text),
         Some(Overlay::Prompt(prompt)) => picker::paste(&mut prompt.input, &text, prompt.purpose.chars_max()),
         Some(Overlay::Snooze { picker, .. } | Overlay::Override { picker, .. }) => picker.paste(&text),
-        // Pasted text must not be taken for keys.
+        // Pasted text must not be interpreted as key presses.
         None
         | Some(
             Overlay::Copy(_) | Overlay::Confirm { .. } | Overlay::Help { .. } | Overlay::Postmortem { .. },

@@ -1,4 +1,4 @@
-//! Filters: applied while typing, and kept for each screen.
+//! Filter input. Filters are applied as the user types, and each screen keeps its own.
 
 use crossterm::event::{KeyCode, KeyEvent};
 use tui_input::Input;
@@ -9,11 +9,11 @@ use crate::model::{Filter, Model, Overlay};
 pub(super) fn open(model: &mut Model) {
     model.detail = None;
     let before = model.filter().clone();
-    // As in other programs, typing replaces the old text; escape brings it back.
+    // As in other programs, typing replaces the previous filter, and Escape restores it.
     model.overlay = Some(Overlay::Filter { input: Input::default(), before, problem: None });
 }
 
-/// Handles a key while a filter is typed.
+/// Handles a key while the filter input is open.
 pub(super) fn press(model: &mut Model, event: &KeyEvent) {
     let Some(Overlay::Filter { input, before, problem }) = &mut model.overlay else { return };
     match event.code {
@@ -23,7 +23,7 @@ pub(super) fn press(model: &mut Model, event: &KeyEvent) {
             set(model, before);
         }
         KeyCode::Enter => match problem.take() {
-            Some(said) => *problem = Some(said),
+            Some(message) => *problem = Some(message),
             None => {
                 // An empty input clears the filter.
                 let typed = input.value().to_owned();
@@ -44,7 +44,7 @@ pub(super) fn press(model: &mut Model, event: &KeyEvent) {
     }
 }
 
-/// Applies the input so far.
+/// Applies the text typed so far as the filter.
 pub(super) fn apply_input(model: &mut Model) {
     let Some(Overlay::Filter { input, problem, .. }) = &mut model.overlay else { return };
     match Filter::parse(input.value()) {
@@ -53,7 +53,7 @@ pub(super) fn apply_input(model: &mut Model) {
             set(model, filter);
         }
         // The old filter stays until the input is valid.
-        Err(said) => *problem = Some(said),
+        Err(message) => *problem = Some(message),
     }
 }
 
@@ -69,7 +69,7 @@ pub(super) fn set(model: &mut Model, filter: Filter) {
     }
 }
 
-/// Rebuilds the list.
+/// Rebuilds the incident list.
 pub(super) fn rebuild(model: &mut Model) {
     model.list.rebuild(&model.data.incidents);
 }

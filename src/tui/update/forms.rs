@@ -1,4 +1,4 @@
-//! Keys in choosers and prompts, and the operations that they end in.
+//! Handles keys in choosers and prompts, and builds the resulting operations.
 
 use crossterm::event::{KeyCode, KeyEvent};
 use pd_wire::rest::incident::ConferenceBridgeUpdate;
@@ -40,7 +40,7 @@ pub(super) fn choices_loaded(model: &mut Model, kinds: &[ChoiceKind], result: Re
     }
 }
 
-/// The most likely choice comes first, so that Enter is often enough.
+/// Builds the chooser's entries. The most likely choice comes first, so that pressing Enter is often enough.
 fn entries(
     model: &Model,
     purpose: &ChoicePurpose,
@@ -113,13 +113,13 @@ fn toggle_mark(chooser: &mut Chooser, choice: Choice) {
     if chooser.picker.input.value().is_empty() {
         chooser.picker.move_by(1);
     } else {
-        // The next name can be typed right away.
+        // Clear the input, so that the next name can be typed right away.
         chooser.picker.input.reset();
         chooser.picker.apply_filter();
     }
 }
 
-/// No `choices` means that the user chose to remove the value.
+/// Acts on the user's choices. An empty `choices` means that the user chose to clear the value.
 fn apply_choices(
     model: &mut Model,
     purpose: ChoicePurpose,
@@ -171,9 +171,9 @@ pub(super) fn prompt(model: &mut Model, purpose: TextPurpose, text: &str, hint: 
     }));
 }
 
-/// Gives back the text of an action that the server rejected, unless the user is busy with another dialog.
-pub(super) fn reopen_rejected(model: &mut Model, act: QueuedAction, reason: &str) {
-    let (purpose, text) = match (act.action, act.targets.into_iter().next()) {
+/// Reopens the prompt with the text of an action that the server rejected, unless another dialog is open.
+pub(super) fn reopen_rejected(model: &mut Model, queued: QueuedAction, reason: &str) {
+    let (purpose, text) = match (queued.action, queued.targets.into_iter().next()) {
         (Operation::StatusUpdate(text), Some(target)) => (TextPurpose::StatusUpdate(target), text),
         (Operation::Rename(text), Some(target)) => (TextPurpose::Rename(target), text),
         (Operation::RequestResponders { responders, message, .. }, Some(target)) => {

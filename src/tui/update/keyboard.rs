@@ -1,4 +1,4 @@
-//! Keys while no dialogue is open.
+//! Handles keys while no dialog is open.
 
 use crossterm::event::{KeyEvent, KeyEventKind};
 use strum::VariantArray;
@@ -26,7 +26,7 @@ pub(super) fn press(model: &mut Model, event: &KeyEvent, commands: &mut Vec<Comm
     }
 }
 
-/// Performs an action of a key or of the palette.
+/// Performs an action triggered by a key or by the command palette.
 pub(super) fn perform(model: &mut Model, action: Action, key: Option<Key>, commands: &mut Vec<Command>) {
     use Action as A;
     if !matches!(action, A::Quit | A::Palette) {
@@ -83,8 +83,8 @@ pub(super) fn perform(model: &mut Model, action: Action, key: Option<Key>, comma
             model.show_message(format!("sorted by {}", model.list.sort.as_str()));
         }),
         A::Freeze => arrange(model, |model| {
-            let thawed = model.list.frozen.take().is_some();
-            model.list.frozen = (!thawed).then(Default::default);
+            let was_frozen = model.list.frozen.take().is_some();
+            model.list.frozen = (!was_frozen).then(Default::default);
         }),
         A::ShowResolved => arrange(model, |model| {
             model.list.show_resolved = !model.list.show_resolved;
@@ -136,32 +136,32 @@ pub(super) fn set_theme(model: &mut Model, name: ThemeName) {
     model.show_message(format!("theme {}", name.as_str()));
 }
 
-/// The next variant; after the last, the first.
+/// Returns the next variant, wrapping around after the last.
 fn next_variant<T: VariantArray + Copy + PartialEq>(current: T) -> T {
-    let after = T::VARIANTS.iter().skip_while(|it| **it != current).nth(1);
+    let after = T::VARIANTS.iter().skip_while(|variant| **variant != current).nth(1);
     *after.unwrap_or(&T::VARIANTS[0])
 }
 
-/// Quits, or switches the context, after waiting for actions in progress.
-pub(super) fn exit(model: &mut Model, end: Command, commands: &mut Vec<Command>) {
-    if !model.actions.queue.is_empty() && model.pending_exit.as_ref() != Some(&end) {
-        let acts = count(model.actions.queue.len(), "action");
+/// Quits or switches contexts once the actions in progress have completed. Repeating the request skips the wait.
+pub(super) fn exit(model: &mut Model, exit_command: Command, commands: &mut Vec<Command>) {
+    if !model.actions.queue.is_empty() && model.pending_exit.as_ref() != Some(&exit_command) {
+        let pending = count(model.actions.queue.len(), "action");
         let live = matches!(model.connection, ConnectionState::Live);
-        let text = match (&end, live) {
+        let text = match (&exit_command, live) {
             (Command::SwitchContext(name), true) => {
-                format!("{acts} in progress: switching to {name} when done; repeat to switch now")
+                format!("{pending} in progress: switching to {name} when done; repeat to switch now")
             }
-            (_, true) => format!("{acts} in progress: quitting when done; repeat to quit now"),
+            (_, true) => format!("{pending} in progress: quitting when done; repeat to quit now"),
             (Command::SwitchContext(_), false) => {
-                format!("{acts} will be discarded: repeat to switch anyway")
+                format!("{pending} will be discarded: repeat to switch anyway")
             }
-            (_, false) => format!("{acts} will be discarded: repeat to quit anyway"),
+            (_, false) => format!("{pending} will be discarded: repeat to quit anyway"),
         };
-        model.pending_exit = Some(end);
+        model.pending_exit = Some(exit_command);
         return if live { model.show_message(text) } else { model.show_error(text) };
     }
     model.quit = true;
-    commands.push(end);
+    commands.push(exit_command);
 }
 
 fn focus(model: &mut Model, focus: Focus) {
@@ -176,7 +176,7 @@ fn select(model: &mut Model, change: impl FnOnce(&mut List)) {
     }
 }
 
-/// Changes which incidents are listed, and in which order.
+/// Applies a change to which incidents are listed or how they are ordered, then rebuilds the list.
 fn arrange(model: &mut Model, change: impl FnOnce(&mut Model)) {
     if model.screen != Screen::Incidents {
         return model.show_message("only available on the incidents screen: press 1");
@@ -185,8 +185,8 @@ fn arrange(model: &mut Model, change: impl FnOnce(&mut Model)) {
     filter::rebuild(model);
 }
 
-/// Goes back one step: closes the details, ends the range, clears the selection, then the filter, then shows the
-/// incidents.
+/// Goes back one step by doing the first of these that applies: close the details, end the range selection, clear
+/// the selection, clear the filter, focus the list, or show the incidents screen.
 fn back(model: &mut Model) {
     if model.detail.take().is_some() {
         return;

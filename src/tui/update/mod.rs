@@ -1,4 +1,4 @@
-//! Computes the next model from a message. Pure: side effects are returned as commands.
+//! Computes the next model from a message. This module is pure, and returns side effects as commands.
 
 mod actions;
 mod browse;
@@ -27,14 +27,15 @@ const NOTICE_DURATION: Duration = Duration::from_secs(8);
 /// How long errors are shown.
 const ERROR_DURATION: Duration = Duration::from_secs(20);
 
-/// After this time without input, the list no longer scrolls to follow the cursor.
+/// After this long without input, the list stops scrolling to follow the cursor.
 const IDLE_AFTER: Duration = Duration::from_secs(30);
 
-/// Updates the model; returns the commands to execute.
+/// Applies a message to the model and returns the commands to execute.
 pub fn update(model: &mut Model, message: Message) -> Vec<Command> {
     let mut commands = Vec::new();
-    // Changes come by the thousand: the screen is updated with the tick before the next frame.
-    let settles = !matches!(message, Message::Change(_));
+    // Changes can arrive by the thousands, so they skip the refresh. The tick before the next frame performs it
+    // instead.
+    let needs_refresh = !matches!(message, Message::Change(_));
     if matches!(message, Message::Key(_) | Message::Mouse(_)) {
         model.last_input_at = Some(model.now);
     }
@@ -47,7 +48,7 @@ pub fn update(model: &mut Model, message: Message) -> Vec<Command> {
             model.width = width;
             model.height = height;
         }
-        Message::Focus(watched) => model.has_focus = watched,
+        Message::Focus(has_focus) => model.has_focus = has_focus,
         Message::Change(change) => stream::change(model, change),
         Message::Disconnected { reason, retry_in } => stream::set_disconnected(model, reason, retry_in),
         Message::TokenRejected { reason } => model.connection = ConnectionState::TokenRejected { reason },
@@ -65,44 +66,44 @@ pub fn update(model: &mut Model, message: Message) -> Vec<Command> {
         }
         Message::ActionResult { ticket, outcome } => actions::handle_result(model, ticket, outcome),
         Message::NoteWritten { targets, text } => actions::note_written(model, &targets, text),
-        Message::Story(told) => model.story = told,
+        Message::Story(story) => model.story = story,
         Message::Notice { text, is_error: true } => model.show_error(text),
         Message::Notice { text, is_error: false } => model.show_message(text),
     }
     send_next_action(model, &mut commands);
     if model.actions.queue.is_empty()
         && !model.quit
-        && let Some(end) = model.pending_exit.take()
+        && let Some(exit_command) = model.pending_exit.take()
     {
         model.quit = true;
-        commands.push(end);
+        commands.push(exit_command);
     }
-    if settles {
+    if needs_refresh {
         refresh(model, &mut commands);
     }
     commands
 }
 
-/// Sends the next action, if the server is connected.
+/// Sends the next queued action, if connected to the server.
 fn send_next_action(model: &mut Model, commands: &mut Vec<Command>) {
     if matches!(model.connection, ConnectionState::Live)
-        && let Some(act) = model.actions.next_to_send(model.now)
+        && let Some(action) = model.actions.next_to_send(model.now)
     {
-        commands.push(Command::SendAction(act));
+        commands.push(Command::SendAction(action));
     }
 }
 
 fn tick(model: &mut Model, now: pd_base::time::Timestamp) {
     model.now = now;
-    let over = |notice: &super::model::Notice| {
+    let has_expired = |notice: &super::model::Notice| {
         now.since(notice.at) > if notice.is_error { ERROR_DURATION } else { NOTICE_DURATION }
     };
-    if model.notice.as_ref().is_some_and(over) {
+    if model.notice.as_ref().is_some_and(has_expired) {
         model.notice = None;
     }
 }
 
-/// Updates what depends on the rest of the model: requests data to show, and keeps cursors on the screen.
+/// Updates derived state: requests any data that needs to be shown, and keeps cursors on the screen.
 fn refresh(model: &mut Model, commands: &mut Vec<Command>) {
     load_timeline(model, commands);
     browse::load_details(model, commands);
@@ -117,7 +118,8 @@ fn refresh(model: &mut Model, commands: &mut Vec<Command>) {
     screens::refresh(model, commands);
 }
 
-/// New incidents push the cursor down. On an unattended screen, following it would scroll the most important ones away.
+/// Moves the cursor back to the top of an unattended list. New incidents push the cursor down, and following it
+/// would scroll the most important ones out of view.
 fn keep_top_visible(model: &mut Model, height: usize) {
     let is_idle = model.last_input_at.is_none_or(|at| model.now.since(at) >= IDLE_AFTER);
     let is_in_use = model.detail.is_some() || model.overlay.is_some() || !model.list.selected.is_empty();
@@ -138,7 +140,8 @@ fn load_timeline(model: &mut Model, commands: &mut Vec<Command>) {
     if model.timelines.get(incident.number).is_some() {
         return;
     }
-    let (number, id) = (incident.number, incident.id.clone());
+    let number = incident.number;
+    let id = incident.id.clone();
     model.timelines.loading = Some(number);
     model.timelines.put(number, Loaded::Loading);
     commands.push(Command::Timeline { number, id });

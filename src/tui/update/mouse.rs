@@ -1,4 +1,4 @@
-//! The mouse, if it is enabled: the wheel scrolls, a click selects a row.
+//! Handles mouse input, if enabled. The wheel scrolls, and a click selects a row.
 
 use crossterm::event::{MouseButton, MouseEvent, MouseEventKind};
 use ratatui::layout::Position;

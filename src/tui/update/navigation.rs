@@ -1,4 +1,4 @@
-//! Moves the cursor, or scrolls.
+//! Cursor movement and scrolling.
 
 use crate::model::{Focus, Model, Screen};
 use crate::view::{self, layout};
@@ -6,21 +6,21 @@ use crate::view::{self, layout};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Move {
     By(isize),
-    /// Pages, and a divisor.
+    /// A fraction of a page, as numerator and denominator. For example, `(-1, 2)` is half a page up.
     Pages(isize, isize),
     First,
     Last,
 }
 
 impl Move {
-    /// The position after the move, given the number of positions, of which `page` are visible.
-    fn apply(self, at: usize, places: usize, page: usize) -> usize {
-        let last = places.saturating_sub(1);
+    /// Returns the position after moving from `at`, given the total number of positions and the page size.
+    fn apply(self, at: usize, positions: usize, page: usize) -> usize {
+        let last = positions.saturating_sub(1);
         let page = isize::try_from(page.max(1)).unwrap_or(1);
         match self {
-            Self::By(by) => at.saturating_add_signed(by).min(last),
-            Self::Pages(pages, divided) => {
-                at.saturating_add_signed(pages * (page / divided).max(1)).min(last)
+            Self::By(delta) => at.saturating_add_signed(delta).min(last),
+            Self::Pages(pages, divisor) => {
+                at.saturating_add_signed(pages * (page / divisor).max(1)).min(last)
             }
             Self::First => 0,
             Self::Last => last,
@@ -29,35 +29,37 @@ impl Move {
 }
 
 /// Moves within the pane that has the focus.
-pub(super) fn navigate(model: &mut Model, to: Move) {
+pub(super) fn navigate(model: &mut Model, movement: Move) {
     let layout = layout::of(model);
     if model.detail.is_some() {
-        let (places, page) = (detail_scroll_positions(model), usize::from(layout.body.height));
+        let positions = detail_scroll_positions(model);
+        let page = usize::from(layout.body.height);
         if let Some(detail) = &mut model.detail {
-            detail.offset = to.apply(detail.offset.min(places - 1), places, page);
-            detail.at_end = places > 1 && detail.offset + 1 == places;
+            detail.offset = movement.apply(detail.offset.min(positions - 1), positions, page);
+            detail.at_end = positions > 1 && detail.offset + 1 == positions;
         }
         return;
     }
     if model.screen != Screen::Incidents {
-        let (rows, page) = (view::rows(model), usize::from(layout.pane_rows()));
+        let rows = view::rows(model);
+        let page = usize::from(layout.pane_rows());
         if let Some(pane) = model.pane_mut() {
-            pane.at = to.apply(pane.at, rows, page);
+            pane.at = movement.apply(pane.at, rows, page);
         }
         return;
     }
     match layout.timeline {
         Some(area) if model.focus == Focus::Timeline => {
             let page = view::timeline::page_height(model, area);
-            let places = (view::timeline::lines(model, area.width).len() + 1).saturating_sub(page).max(1);
-            let at = (places - 1).saturating_sub(model.timelines.scrolled);
-            model.timelines.scrolled = places - 1 - to.apply(at, places, page);
+            let positions = (view::timeline::lines(model, area.width).len() + 1).saturating_sub(page).max(1);
+            let at = (positions - 1).saturating_sub(model.timelines.scrolled);
+            model.timelines.scrolled = positions - 1 - movement.apply(at, positions, page);
         }
         _ => {
-            let was = model.list.cursor;
-            let row = to.apply(model.list.at, model.list.rows.len(), usize::from(layout.rows()));
+            let previous_cursor = model.list.cursor;
+            let row = movement.apply(model.list.at, model.list.rows.len(), usize::from(layout.rows()));
             model.list.move_to(row);
-            if model.list.cursor != was {
+            if model.list.cursor != previous_cursor {
                 model.timelines.scrolled = 0;
                 if let Some(number) = model.list.cursor {
                     model.timelines.retry(number);
@@ -67,7 +69,8 @@ pub(super) fn navigate(model: &mut Model, to: Move) {
     }
 }
 
-/// Number of scroll positions of the details: the last line is not scrolled past the bottom.
+/// Returns the number of scroll positions in the detail view. Scrolling stops when the last line reaches the
+/// bottom.
 fn detail_scroll_positions(model: &Model) -> usize {
     let body = layout::of(model).body;
     let lines = view::detail::lines(model, body.width).len();

@@ -1,4 +1,4 @@
-//! The palette: runs every action, and opens every screen, by name.
+//! The command palette, which runs any action or opens any screen by name.
 
 use super::keyboard;
 use crate::keys::{Action, Group};
@@ -12,7 +12,7 @@ pub(super) fn open(model: &mut Model) {
     model.overlay = Some(Overlay::Palette(Picker::new(entries(model))));
 }
 
-/// All entries: screens, actions, other contexts, themes.
+/// Returns all palette entries: screens, actions, other contexts and themes.
 fn entries(model: &Model) -> Vec<(String, PaletteEntry)> {
     let screens = Screen::ALL.iter();
     let screens = screens.map(|screen| (screen.name().to_owned(), PaletteEntry::OpenScreen(*screen)));
@@ -28,7 +28,7 @@ fn entries(model: &Model) -> Vec<(String, PaletteEntry)> {
     screens.chain(actions).chain(contexts).chain(themes).collect()
 }
 
-/// The entry for the input: an exact name or alias, or else the one under the cursor.
+/// Returns the entry whose name or alias matches the input exactly, or else the one under the cursor.
 fn selected_entry(picker: &Picker<PaletteEntry>) -> Option<PaletteEntry> {
     let typed = picker.input.value().trim();
     if let Some(screen) = Screen::ALL.iter().find(|screen| screen.aliases().contains(&typed)) {
@@ -38,7 +38,7 @@ fn selected_entry(picker: &Picker<PaletteEntry>) -> Option<PaletteEntry> {
         return Some(PaletteEntry::Perform(Action::Quit));
     }
     let exact = picker.choices.iter().find(|(name, _)| name == typed);
-    exact.or_else(|| picker.current()).map(|(_, line)| line.clone())
+    exact.or_else(|| picker.current()).map(|(_, entry)| entry.clone())
 }
 
 /// Runs the selected entry.

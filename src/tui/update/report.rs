@@ -1,4 +1,4 @@
-//! The message after an action. It is built from the server's response, not from what was requested.
+//! Builds the message shown after an action. It is based on the server's response, not on what was requested.
 
 use pd_base::time::Timestamp;
 use pd_wire::rest::shifts::Effect;
@@ -17,7 +17,7 @@ const RECIPIENTS_MAX: usize = 4;
 
 pub(super) struct Report {
     pub(super) text: String,
-    /// What did not go as the user expects.
+    /// Outcomes that the user may not expect.
     pub(super) warnings: Vec<String>,
     pub(super) has_changed: bool,
 }
@@ -38,7 +38,7 @@ impl Report {
         self
     }
 
-    /// Adds who is notified and where, or a warning if that is nobody.
+    /// Appends who is being notified and where, or adds a warning if no one is.
     fn with_recipients(mut self, verb: &str, recipients: &Recipients) -> Self {
         if !recipients.is_empty() {
             self.text += &format!("; {verb} {}", clean(&recipients.describe(RECIPIENTS_MAX)));
@@ -73,10 +73,10 @@ pub(super) fn build(model: &Model, operation: &Operation, targets: &[Target], re
         }
         Receipt::Page { incident, recipients } => paged(operation, &incident, &recipients),
         Receipt::Override { schedule, shift, warnings } => {
-            let shifted = period(TimeRange { from: shift.start, until: shift.end });
+            let shift_period = period(TimeRange { from: shift.start, until: shift.end });
             Report {
                 warnings,
-                ..Report::done(format!("{} is on call for {schedule}, {shifted}", shift.user.name))
+                ..Report::done(format!("{} is on call for {schedule}, {shift_period}", shift.user.name))
             }
         }
         Receipt::CoverRequested(request) => Report::done(format!(
@@ -187,7 +187,8 @@ fn new_lead(incident: &Incident, requested: Option<&Reference>) -> Report {
     }
 }
 
-/// If everyone was already asked, the server pages nobody and returns an earlier request.
+/// Reports on a responder request. If everyone had already been asked, the server pages no one and returns an
+/// earlier request.
 fn requested_responders(
     operation: &Operation,
     subject: &str,

@@ -1,4 +1,4 @@
-//! Keys of the other screens, and the data that these screens load.
+//! Key handling and data loading for all screens other than the incidents screen.
 
 use super::{actions, browse, filter, keyboard};
 use crate::keys::Action;
@@ -8,7 +8,7 @@ use crate::model::read::Reference;
 use crate::model::{ConnectionState, Filter, Focus, Model, Operation, Screen};
 use crate::view::{self, layout, me, notifications, oncall, services};
 
-/// Performs an action that has its own meaning on the current screen; `false`: it has none.
+/// Performs an action that has a special meaning on the current screen. Returns `false` if it has none.
 pub(super) fn perform(model: &mut Model, action: Action) -> bool {
     if model.detail.is_some() {
         return false;
@@ -29,12 +29,12 @@ pub(super) fn perform(model: &mut Model, action: Action) -> bool {
     true
 }
 
-fn zoom(model: &mut Model, by: isize) {
-    model.oncall_data.zoom = model.oncall_data.zoom.step(by);
+fn zoom(model: &mut Model, delta: isize) {
+    model.oncall_data.zoom = model.oncall_data.zoom.step(delta);
     model.show_message(format!("showing {}", model.oncall_data.zoom.name()));
 }
 
-/// Closes the schedule, or else returns to the present.
+/// Closes the open schedule, or else scrolls back to the current time. Returns whether it did either.
 fn back(model: &mut Model) -> bool {
     if let Some(id) = model.oncall_data.open.take() {
         model.oncall.at = 0;
@@ -61,16 +61,18 @@ fn open_schedule(model: &mut Model) {
 
 fn show_service_incidents(model: &mut Model) {
     let at = model.services.at;
-    let here =
-        services::sorted(model).get(at).map(|it| Reference { id: it.id.clone(), name: it.name.clone() });
-    let Some(service) = here else { return };
+    let selected = services::sorted(model)
+        .get(at)
+        .map(|service| Reference { id: service.id.clone(), name: service.name.clone() });
+    let Some(service) = selected else { return };
     keyboard::open_screen(model, Screen::Incidents);
     model.focus = Focus::List;
     filter::set(model, Filter::for_service(&service));
     model.list.move_to(0);
 }
 
-/// Moves the cursor to the incident if the list contains it; otherwise shows its details.
+/// Jumps to the selected notification's incident: moves the cursor to it if it is in the list, or else opens its
+/// details.
 fn show_notification_incident(model: &mut Model) {
     let at = model.notifications.at;
     let Some(number) = notifications::lines(model).get(at).and_then(|line| line.number) else { return };
@@ -79,7 +81,7 @@ fn show_notification_incident(model: &mut Model) {
     }
     keyboard::open_screen(model, Screen::Incidents);
     model.focus = Focus::List;
-    match model.list.rows.iter().position(|it| *it == number) {
+    match model.list.rows.iter().position(|listed| *listed == number) {
         Some(row) => model.list.move_to(row),
         None => browse::show_details(model, number),
     }
@@ -102,7 +104,7 @@ fn freeze(model: &mut Model) {
     if model.notifications.frozen.take().is_some() {
         return;
     }
-    // Unfiltered, so that the filter can still be changed.
+    // Keep the unfiltered log, so that the filter can still be changed while frozen.
     let lines = model
         .data
         .log
@@ -122,9 +124,9 @@ pub(super) fn refresh(model: &mut Model, commands: &mut Vec<Command>) {
     count_new(model);
     let height = usize::from(layout::of(model).pane_rows());
     let ids = view::ids(model);
-    let newest = model.screen == Screen::Notifications;
+    let follow_newest = model.screen == Screen::Notifications;
     if let Some(pane) = model.pane_mut() {
-        pane.restore_cursor(&ids, newest);
+        pane.restore_cursor(&ids, follow_newest);
         pane.scroll(height, ids.len());
     }
     if model.screen == Screen::Oncall && matches!(model.connection, ConnectionState::Live) {
@@ -132,7 +134,7 @@ pub(super) fn refresh(model: &mut Model, commands: &mut Vec<Command>) {
     }
 }
 
-/// Counts the messages since the screen was frozen.
+/// Counts the notifications that have arrived since the screen was frozen.
 fn count_new(model: &mut Model) {
     let Some(frozen) = &mut model.notifications.frozen else { return };
     let newest = frozen.lines.first().map(|line| line.id.as_str());

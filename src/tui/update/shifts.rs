@@ -9,7 +9,7 @@ use crate::model::{ConnectionState, Model, Overlay, Screen};
 use crate::text::clean;
 use crate::view::oncall;
 
-/// Asks for the schedule only if it is not obvious.
+/// Starts a shift task, asking which schedule it applies to only if that is not obvious.
 pub(super) fn start(model: &mut Model, task: ShiftTask, commands: &mut Vec<Command>) {
     if !super::actions::may_act(model) {
         return;
@@ -18,7 +18,7 @@ pub(super) fn start(model: &mut Model, task: ShiftTask, commands: &mut Vec<Comma
         return model.show_error("this token does not belong to a user: run `pd login`");
     }
     let mut own = own_schedules(model);
-    // People also take over schedules that they are not part of.
+    // An override gets no default, because people also take over schedules that they are not part of.
     let only_own = if own.len() == 1 && task != ShiftTask::Override { own.pop() } else { None };
     match schedule_under_cursor(model).or(only_own) {
         Some(schedule) => continue_with(model, task, schedule, commands),
@@ -56,8 +56,11 @@ pub(super) fn continue_with(
 
 /// The schedules on which the user has a current or upcoming shift.
 pub(super) fn own_schedules(model: &Model) -> Vec<Reference> {
-    let shifts =
-        model.overview.get().into_iter().flat_map(|own| own.current_shifts.iter().chain(&own.next_shifts));
+    let shifts = model
+        .overview
+        .get()
+        .into_iter()
+        .flat_map(|overview| overview.current_shifts.iter().chain(&overview.next_shifts));
     let mut schedules: Vec<Reference> = shifts.map(|shift| shift.schedule.clone()).collect();
     schedules.sort();
     schedules.dedup();

@@ -1,4 +1,4 @@
-//! Applies the server's changes, and the loss of the connection, to the model.
+//! Applies changes from the server and connection state changes to the model.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,10 +13,10 @@ use crate::text::count;
 pub(super) fn change(model: &mut Model, change: Change) {
     model.data.as_of = Some(model.now);
     match change {
-        Change::Hello(said) => hello(model, said),
+        Change::Hello(greeting) => hello(model, greeting),
         Change::Synced => synced(model),
-        Change::Incident(sent) => {
-            if let Some(incident) = Incident::read(&sent, model.data.me()) {
+        Change::Incident(raw) => {
+            if let Some(incident) = Incident::read(&raw, model.data.me()) {
                 upsert(model, incident);
                 enforce_limits(model);
             }
@@ -53,7 +53,7 @@ pub(super) fn set_disconnected(model: &mut Model, reason: String, retry_in: Dura
 }
 
 fn hello(model: &mut Model, hello: Hello) {
-    // Shown incidents stay until the complete transfer shows which of them still exist.
+    // Keep showing the known incidents until the full sync reveals which of them still exist.
     model.data.seen_since_restart = (!hello.resumed).then(BTreeSet::new);
     if hello.resumed {
         set_connected(model);
@@ -74,7 +74,7 @@ fn synced(model: &mut Model) {
     }
     if !model.data.synced {
         model.data.synced = true;
-        // During the transfer, the cursor stayed on the first incident that arrived.
+        // During the sync, the cursor followed whichever incident arrived first, so reset it.
         model.list.move_to(0);
     }
     set_connected(model);
@@ -95,7 +95,7 @@ pub(super) fn resolved_loaded(model: &mut Model, result: Result<Vec<Incident>, S
         Err(reason) => return model.show_error(format!("cannot list resolved incidents: {reason}")),
     };
     for incident in incidents {
-        // What the stream has sent is at least as recent.
+        // Any version from the stream is at least as recent as this one.
         if !model.data.incidents.contains_key(&incident.number) {
             upsert(model, incident);
         }
@@ -136,16 +136,16 @@ fn upsert(model: &mut Model, mut incident: Incident) {
         data.count(before, -1);
     }
     data.count(&incident, 1);
-    let was_resolved = before.as_ref().is_some_and(|it| it.status == Status::Resolved);
+    let was_resolved = before.as_ref().is_some_and(|previous| previous.status == Status::Resolved);
     if incident.status == Status::Resolved && !was_resolved {
         data.resolved.push_back(number);
     } else if incident.status != Status::Resolved && was_resolved {
-        data.resolved.retain(|it| *it != number);
+        data.resolved.retain(|resolved| *resolved != number);
     }
     model.list.update(&model.data.incidents, before.as_ref(), &incident);
 }
 
-/// Enforces the limits: drops the oldest resolved incidents, then the oldest of all.
+/// Enforces the size limits by dropping the oldest resolved incidents, then the oldest incidents of any status.
 fn enforce_limits(model: &mut Model) {
     while model.data.resolved.len() > RESOLVED_MAX {
         if let Some(oldest) = model.data.resolved.front().copied() {
@@ -160,7 +160,7 @@ fn enforce_limits(model: &mut Model) {
 }
 
 fn remove(model: &mut Model, number: u64) {
-    model.data.resolved.retain(|it| *it != number);
+    model.data.resolved.retain(|resolved| *resolved != number);
     if let Some(before) = model.data.incidents.remove(&number) {
         model.data.count(&before, -1);
         model.list.remove(&model.data.incidents, &before);
@@ -174,8 +174,8 @@ fn remove(model: &mut Model, number: u64) {
 fn log(model: &mut Model, line: LogLine) {
     model.timelines.add(&line);
     let log = &mut model.data.log;
-    match log.iter().rposition(|it| it.id == line.id) {
-        Some(place) => log[place] = line,
+    match log.iter().rposition(|existing| existing.id == line.id) {
+        Some(index) => log[index] = line,
         None => {
             log.push_back(line);
             if log.len() > LOG_MAX {

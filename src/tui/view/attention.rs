@@ -15,7 +15,7 @@ const BUFFERED_ALERTS_SHOWN: usize = 5;
 pub(super) struct Announcement {
     label: &'static str,
     text: String,
-    /// Never cut off, unlike the text.
+    /// The key hints. Unlike `text`, they are never truncated.
     keys: String,
 }
 
@@ -27,7 +27,8 @@ pub(super) fn lines(model: &Model) -> Vec<Announcement> {
     lines
 }
 
-/// The banner on every screen. The list also gets the buffered alerts, which are not incidents yet.
+/// Returns the outage banner, which appears on every screen. Above the incident list, it is followed by the
+/// buffered alerts, which are not incidents yet.
 fn outage(model: &Model) -> Option<Vec<Announcement>> {
     let process = &model.data.status.as_ref()?.process;
     let buffer = process.buffer.as_ref()?;
@@ -47,7 +48,7 @@ fn outage(model: &Model) -> Option<Vec<Announcement>> {
 }
 
 fn responder_request(model: &Model) -> Option<Announcement> {
-    // The keys act on the incident under the cursor if that has a request too.
+    // Prefer the incident under the cursor if it has a request, because that is the one the keys act on.
     let current = model.current().filter(|incident| model.data.requests.contains(&incident.number));
     let incident = current.or(model.data.first_request())?;
     let request = incident.responder(model.data.me())?;
@@ -59,13 +60,13 @@ fn responder_request(model: &Model) -> Option<Announcement> {
     })
 }
 
-/// `J join, D decline`
+/// Returns the key hints for replying to a responder request: `J join, D decline`.
 pub(super) fn reply_keys(model: &Model) -> String {
     let join = key_hint(&model.settings, Action::Join, "join");
     format!("{join}, {}", key_hint(&model.settings, Action::Decline, "decline"))
 }
 
-/// Shown until the user has opened the screen that has all of it.
+/// Announces a handoff until the user has opened the "me" screen, which shows it in full.
 fn handoff(model: &Model) -> Option<Announcement> {
     let overview = model.overview.get().filter(|_| model.overview.has_unseen_handoff())?;
     let mut parts = Vec::new();

@@ -1,4 +1,4 @@
-//! Helpers for drawing: symbols, spans, lines in the buffer.
+//! Drawing helpers for symbols, spans and lines.
 
 use std::num::NonZeroU16;
 
@@ -13,7 +13,7 @@ use crate::model::{Incident, Model, Settings, Status};
 use crate::text::{cut, fit, paragraphs, width, wrap};
 use crate::theme::Theme;
 
-/// Draws a line on a row of an area, cut to its width.
+/// Draws a line on one row of an area, truncated to the area's width.
 pub(super) fn put(buffer: &mut Buffer, area: Rect, row: u16, line: &Line<'_>) {
     if row < area.height {
         buffer.set_line(area.x, area.y + row, line, area.width);
@@ -33,7 +33,7 @@ pub(super) fn put_lines<'a>(
 
 /// Turns the text on a row into a hyperlink.
 ///
-/// Cells are drawn in any order, so each one contains a complete link.
+/// Cells can be drawn in any order, so each one contains a complete link.
 pub(super) fn link(buffer: &mut Buffer, row: Rect, url: &str) {
     let safe = url.starts_with("https://") || url.starts_with("http://");
     if !safe || !url.bytes().all(|byte| byte.is_ascii_graphic()) {
@@ -53,7 +53,7 @@ pub(super) fn put_right(buffer: &mut Buffer, area: Rect, row: u16, line: &Line<'
     put(buffer, Rect { x: area.x + area.width - width, width, ..area }, row, line);
 }
 
-/// The symbol of a status; its letter stands beside it.
+/// Returns the icon for a status, which is shown next to its letter.
 pub(super) fn status_glyph(status: Status, icons: bool) -> &'static str {
     match (status, icons) {
         (Status::Triggered, true) => "●",
@@ -78,13 +78,13 @@ pub(super) fn status_style(theme: &Theme, status: Status) -> Style {
     }
 }
 
-/// `●T`
+/// Returns the status icon and letter, as in `●T`.
 pub(super) fn status(settings: &Settings, status: Status) -> Span<'static> {
     let text = format!("{}{}", status_glyph(status, settings.icons), status.letter());
     Span::styled(text, status_style(&settings.theme, status))
 }
 
-/// `●T ▲ P1! `: the status, the urgency and the priority.
+/// Returns the status, urgency and priority markers, as in `●T ▲ P1! `.
 pub(super) fn marks(settings: &Settings, incident: &Incident) -> Vec<Span<'static>> {
     let theme = &settings.theme;
     let mut status = status(settings, incident.status);
@@ -94,7 +94,7 @@ pub(super) fn marks(settings: &Settings, incident: &Incident) -> Vec<Span<'stati
     if is_minor && incident.status == Status::Triggered {
         status.style = theme.plain;
     }
-    // No letter, because `H` is the status "held".
+    // Urgency has no letter, because `H` already stands for the "held" status.
     let urgency = match (incident.is_high_urgency, settings.icons) {
         (true, true) => Span::styled("▲", theme.plain),
         (true, false) => Span::styled("^", theme.plain),
@@ -104,7 +104,8 @@ pub(super) fn marks(settings: &Settings, incident: &Incident) -> Vec<Span<'stati
     vec![status, Span::raw(" "), urgency, Span::raw(" "), priority(theme, incident), Span::raw(" ")]
 }
 
-/// Three columns wide. A P1 has its own mark, so that it also stands out without color.
+/// Returns the priority marker, which is three columns wide. P1 gets an extra `!`, so that it stands out even
+/// without color.
 pub(super) fn priority(theme: &Theme, incident: &Incident) -> Span<'static> {
     let Some(level) = incident.priority_level else {
         return Span::styled(fit(incident.priority.as_deref().unwrap_or("-"), 3), theme.faint);
@@ -116,13 +117,13 @@ pub(super) fn priority(theme: &Theme, incident: &Incident) -> Span<'static> {
     Span::styled(format!("P{level}{}", if incident.is_p1() { '!' } else { ' ' }), style)
 }
 
-/// `x to unfold`, or the palette command if the action has no key.
+/// Returns a hint such as `x to unfold`. If the action has no key, the hint names its palette command instead.
 pub(super) fn key_hint(settings: &Settings, action: Action, effect: &str) -> String {
     let key = settings.keymap.first(action).unwrap_or_else(|| format!(":{}", action.name()));
     format!("{key} {effect}")
 }
 
-/// `text` wrapped to at most `lines_max` lines; `…` marks a cut.
+/// Wraps `text` to at most `lines_max` lines, ending with `…` if it was truncated.
 pub(super) fn excerpt(text: &str, columns: usize, lines_max: usize) -> Vec<String> {
     let mut lines = paragraphs(text, columns);
     if lines.len() > lines_max {
@@ -134,13 +135,13 @@ pub(super) fn excerpt(text: &str, columns: usize, lines_max: usize) -> Vec<Strin
     lines
 }
 
-/// Shows that something is in progress: turns every second.
+/// Returns the current frame of the progress spinner, which advances every second.
 pub(super) fn spinner(second: i64, icons: bool) -> &'static str {
-    let turns = if icons { ["◜", "◝", "◞", "◟"] } else { ["|", "/", "-", "\\"] };
-    turns[usize::try_from(second.rem_euclid(4)).unwrap_or(0)]
+    let frames = if icons { ["◜", "◝", "◞", "◟"] } else { ["|", "/", "-", "\\"] };
+    frames[usize::try_from(second.rem_euclid(4)).unwrap_or(0)]
 }
 
-/// `── title ─────`
+/// Returns a horizontal rule with a title: `── title ─────`.
 pub(super) fn rule(settings: &Settings, title: &str, focused: bool, columns: usize) -> Line<'static> {
     let theme = &settings.theme;
     let dash = if settings.icons { "─" } else { "-" };
@@ -153,7 +154,7 @@ pub(super) fn rule(settings: &Settings, title: &str, focused: bool, columns: usi
     ])
 }
 
-/// Draws the title of a pane, and a line between it and what is left of it; returns the area below the title.
+/// Draws a pane's title and the divider on its left. Returns the area below the title.
 pub(super) fn pane(settings: &Settings, buffer: &mut Buffer, area: Rect, title: &str, focused: bool) -> Rect {
     if area.x > 0 {
         let bar = Line::from(Span::styled(if settings.icons { "│" } else { "|" }, settings.theme.rule));
@@ -163,15 +164,22 @@ pub(super) fn pane(settings: &Settings, buffer: &mut Buffer, area: Rect, title: 
     Rect { y: area.y + 1, height: area.height.saturating_sub(1), ..area }
 }
 
-/// Lines of text after `before`: continued ones are indented.
-pub(super) fn indented(before: String, faint: Style, texts: Vec<String>, style: Style) -> Vec<Line<'static>> {
-    let indent = " ".repeat(width(&before));
-    let befores = std::iter::once(before).chain(std::iter::repeat(indent));
-    let lines = befores.zip(texts);
-    lines.map(|(before, text)| vec![Span::styled(before, faint), Span::styled(text, style)].into()).collect()
+/// Puts `prefix` before the first line and indents the remaining lines to match.
+pub(super) fn indented(
+    prefix: String,
+    prefix_style: Style,
+    texts: Vec<String>,
+    style: Style,
+) -> Vec<Line<'static>> {
+    let indent = " ".repeat(width(&prefix));
+    let prefixes = std::iter::once(prefix).chain(std::iter::repeat(indent));
+    let lines = prefixes.zip(texts);
+    lines
+        .map(|(prefix, text)| vec![Span::styled(prefix, prefix_style), Span::styled(text, style)].into())
+        .collect()
 }
 
-/// Says why a screen is empty.
+/// Draws a message that explains why a screen is empty.
 pub(super) fn draw_empty_state(model: &Model, buffer: &mut Buffer, area: Rect, text: &str) {
     let lines = wrap(text, usize::from(area.width.saturating_sub(4))).into_iter();
     let lines = lines.map(|text| Line::from(Span::styled(format!("  {text}"), model.settings.theme.faint)));

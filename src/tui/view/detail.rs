@@ -13,9 +13,10 @@ use crate::model::summary::{AlertGroup, Summary};
 use crate::model::{Detail, Incident, Model};
 use crate::text::{age, count, paragraphs};
 
-/// While the details are folded, this many alerts or groups of alerts are listed.
+/// Maximum number of alerts or alert groups listed while the details are folded.
 const FOLDED_ALERTS_MAX: usize = 5;
-/// While the details are folded, this many lines of a lone alert are shown. Its links come first.
+/// Maximum number of lines shown for an incident's only alert while the details are folded. The alert's links come
+/// first.
 const FOLDED_LINES_MAX: usize = 6;
 
 pub(crate) fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
@@ -92,7 +93,7 @@ fn remark(text: &str, style: Style) -> Line<'static> {
     Line::from(Span::styled(format!(" {text}"), style))
 }
 
-/// `40 open  critical: disk full (web-1, web-2 and 38 more)`
+/// Formats an alert group, as in `40 open  critical: disk full (web-1, web-2 and 38 more)`.
 fn group(model: &Model, group: &AlertGroup, width: usize) -> Vec<Line<'static>> {
     let theme = &model.settings.theme;
     let state = match group.open_count {
@@ -177,14 +178,14 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, area: Rect) {
     let offset = model.detail.as_ref().map_or(0, |detail| detail.offset);
     for (row, line) in (0..area.height).zip(lines.iter().skip(offset)) {
         put(frame.buffer_mut(), area, row, line);
-        // Only a whole URL becomes a link, not a piece of a wrapped one.
+        // Only a complete URL becomes a link, not a fragment of a wrapped one.
         if let Some(last) = line.spans.last().filter(|_| model.settings.links)
             && model.current().is_some_and(|incident| is_own_url(incident, &last.content))
         {
             let width = u16::try_from(last.width()).unwrap_or(u16::MAX);
             let before = u16::try_from(line.width()).unwrap_or(u16::MAX).saturating_sub(width);
-            let words = Rect { x: area.x + before, y: area.y + row, width, height: 1 };
-            link(frame.buffer_mut(), words.intersection(area), &last.content);
+            let link_area = Rect { x: area.x + before, y: area.y + row, width, height: 1 };
+            link(frame.buffer_mut(), link_area.intersection(area), &last.content);
         }
     }
 }

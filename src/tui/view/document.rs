@@ -9,7 +9,7 @@ use super::overlay::{boxed, centered};
 use crate::model::Model;
 use crate::text::paragraphs;
 
-/// Longer lines are hard to read.
+/// Maximum width of the box. Longer lines are hard to read.
 const WIDTH_MAX: u16 = 110;
 
 /// The number of columns inside the box.
@@ -22,7 +22,7 @@ pub(crate) fn height(model: &Model) -> usize {
     usize::from(model.height.saturating_sub(4)).max(1)
 }
 
-/// Markdown as it is written, wrapped, with its headings highlighted.
+/// Renders Markdown source as wrapped lines, with the headings highlighted.
 pub(crate) fn lines(model: &Model, markdown: &str) -> Vec<Line<'static>> {
     let theme = &model.settings.theme;
     let mut lines = Vec::new();
@@ -49,7 +49,7 @@ pub(super) fn draw(
         title.to_owned()
     };
     let mut area = centered(Rect::new(0, 0, model.width, model.height), width(model), lines.len());
-    // The status line stays visible, for messages such as where a draft was saved.
+    // Keep the status line visible for messages such as where a draft was saved.
     area.y = area.y.min(model.height.saturating_sub(area.height + 2));
     let inner = boxed(model, frame, area, &title);
     put_lines(frame.buffer_mut(), inner, lines.iter().skip(offset));

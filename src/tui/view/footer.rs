@@ -1,4 +1,4 @@
-//! The last lines: messages or input, and the available keys.
+//! The footer, which shows messages or the input line, and the available keys.
 
 use ratatui::Frame;
 use ratatui::layout::Rect;
@@ -38,12 +38,12 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     let small = layout.class == SizeClass::Small;
     let uses_status_line =
         matches!(model.overlay, Some(Overlay::Filter { .. } | Overlay::Palette(_) | Overlay::Confirm { .. }));
-    let speaks = model.notice.is_some() || uses_status_line;
-    if !small || !speaks {
+    let needs_status_line = model.notice.is_some() || uses_status_line;
+    if !small || !needs_status_line {
         let line = keys(model, usize::from(layout.footer.width));
         put(frame.buffer_mut(), layout.footer, 0, &line);
     }
-    if !small || speaks {
+    if !small || needs_status_line {
         status(model, frame, layout.status);
     }
 }
@@ -60,18 +60,18 @@ fn status(model: &Model, frame: &mut Frame<'_>, area: Rect) {
             return;
         }
         Some(Overlay::Palette(picker)) => return prompt(model, frame, area, ":", &picker.input),
-        Some(Overlay::Confirm { operation, targets, repeat_key: again }) => {
-            let again = again.map(|key| format!("{key} or ")).unwrap_or_default();
-            let text = format!("{} {again}y: yes, n: no", operation.question(targets));
+        Some(Overlay::Confirm { operation, targets, repeat_key }) => {
+            let repeat_hint = repeat_key.map(|key| format!("{key} or ")).unwrap_or_default();
+            let text = format!("{} {repeat_hint}y: yes, n: no", operation.question(targets));
             return message(frame, area, &text, theme.banner);
         }
         // The dialog covers the screen that the position and the status would describe.
         Some(_) if model.notice.is_none() => return,
         Some(_) | None => {}
     }
-    let place = position_text(model);
-    let columns = usize::from(area.width).saturating_sub(width(&place) + 1);
-    put_right(frame.buffer_mut(), area, 0, &Line::from(Span::styled(place, theme.faint)));
+    let position = position_text(model);
+    let columns = usize::from(area.width).saturating_sub(width(&position) + 1);
+    put_right(frame.buffer_mut(), area, 0, &Line::from(Span::styled(position, theme.faint)));
     if let Some(notice) = &model.notice {
         let style = if notice.is_error { theme.bad } else { theme.good };
         let mark = if notice.is_error { "! " } else { "" };
@@ -85,7 +85,7 @@ fn status(model: &Model, frame: &mut Frame<'_>, area: Rect) {
     put(frame.buffer_mut(), area, 0, &Line::from(Span::styled(text, theme.faint)));
 }
 
-/// A long message grows upward, so that the recipients or a warning at its end are not cut off.
+/// Draws a message. A long message grows upward, so that the recipients or a warning at its end are not cut off.
 fn message(frame: &mut Frame<'_>, status: Rect, text: &str, style: Style) {
     let lines_max = MESSAGE_LINES_MAX.min(usize::from(status.y).max(1));
     let lines = excerpt(text, usize::from(status.width).saturating_sub(1), lines_max);
@@ -99,7 +99,7 @@ fn message(frame: &mut Frame<'_>, status: Rect, text: &str, style: Style) {
     }
 }
 
-/// Filter, selection and sort order, shown while there is no message.
+/// Returns the text shown when there is no message: the filter, selection and sort order.
 fn status_text(model: &Model) -> String {
     let mut parts = Vec::new();
     if model.detail.is_some() {
@@ -116,8 +116,8 @@ fn status_text(model: &Model) -> String {
         if !model.list.selected.is_empty() {
             parts.push(format!("{} selected", model.list.selected.len()));
         }
-        if let Some(held) = &model.list.frozen {
-            parts.push(format!("frozen: {} new, {} changed", held.added.len(), held.changed.len()));
+        if let Some(hidden) = &model.list.frozen {
+            parts.push(format!("frozen: {} new, {} changed", hidden.added.len(), hidden.changed.len()));
         }
         parts.push(format!("sorted by {}", model.list.sort.as_str()));
         if model.list.only_mine {
@@ -133,7 +133,7 @@ fn status_text(model: &Model) -> String {
     parts.join("  ·  ")
 }
 
-/// `3/30`
+/// Returns the cursor or scroll position, as in `3/30`.
 fn position_text(model: &Model) -> String {
     if let Some(detail) = &model.detail {
         let body = super::layout::of(model).body;
@@ -148,37 +148,38 @@ fn position_text(model: &Model) -> String {
     if rows == 0 { String::new() } else { format!("{}/{rows} ", at + 1) }
 }
 
-/// The input, with its cursor.
-fn prompt(model: &Model, frame: &mut Frame<'_>, area: Rect, sign: &str, input: &Input) {
-    let room = usize::from(area.width).saturating_sub(width(sign) + 2);
+/// Draws the input line and its cursor.
+fn prompt(model: &Model, frame: &mut Frame<'_>, area: Rect, prefix: &str, input: &Input) {
+    let room = usize::from(area.width).saturating_sub(width(prefix) + 2);
     let scroll = input.visual_scroll(room.max(1));
     let text: String = input.value().chars().skip(scroll).collect();
-    let spans = vec![Span::styled(format!(" {sign}"), model.settings.theme.key), Span::raw(text)];
+    let spans = vec![Span::styled(format!(" {prefix}"), model.settings.theme.key), Span::raw(text)];
     put(frame.buffer_mut(), area, 0, &Line::from(spans));
-    let column = input.visual_cursor().saturating_sub(scroll) + width(sign) + 1;
+    let column = input.visual_cursor().saturating_sub(scroll) + width(prefix) + 1;
     let x = area.x + u16::try_from(column).unwrap_or(0).min(area.width.saturating_sub(1));
     frame.set_cursor_position((x, area.y));
 }
 
-/// The available keys, as many as fit; help and quit always.
+/// Returns as many key hints as fit. Unless a dialog is open, the hints for help and quit are always included.
 fn keys(model: &Model, columns: usize) -> Line<'static> {
     let pairs = match &model.overlay {
         None => actions(model),
         Some(overlay) => overlay_keys(model, overlay),
     };
     let theme = &model.settings.theme;
-    let always: usize = if model.overlay.is_some() { 0 } else { 2 };
-    let length = |(key, word): &(String, String)| width(key) + width(word) + 3;
-    let kept: usize = pairs.iter().rev().take(always).map(length).sum();
-    let (mut spans, mut left) = (vec![Span::raw(" ")], columns.saturating_sub(kept + 1));
+    let pinned_count: usize = if model.overlay.is_some() { 0 } else { 2 };
+    let length = |(key, label): &(String, String)| width(key) + width(label) + 3;
+    let pinned_width: usize = pairs.iter().rev().take(pinned_count).map(length).sum();
+    let mut spans = vec![Span::raw(" ")];
+    let mut remaining = columns.saturating_sub(pinned_width + 1);
     for (n, pair) in pairs.iter().enumerate() {
-        let last = n + always >= pairs.len();
-        if !last {
-            if length(pair) > left {
-                left = 0;
+        let is_pinned = n + pinned_count >= pairs.len();
+        if !is_pinned {
+            if length(pair) > remaining {
+                remaining = 0;
                 continue;
             }
-            left -= length(pair);
+            remaining -= length(pair);
         }
         spans.push(Span::styled(pair.0.clone(), theme.key));
         spans.push(Span::styled(format!(" {}  ", pair.1), theme.faint));
@@ -187,13 +188,14 @@ fn keys(model: &Model, columns: usize) -> Line<'static> {
 }
 
 fn actions(model: &Model) -> Vec<(String, String)> {
-    let (on_incidents, on_list) = (model.screen == Screen::Incidents, model.detail.is_none());
-    let acts = on_incidents && model.read_only().is_none();
-    let here = |action: Action| match action.binding().group {
-        Group::Act | Group::Coordinate => acts,
+    let on_incidents = model.screen == Screen::Incidents;
+    let on_list = model.detail.is_none();
+    let can_act = on_incidents && model.read_only().is_none();
+    let is_available = |action: Action| match action.binding().group {
+        Group::Act | Group::Coordinate => can_act,
         Group::OnCall => model.read_only().is_none() && matches!(model.screen, Screen::Oncall | Screen::Me),
         Group::View if action == Action::Unfold => !on_list,
-        Group::Select => acts && on_list,
+        Group::Select => can_act && on_list,
         Group::View if action == Action::Filter => on_list,
         // The details have no rows to open, sort or freeze.
         Group::View if matches!(action, Action::Open | Action::Sort | Action::Freeze) => {
@@ -203,7 +205,8 @@ fn actions(model: &Model) -> Vec<(String, String)> {
         Group::Screen | Group::Move | Group::Program => true,
     };
     let pair = |action: &Action| {
-        let short = Some(action.binding().short).filter(|short| !short.is_empty() && here(*action))?;
+        let short =
+            Some(action.binding().short).filter(|short| !short.is_empty() && is_available(*action))?;
         Some((model.settings.keymap.first(*action)?, short.to_owned()))
     };
     let offered = match model.current() {
@@ -235,7 +238,7 @@ fn overlay_keys(model: &Model, overlay: &Overlay) -> Vec<(String, String)> {
         .collect()
 }
 
-/// The fixed keys of a dialogue.
+/// Returns the keys of a dialog that cannot be remapped.
 fn fixed_keys(overlay: &Overlay) -> &'static [(&'static str, &'static str)] {
     match overlay {
         Overlay::Filter { .. } => {

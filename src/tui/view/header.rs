@@ -1,4 +1,4 @@
-//! The first lines: the server, the number of incidents, the connection, and banners for important conditions.
+//! The header, which shows the server, incident counts, the connection state, and banners for important conditions.
 
 use std::ops::RangeInclusive;
 
@@ -12,15 +12,15 @@ use crate::keys::{Action, Group};
 use crate::model::{ConnectionState, Model, Screen, Status};
 use crate::text::{clean, count, cut, stopwatch};
 
-/// Minimum width for showing the names of the screens.
+/// Minimum width at which the screen tabs are shown.
 const TABS_WIDTH_MIN: u16 = 120;
 const SPARK_COLUMNS: RangeInclusive<usize> = 8..=20;
-/// A connection attempt is shown after this many seconds.
+/// Number of seconds before a banner is shown for a connection attempt.
 const CONNECTING_BANNER_DELAY_SECS: u64 = 2;
 
-/// Important conditions, one per line.
+/// Returns the banners for important conditions, one per line.
 pub(super) fn banners(model: &Model) -> Vec<String> {
-    let link = match &model.connection {
+    let connection_banner = match &model.connection {
         ConnectionState::Live => None,
         ConnectionState::Connecting { since }
             if model.now.since(*since).as_secs() < CONNECTING_BANNER_DELAY_SECS =>
@@ -40,7 +40,7 @@ pub(super) fn banners(model: &Model) -> Vec<String> {
     let unreached = model.data.counts.unreached;
     let unreached = (unreached > 0)
         .then(|| format!("nobody has been reached for {}: see `pd status`", count(unreached, "incident")));
-    link.into_iter().chain(read_only).chain(unreached).collect()
+    connection_banner.into_iter().chain(read_only).chain(unreached).collect()
 }
 
 fn offline(
@@ -52,13 +52,13 @@ fn offline(
     let downtime = stopwatch(model.now.since(since).as_secs());
     let retry = retry_at.since(model.now).as_secs();
     let retry = if retry == 0 { "connecting".to_owned() } else { format!("retry in {retry} s") };
-    let of = match model.data.as_of {
+    let freshness = match model.data.as_of {
         Some(at) => format!("data as of {}", model.settings.clock(at, model.now)),
         None => "no data yet".to_owned(),
     };
     let waiting = model.actions.queue.len();
     let waiting = if waiting == 0 { String::new() } else { format!(", {} queued", count(waiting, "action")) };
-    format!("offline {downtime}, {retry}, {of}{waiting}: {reason}")
+    format!("offline {downtime}, {retry}, {freshness}{waiting}: {reason}")
 }
 
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
@@ -75,7 +75,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     } else if model.screen != Screen::Incidents {
         right.spans.insert(0, Span::styled(format!("{}  ", model.screen.name()), model.settings.theme.title));
     }
-    // The "me" screen has the same in full.
+    // The "me" screen already shows the user's on-call status in full.
     if layout.oncall.is_none() && model.screen != Screen::Me {
         let room = columns.saturating_sub(left.width() + right.width() + 2);
         right.spans.splice(0..0, own_oncall_status(model, room).spans);
@@ -111,13 +111,14 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     }
 }
 
-/// `Off call; next Mon 09:00 (backup)`, or as much of it as fits into `room`.
+/// Returns the user's on-call status, such as `Off call; next Mon 09:00 (backup)`, dropping any parts that do not
+/// fit in `room`.
 fn own_oncall_status(model: &Model, room: usize) -> Line<'static> {
     let Some(overview) = model.overview.get() else { return Line::default() };
     let theme = &model.settings.theme;
     let mut spans = Vec::new();
     if overview.is_on_call() {
-        // Of several shifts, the last end counts, and none if one of them never ends.
+        // With several shifts, show the latest end. Show no end if any shift is open-ended.
         let ends: Option<Vec<_>> = overview.current_shifts.iter().map(|shift| shift.end).collect();
         let end =
             ends.and_then(|ends| ends.into_iter().max()).filter(|_| overview.first_level_policies.is_empty());
@@ -136,7 +137,7 @@ fn own_oncall_status(model: &Model, room: usize) -> Line<'static> {
     Line::from(spans)
 }
 
-/// `1 incidents  2 oncall  …`, with the current screen highlighted.
+/// Returns the screen tabs, `1 incidents  2 oncall  …`, with the current screen highlighted.
 fn tabs(model: &Model) -> Vec<Span<'static>> {
     let theme = &model.settings.theme;
     let tab = |action: Action| {
@@ -155,9 +156,10 @@ fn badge(model: &Model, layout: &Layout) -> Span<'static> {
     )
 }
 
-/// `●T 3  ◐A 2`
+/// Returns the incident counts by status, as in `●T 3  ◐A 2`.
 fn counts(model: &Model) -> Vec<Span<'static>> {
-    let (counts, settings) = (model.data.counts, &model.settings);
+    let counts = model.data.counts;
+    let settings = &model.settings;
     let mut spans = Vec::new();
     let all = [
         (Status::Triggered, counts.triggered),
@@ -165,7 +167,7 @@ fn counts(model: &Model) -> Vec<Span<'static>> {
         (Status::Held, counts.held),
     ];
     for (status, number) in all {
-        // Always shown, so that the header does not jump.
+        // The triggered and acknowledged counts are shown even when zero, so that the header does not shift.
         if number > 0 || status != Status::Held {
             let text = format!("{}{} {number}  ", status_glyph(status, settings.icons), status.letter());
             let style = if number > 0 { status_style(&settings.theme, status) } else { settings.theme.faint };
@@ -179,7 +181,7 @@ fn counts(model: &Model) -> Vec<Span<'static>> {
     let new = if model.screen == Screen::Notifications {
         model.notifications.frozen.as_ref().map(|frozen| frozen.new)
     } else {
-        model.list.frozen.as_ref().map(|held| held.added.len())
+        model.list.frozen.as_ref().map(|hidden| hidden.added.len())
     };
     if let Some(new) = new {
         spans.push(Span::styled(format!("frozen, {new} new  "), settings.theme.title));
@@ -202,15 +204,15 @@ fn connection(model: &Model, class: SizeClass) -> Line<'static> {
     Line::from(vec![Span::styled(word, style), Span::styled(clock, theme.faint)])
 }
 
-/// The counts, for a very small screen.
+/// Draws only the incident counts, for a very small screen.
 pub(super) fn one_line(model: &Model, frame: &mut Frame<'_>, area: Rect) {
     let counts = model.data.counts;
-    let link = match &model.connection {
+    let connection_suffix = match &model.connection {
         ConnectionState::Live => "",
         ConnectionState::Connecting { .. } => " ...",
         ConnectionState::Offline { .. } | ConnectionState::TokenRejected { .. } => " off",
     };
-    let text = format!("T{} A{}{link}", counts.triggered, counts.acknowledged);
+    let text = format!("T{} A{}{connection_suffix}", counts.triggered, counts.acknowledged);
     let style =
         if counts.triggered > 0 { model.settings.theme.triggered } else { model.settings.theme.plain };
     put(frame.buffer_mut(), area, 0, &Line::from(Span::styled(text, style)));

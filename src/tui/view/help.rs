@@ -1,4 +1,5 @@
-//! The help, with the user's key bindings: first the keys of the current screen in columns, and on request all keys.
+//! The help, which reflects the user's key bindings. It shows the current screen's keys in columns, and all keys on
+//! request.
 
 use ratatui::text::{Line, Span};
 
@@ -9,10 +10,10 @@ use crate::model::{Model, Screen};
 use crate::screen_keys::{SCREEN_KEYS, first_keys};
 use crate::text::{fit, width, wrap};
 
-/// Three of these fit into 80 columns.
+/// Width of one column. Three fit in an 80-column terminal.
 const COLUMN_WIDTH: usize = 26;
 
-/// A title, and actions with a short label.
+/// A section title and its actions, each with a short label.
 type Section = (&'static str, &'static [(&'static [Action], &'static str)]);
 
 const RESPOND: Section = (
@@ -113,8 +114,13 @@ pub(crate) fn lines(model: &Model, is_complete: bool) -> Vec<Line<'static>> {
 
 fn current_keys(model: &Model) -> Vec<Line<'static>> {
     let mut lines = Vec::new();
-    for own in SCREEN_KEYS.iter().filter(|own| own.screen == model.screen) {
-        lines.extend(key_description(model, &first_keys(own.actions, &model.settings.keymap), 6, own.help));
+    for binding in SCREEN_KEYS.iter().filter(|binding| binding.screen == model.screen) {
+        lines.extend(key_description(
+            model,
+            &first_keys(binding.actions, &model.settings.keymap),
+            6,
+            binding.help,
+        ));
     }
     if !lines.is_empty() {
         lines.push(Line::default());
@@ -134,7 +140,7 @@ fn current_keys(model: &Model) -> Vec<Line<'static>> {
     lines
 }
 
-/// A section's lines, each exactly one column wide.
+/// Returns a section's lines, each exactly `COLUMN_WIDTH` wide.
 fn block(model: &Model, (title, entries): &Section) -> Vec<Line<'static>> {
     let theme = &model.settings.theme;
     let keys: Vec<String> =
@@ -152,7 +158,7 @@ fn block(model: &Model, (title, entries): &Section) -> Vec<Line<'static>> {
     lines
 }
 
-/// Arranges the blocks in order, in as few lines as possible, without splitting one.
+/// Arranges the blocks into columns, in order, using as few lines as possible and never splitting a block.
 fn in_columns(blocks: &[Vec<Line<'static>>], columns_max: usize) -> Vec<Line<'static>> {
     let blank = Line::from(" ".repeat(COLUMN_WIDTH));
     let mut height = blocks.iter().map(Vec::len).max().unwrap_or(0);
@@ -176,7 +182,7 @@ fn in_columns(blocks: &[Vec<Line<'static>>], columns_max: usize) -> Vec<Line<'st
     (0..height).map(row).collect()
 }
 
-/// `1 incidents  2 oncall  …`
+/// Returns the keys for switching screens: `1 incidents  2 oncall  …`.
 fn screens(model: &Model) -> Vec<Line<'static>> {
     let mut lines = Vec::new();
     let mut line = Line::default();

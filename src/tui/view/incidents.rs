@@ -12,7 +12,7 @@ use crate::keys::Action;
 use crate::model::{ConnectionState, Focus, Incident, Model};
 use crate::text::{age, cut, fit, fit_right, width as text_width};
 
-/// Widths of the columns; those of width 0 are left out.
+/// Column widths. A column with a width of 0 is omitted.
 struct Columns {
     number: usize,
     title: usize,
@@ -21,15 +21,16 @@ struct Columns {
     assignee: usize,
 }
 
-/// Cursor, selection, status and urgency, with the spaces after them.
+/// Width of the cursor, selection, status and urgency markers, including the spaces after them.
 const BEFORE_PRIORITY: u16 = 3 + 3 + 2;
-/// The same with the priority.
+/// Width of all the markers, including the priority.
 const MARKS_WIDTH: usize = BEFORE_PRIORITY as usize + 4;
 
-/// Number of rows that determine the widths. Not only the visible ones, or the widths would change while scrolling.
+/// Number of rows measured to determine the column widths. Measuring only the visible rows would make the widths
+/// change while scrolling.
 const MEASURED_ROWS: usize = 500;
 
-/// Widths of the longest texts.
+/// The width of the longest text in each column.
 #[derive(Default)]
 struct Longest {
     title: usize,
@@ -52,28 +53,29 @@ impl Longest {
 }
 
 impl Columns {
-    /// The title is the most important: until it fits completely, other columns are limited to their share.
+    /// Computes the column widths. The title has priority, so the other columns are limited to their share until it
+    /// fits completely.
     fn of(model: &Model, width: usize) -> Self {
         let largest = model.data.incidents.keys().next_back().copied().unwrap_or(0);
         let number = largest.to_string().len() + 1;
         let longest = Longest::of(model);
-        // An empty column needs no room, and others at least that of their heading.
-        let desired_width = |longest: usize, heading: &str, from: usize| {
-            if longest == 0 || width < from { 0 } else { longest.max(heading.len()) }
+        // An empty column needs no room. Any other column needs at least the width of its heading.
+        let desired_width = |longest: usize, heading: &str, min_screen_width: usize| {
+            if longest == 0 || width < min_screen_width { 0 } else { longest.max(heading.len()) }
         };
-        let most =
+        let desired =
             (desired_width(longest.service, SERVICE, 56), desired_width(longest.assignee, ASSIGNED, 72));
         let age = 4;
-        let others = [number, age, most.0, most.1];
-        let gaps = others.iter().filter(|it| **it > 0).count();
+        let others = [number, age, desired.0, desired.1];
+        let gaps = others.iter().filter(|column_width| **column_width > 0).count();
         let room = width.saturating_sub(MARKS_WIDTH + number + age + gaps);
-        let (mut service, mut assignee) =
-            (most.0.min((room / 4).max(SERVICE.len())), most.1.min((room / 6).max(ASSIGNED.len())));
-        let mut left = room.saturating_sub(service + assignee + longest.title);
-        for (column, most) in [(&mut service, most.0), (&mut assignee, most.1)] {
-            let more = left.min(most - *column);
+        let mut service = desired.0.min((room / 4).max(SERVICE.len()));
+        let mut assignee = desired.1.min((room / 6).max(ASSIGNED.len()));
+        let mut remaining = room.saturating_sub(service + assignee + longest.title);
+        for (column, desired_max) in [(&mut service, desired.0), (&mut assignee, desired.1)] {
+            let more = remaining.min(desired_max - *column);
             *column += more;
-            left -= more;
+            remaining -= more;
         }
         let title = room.saturating_sub(service + assignee);
         Self { number, title, service, age, assignee }
@@ -84,7 +86,7 @@ const TITLE_MIN: usize = 14;
 const SERVICE: &str = "SERVICE";
 const ASSIGNED: &str = "ASSIGNED";
 
-/// The assignees; `nobody` for an open incident without any.
+/// Returns the assignees' names, or `nobody` for an open incident that has none.
 fn assigned(incident: &Incident) -> String {
     match (incident.assignees.is_empty(), incident.status.is_open()) {
         (true, true) => "nobody".to_owned(),
@@ -92,7 +94,8 @@ fn assigned(incident: &Incident) -> String {
     }
 }
 
-/// What follows the title: ` (40 alerts, until 14:30)`. Empty if there is nothing to add.
+/// Returns the suffix for the title, such as ` (until 14:30, 40 alerts)`, or an empty string if there is nothing to
+/// add.
 fn remarks(model: &Model, incident: &Incident) -> String {
     let mut remarks = Vec::new();
     if let Some(until) = incident.snoozed_until {
@@ -104,7 +107,8 @@ fn remarks(model: &Model, incident: &Incident) -> String {
     if remarks.is_empty() { String::new() } else { format!(" ({})", remarks.join(", ")) }
 }
 
-/// The title is shortened before its remarks, which are left out only if too little of it would remain.
+/// Returns the title and its remarks. The title is truncated first, and the remarks are dropped only if too little
+/// of the title would remain.
 pub(super) fn title(model: &Model, incident: &Incident, columns: usize, style: Style) -> [Span<'static>; 2] {
     let mut remarks = remarks(model, incident);
     if text_width(&remarks) + text_width(&incident.title).min(TITLE_MIN) > columns {
@@ -129,8 +133,8 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
         return empty(model, buffer, area);
     }
     let rows = model.list.rows.iter().enumerate().skip(model.list.offset).take(usize::from(area.height));
-    for (place, (at, number)) in rows.enumerate() {
-        let Ok(row) = u16::try_from(place) else { break };
+    for (visible_index, (at, number)) in rows.enumerate() {
+        let Ok(row) = u16::try_from(visible_index) else { break };
         draw_row(model, buffer, area, row, at, *number, &columns);
     }
 }
@@ -187,25 +191,26 @@ fn draw_row(
         Some(incident) => cells(model, incident, under_cursor, selected, columns),
         None => Line::from(Span::styled(format!("   #{number} has been archived"), theme.faint)),
     };
-    let place = Rect { y: area.y + row, height: 1, ..area };
+    let row_area = Rect { y: area.y + row, height: 1, ..area };
     put(buffer, area, row, &line);
     if let Some(incident) = model.data.incidents.get(&number).filter(|_| model.settings.links) {
-        let (before, width) = (MARKS_WIDTH as u16, format!("#{number}").len() as u16);
-        let words = Rect { x: place.x + before, width, ..place };
-        link(buffer, words.intersection(place), &incident.html_url);
+        let before = MARKS_WIDTH as u16;
+        let width = format!("#{number}").len() as u16;
+        let link_area = Rect { x: row_area.x + before, width, ..row_area };
+        link(buffer, link_area.intersection(row_area), &incident.html_url);
     }
     if selected {
-        buffer.set_style(place, theme.selected);
+        buffer.set_style(row_area, theme.selected);
     }
     if under_cursor {
         let style =
             if model.focus == Focus::List && model.has_focus { theme.cursor } else { theme.cursor_unfocused };
-        buffer.set_style(place, style);
+        buffer.set_style(row_area, style);
     }
-    // The background of a P1 must survive the cursor's and the selection's.
+    // Reapply the priority style, so that the cursor and selection backgrounds do not hide a P1's background.
     if let Some(incident) = model.data.incidents.get(&number) {
-        let cell = Rect { x: place.x + BEFORE_PRIORITY, width: 3, ..place };
-        buffer.set_style(cell.intersection(place), priority(theme, incident).style);
+        let cell = Rect { x: row_area.x + BEFORE_PRIORITY, width: 3, ..row_area };
+        buffer.set_style(cell.intersection(row_area), priority(theme, incident).style);
     }
 }
 
@@ -216,17 +221,18 @@ fn cells(
     selected: bool,
     columns: &Columns,
 ) -> Line<'static> {
-    let (settings, theme) = (&model.settings, &model.settings.theme);
+    let settings = &model.settings;
+    let theme = &model.settings.theme;
     let mark = match (under_cursor, settings.icons) {
         (true, true) => "▸",
         (true, false) => ">",
         _ => " ",
     };
-    let chosen = if selected { "*" } else { " " };
+    let selection_mark = if selected { "*" } else { " " };
     let body = if incident.status.is_open() { theme.plain } else { theme.faint };
     let mut spans = vec![
         Span::styled(mark, theme.key),
-        Span::styled(chosen, theme.key),
+        Span::styled(selection_mark, theme.key),
         pending_action_mark(model, incident.number),
     ];
     spans.extend(marks(settings, incident));
@@ -255,13 +261,13 @@ fn cells(
     Line::from(spans)
 }
 
-/// A mark for an action in progress: a spinner if it was sent, `…` if it is queued.
+/// Returns the marker for a pending action: a spinner if it is in flight, or `…` if it is queued.
 fn pending_action_mark(model: &Model, number: u64) -> Span<'static> {
     let theme = &model.settings.theme;
-    let Some(act) = model.actions.latest_for(number) else { return Span::raw(" ") };
+    let Some(queued) = model.actions.latest_for(number) else { return Span::raw(" ") };
     let sent =
-        model.actions.sent && model.actions.queue.front().is_some_and(|first| first.ticket == act.ticket);
-    let waits = if model.settings.icons { "…" } else { "." };
-    let mark = if sent { spinner(model.now.as_millis() / 1000, model.settings.icons) } else { waits };
+        model.actions.sent && model.actions.queue.front().is_some_and(|first| first.ticket == queued.ticket);
+    let queued_mark = if model.settings.icons { "…" } else { "." };
+    let mark = if sent { spinner(model.now.as_millis() / 1000, model.settings.icons) } else { queued_mark };
     Span::styled(mark, theme.key)
 }

@@ -7,11 +7,11 @@ use crate::model::{Expanded, Focus, Model, Screen};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum SizeClass {
-    /// From 60x15.
+    /// At least 60x15.
     Full,
-    /// Only the list.
+    /// Has room only for the list.
     Small,
-    /// Below 20x5: a single line with counts.
+    /// Smaller than 20x5. Shows a single line with the incident counts.
     Line,
 }
 
@@ -20,22 +20,23 @@ pub(crate) struct Layout {
     pub class: SizeClass,
     pub area: Rect,
     pub header: Rect,
-    /// One line each: offline, read-only, token rejected.
+    /// One line for each active banner, such as offline, read-only or token rejected.
     pub banner: Rect,
-    /// One line each: a database outage and its alerts, a responder request, a handoff, a cover request.
+    /// One line for each announcement: a database outage and its alerts, a responder request, a handoff or a cover
+    /// request.
     pub attention: Rect,
-    /// Who is on call, as a line.
+    /// The line that shows who is on call.
     pub oncall: Option<Rect>,
     pub body: Rect,
     pub list: Rect,
     pub timeline: Option<Rect>,
-    /// Who is on call, as a pane.
+    /// The side pane that shows who is on call.
     pub side: Option<Rect>,
     pub story: Option<Rect>,
-    /// Messages and input; on a small screen they cover the footer.
+    /// The line for messages and input. On a small screen, it covers the footer.
     pub status: Rect,
     pub footer: Rect,
-    /// Whether the first row of the body is the axis of time, however small the screen is.
+    /// Whether the first row of the body is a time axis, which is shown however small the screen is.
     pub axis: bool,
 }
 
@@ -63,8 +64,8 @@ pub(crate) fn of(model: &Model) -> Layout {
     let header = top(1);
     let banner = top(if class == SizeClass::Full { banners } else { banners.min(1) });
     let wide = area.width >= WIDE_WIDTH_MIN;
-    let whole = model.detail.is_some() || model.screen != Screen::Incidents;
-    let oncall = (class == SizeClass::Full && !wide && !whole).then(|| top(1));
+    let is_list_hidden = model.detail.is_some() || model.screen != Screen::Incidents;
+    let oncall = (class == SizeClass::Full && !wide && !is_list_hidden).then(|| top(1));
     let announced = u16::try_from(super::attention::lines(model).len()).unwrap_or(0);
     let attention = top(if class == SizeClass::Full { announced } else { announced.min(area.height / 10) });
     let below = if class == SizeClass::Full { 2 } else { 1 };
@@ -92,8 +93,8 @@ pub(crate) fn of(model: &Model) -> Layout {
     }
 }
 
-/// The area of the demo's story, and what remains: the story is above the timeline if that is beside the list, else
-/// above the list.
+/// Returns the area for the demo's story and the remaining area. The story goes above the timeline if the timeline
+/// is beside the list, and above the list otherwise.
 fn split_off_story(model: &Model, class: SizeClass, wide: bool, body: Rect) -> (Option<Rect>, Rect) {
     let hidden = model.screen != Screen::Incidents
         || model.detail.is_some()
@@ -101,25 +102,25 @@ fn split_off_story(model: &Model, class: SizeClass, wide: bool, body: Rect) -> (
         || class == SizeClass::Line;
     let area = if wide { right_of(body) } else { body };
     let desired_height = if hidden { 0 } else { super::story::rows(model, area.width) };
-    // Enough for the longest sentence, but never most of the screen.
-    let most = if wide { body.height * 2 / 5 } else { (body.height / 3).max(5).min(body.height / 2) };
-    let height = u16::try_from(desired_height).unwrap_or(u16::MAX).min(most);
+    // Allow enough room for the longest sentence, but never most of the screen.
+    let max_height = if wide { body.height * 2 / 5 } else { (body.height / 3).max(5).min(body.height / 2) };
+    let height = u16::try_from(desired_height).unwrap_or(u16::MAX).min(max_height);
     if height < 2 {
         return (None, body);
     }
     let story = Rect { height, ..area };
-    // Beside the list, only the right side becomes shorter: `split` takes care of that.
+    // In the wide layout, only the right side gets shorter, which `split` handles.
     let rest = Rect { y: body.y + height, height: body.height - height, ..body };
     (Some(story), if wide { body } else { rest })
 }
 
-/// The area beside the list; the column between them is the dividing line.
+/// Returns the area to the right of the list, leaving one column for the divider.
 fn right_of(body: Rect) -> Rect {
     let left = body.width * 3 / 5;
     Rect { x: body.x + left + 1, width: body.width.saturating_sub(left + 1), ..body }
 }
 
-/// The areas of the list, the timeline, and who is on call.
+/// Returns the areas for the list, the timeline and the on-call pane.
 fn split(
     model: &Model,
     class: SizeClass,
@@ -138,11 +139,11 @@ fn split(
     }
     if wide {
         let left = body.width * 3 / 5;
-        let told = story.map_or(0, |story| story.height);
+        let story_height = story.map_or(0, |story| story.height);
         let right = right_of(body);
-        let right = Rect { y: right.y + told, height: right.height - told, ..right };
-        let people = super::oncall::side_pane_height(model);
-        let height = u16::try_from(people + 1).unwrap_or(u16::MAX).min(body.height / 3);
+        let right = Rect { y: right.y + story_height, height: right.height - story_height, ..right };
+        let oncall_lines = super::oncall::side_pane_height(model);
+        let height = u16::try_from(oncall_lines + 1).unwrap_or(u16::MAX).min(body.height / 3);
         let timeline = Rect { height: right.height - height, ..right };
         let side = Rect { y: right.y + timeline.height, height, ..right };
         return (Rect { width: left, ..body }, Some(timeline), (height > 1).then_some(side));
@@ -165,7 +166,7 @@ impl Layout {
         below_headings(self.list, self.has_headings())
     }
 
-    /// The rows of another screen, without the headings.
+    /// The rows of any screen other than the incidents screen, without the headings.
     pub(crate) fn pane_area(&self) -> Rect {
         below_headings(self.body, self.has_headings() || self.axis)
     }
@@ -175,7 +176,7 @@ impl Layout {
         self.list_area().height
     }
 
-    /// Number of visible rows of another screen.
+    /// Number of visible rows on any screen other than the incidents screen.
     pub(crate) fn pane_rows(&self) -> u16 {
         self.pane_area().height
     }

@@ -1,4 +1,4 @@
-//! The user's own screen: shifts, the handoff note, cover requests, contact methods and incidents.
+//! The "me" screen: the user's shifts, handoff note, cover requests, contact methods and incidents.
 
 use ratatui::Frame;
 use ratatui::layout::Rect;
@@ -20,7 +20,7 @@ const ROLE_WIDTH: usize = "help requested".len();
 
 pub(crate) struct Row {
     pub(crate) id: String,
-    /// What Enter acts on.
+    /// The item that pressing Enter on this row acts on.
     pub(crate) subject: Option<Subject>,
     line: Line<'static>,
 }
@@ -43,7 +43,7 @@ pub(crate) fn rows(model: &Model) -> Vec<Row> {
     page.rows
 }
 
-/// `Off call; next Mon 09:00`
+/// Returns the off-call status, as in `Off call; next Mon 09:00`.
 pub(super) fn off_call(model: &Model, overview: &Overview) -> String {
     match overview.next_shifts.first() {
         Some(next) => {
@@ -153,7 +153,7 @@ impl Page<'_> {
         let model = self.model;
         let theme = &model.settings.theme;
         self.heading("your incidents");
-        // The overview may be a moment older than the incidents from the stream.
+        // The overview may be slightly older than the incidents from the stream.
         let known = overview.incidents.iter().filter_map(|number| model.data.incidents.get(number));
         let mut open: Vec<_> = known.filter(|incident| incident.status.is_open()).collect();
         open.sort_by_key(|incident| incident.rank);

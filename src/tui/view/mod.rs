@@ -1,4 +1,4 @@
-//! Draws the model. Only what is visible is drawn.
+//! Draws the model, rendering only the visible parts.
 
 mod attention;
 mod cells;
@@ -31,9 +31,12 @@ use layout::{Layout, SizeClass};
 
 pub fn view(model: &Model, frame: &mut Frame<'_>) {
     let layout = layout::of(model);
-    let there = frame.area();
-    // The terminal may have shrunk since its size was read; a resize message will follow.
-    if layout.area.is_empty() || there.width < layout.area.width || there.height < layout.area.height {
+    let frame_area = frame.area();
+    // The terminal may have shrunk since its size was read. A resize message will follow.
+    if layout.area.is_empty()
+        || frame_area.width < layout.area.width
+        || frame_area.height < layout.area.height
+    {
         return;
     }
     frame.buffer_mut().set_style(layout.area, model.settings.theme.plain);
@@ -76,24 +79,26 @@ fn body(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     }
 }
 
-/// Number of rows of the current screen; 0 on the incidents screen.
+/// Returns the number of rows on the current screen, or 0 on the incidents screen.
 pub fn rows(model: &Model) -> usize {
     ids(model).len()
 }
 
-/// Ids of the rows of the current screen; none on the incidents screen.
+/// Returns the IDs of the rows on the current screen, or an empty list on the incidents screen.
 pub fn ids(model: &Model) -> Vec<String> {
     match model.screen {
         Screen::Incidents | Screen::Rate => Vec::new(),
         Screen::Oncall => oncall::ids(model),
-        Screen::Services => services::sorted(model).into_iter().map(|it| it.id.clone()).collect(),
-        Screen::Notifications => notifications::lines(model).into_iter().map(|it| it.id.clone()).collect(),
+        Screen::Services => services::sorted(model).into_iter().map(|service| service.id.clone()).collect(),
+        Screen::Notifications => {
+            notifications::lines(model).into_iter().map(|line| line.id.clone()).collect()
+        }
         Screen::Nodes => nodes::ids(model),
         Screen::Me => me::rows(model).into_iter().map(|row| row.id).collect(),
     }
 }
 
-/// Status line of the current screen; the incidents screen has its own.
+/// Returns the screen-specific status text. The footer builds the text for the incidents screen itself.
 fn status_text(model: &Model) -> Option<String> {
     match model.screen {
         Screen::Oncall => Some(oncall::status_text(model)),

@@ -1,4 +1,4 @@
-//! The processes of the installation, their stages, stores and jobs; problems come first.
+//! The nodes screen: the installation's processes and their stages, stores and jobs, with problems listed first.
 
 use pd_base::time::Timestamp;
 use pd_wire::status::{Job, OVERDUE_SECONDS, Process, Stage, Status, Store};
@@ -38,14 +38,15 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     });
 }
 
-/// `2 processes, 1 problem, as of 03:12:44`
+/// Returns the summary line, as in `2 processes: 1 problem, as of 03:12:44`.
 fn summary(model: &Model, status: &Status) -> String {
-    let wrong = problems::collect(status).len();
-    let wrong = if wrong == 0 { "healthy".to_owned() } else { count(wrong, "problem") };
+    let problem_count = problems::collect(status).len();
+    let health = if problem_count == 0 { "healthy".to_owned() } else { count(problem_count, "problem") };
     let at = Timestamp::parse(&status.now).map(|at| model.settings.seconds(at)).unwrap_or_default();
     let processes = status.processes.len().max(1);
-    let all = if processes == 1 { "1 process".to_owned() } else { format!("{processes} processes") };
-    format!("{all}: {wrong}, as of {at}")
+    let process_count =
+        if processes == 1 { "1 process".to_owned() } else { format!("{processes} processes") };
+    format!("{process_count}: {health}, as of {at}")
 }
 
 fn all(model: &Model) -> Vec<Row> {
@@ -65,11 +66,11 @@ fn all(model: &Model) -> Vec<Row> {
     }
     list.quarantine(status);
     let filter = model.filter();
-    let lets = |row: &Row| {
+    let matches_filter = |row: &Row| {
         let text: String = row.spans.iter().map(|span| span.content.as_ref()).collect();
         filter.is_empty() || filter.matches_text(&text.to_lowercase())
     };
-    list.rows.into_iter().filter(lets).collect()
+    list.rows.into_iter().filter(matches_filter).collect()
 }
 
 struct RowBuilder<'a> {
@@ -83,7 +84,7 @@ impl RowBuilder<'_> {
         self.rows.push(Row { id, spans });
     }
 
-    /// A symbol for good or bad.
+    /// Returns the symbol for a healthy or unhealthy item.
     fn health_symbol(&self, good: bool) -> Span<'static> {
         let theme = &self.model.settings.theme;
         match (good, self.model.settings.icons) {
@@ -94,7 +95,7 @@ impl RowBuilder<'_> {
         }
     }
 
-    /// The problems, wrapped so that they can be read completely.
+    /// Adds the problems, wrapped rather than truncated so that they can be read in full.
     fn problems(&mut self, status: &Status) {
         let theme = self.model.settings.theme;
         for (n, problem) in problems::collect(status).into_iter().enumerate() {
@@ -128,13 +129,16 @@ impl RowBuilder<'_> {
         }
     }
 
-    /// A process, with its stages below.
-    fn process(&mut self, it: &Process, status: &Status, told_at: Option<&str>) {
-        let (theme, now) = (self.model.settings.theme, Timestamp::parse(&status.now));
-        let silent =
-            status.processes.iter().any(|peer| peer.process.process == it.process && is_silent(peer, status));
-        let (state, good) = match (silent, it.health.ready) {
-            _ if it.has_exited => ("stopped", false),
+    /// Adds a process, followed by its stages.
+    fn process(&mut self, process: &Process, status: &Status, reported_at: Option<&str>) {
+        let theme = self.model.settings.theme;
+        let now = Timestamp::parse(&status.now);
+        let silent = status
+            .processes
+            .iter()
+            .any(|peer| peer.process.process == process.process && is_silent(peer, status));
+        let (state, good) = match (silent, process.health.ready) {
+            _ if process.has_exited => ("stopped", false),
             (true, _) => ("unresponsive", false),
             (_, true) => ("ready", true),
             (_, false) => ("not ready", false),
@@ -142,150 +146,156 @@ impl RowBuilder<'_> {
         let since = |at: &str| {
             Timestamp::parse(at).zip(now).map(|(at, now)| age(now, at)).unwrap_or_else(|| "?".to_owned())
         };
-        let mut more = format!("pd {}, up {}", clean(&it.version), since(&it.started_at));
-        if let Some(at) = told_at {
-            more = format!("seen {} ago, {more}", since(at));
+        let mut details = format!("pd {}, up {}", clean(&process.version), since(&process.started_at));
+        if let Some(at) = reported_at {
+            details = format!("seen {} ago, {details}", since(at));
         }
-        if status.processes.len() > 1 && it.process == status.process.process {
-            more += ", this server";
+        if status.processes.len() > 1 && process.process == status.process.process {
+            details += ", this server";
         }
-        let name = cut(&clean(&it.node), self.width / 3);
+        let name = cut(&clean(&process.node), self.width / 3);
         let style = if good { theme.good } else { theme.bad };
         let spans = vec![
             self.health_symbol(good),
             Span::styled(format!("process {name}  "), theme.title),
             Span::styled(format!("{state}  "), style),
-            Span::styled(more, theme.faint),
+            Span::styled(details, theme.faint),
         ];
-        self.push(format!("process {}", it.process), spans);
-        for stage in &it.stages {
-            self.stage(&it.process, stage);
+        self.push(format!("process {}", process.process), spans);
+        for stage in &process.stages {
+            self.stage(&process.process, stage);
         }
     }
 
-    /// `incidents at 1234  consuming, timers  lag 1.2s, as of 0.3s ago`
-    fn stage(&mut self, process: &str, it: &Stage) {
+    /// Adds a row with a stage's name, position, lag and current work.
+    fn stage(&mut self, process: &str, stage: &Stage) {
         let theme = self.model.settings.theme;
-        let position = it.position.to_string();
+        let position = stage.position.to_string();
         let mut cells = Cells::default();
-        cells.left(&clean(&it.name), 10, theme.plain);
+        cells.left(&clean(&stage.name), 10, theme.plain);
         cells.right(&format!("at {position}"), position.len().max(8) + 3, theme.faint);
-        let mut said: Vec<(String, Style)> = Vec::new();
-        if let Some(reason) = &it.stopped {
-            said.push((format!("STOPPED: {}", clean(reason)), theme.bad));
+        let mut parts: Vec<(String, Style)> = Vec::new();
+        if let Some(reason) = &stage.stopped {
+            parts.push((format!("STOPPED: {}", clean(reason)), theme.bad));
         } else {
-            let undone = it.oldest_undone_seconds;
-            let done =
-                if undone > 0.0 { format!("lag {}", fine_span(undone)) } else { "caught up".to_owned() };
-            let style = if undone >= OVERDUE_SECONDS { theme.bad } else { theme.plain };
-            said.push((done, style));
-            if it.backlog > 0 {
-                said.push((format!("{} waiting", it.backlog), theme.plain));
+            let lag_seconds = stage.oldest_undone_seconds;
+            let progress = if lag_seconds > 0.0 {
+                format!("lag {}", fine_span(lag_seconds))
+            } else {
+                "caught up".to_owned()
+            };
+            let style = if lag_seconds >= OVERDUE_SECONDS { theme.bad } else { theme.plain };
+            parts.push((progress, style));
+            if stage.backlog > 0 {
+                parts.push((format!("{} waiting", stage.backlog), theme.plain));
             }
-            if let Some(replica) = it.replica_age_seconds {
-                said.push((format!("as of {} ago", fine_span(replica)), theme.plain));
+            if let Some(replica) = stage.replica_age_seconds {
+                parts.push((format!("as of {} ago", fine_span(replica)), theme.plain));
             }
-            said.push((works_on(it), theme.faint));
+            parts.push((works_on(stage), theme.faint));
         }
         let mut spans = vec![Span::raw("    ")];
         spans.extend(cells.line().spans);
-        for (n, (text, style)) in said.into_iter().enumerate() {
-            let before = if n > 0 { ", " } else { " " };
-            spans.push(Span::styled(before, theme.faint));
+        for (n, (text, style)) in parts.into_iter().enumerate() {
+            let separator = if n > 0 { ", " } else { " " };
+            spans.push(Span::styled(separator, theme.faint));
             spans.push(Span::styled(text, style));
         }
-        self.push(format!("stage {process} {}", it.name), spans);
+        self.push(format!("stage {process} {}", stage.name), spans);
     }
 
-    /// A store, with the nodes of its cluster.
-    fn store(&mut self, it: &Store) {
+    /// Adds a store, followed by its cluster's nodes.
+    fn store(&mut self, store: &Store) {
         let theme = self.model.settings.theme;
-        let good = it.error.is_none() && it.margin.is_none_or(|margin| margin > 0);
-        let mut said = Vec::new();
-        if let Some(error) = &it.error {
-            said.push((clean(error), theme.bad));
+        let good = store.error.is_none() && store.margin.is_none_or(|margin| margin > 0);
+        let mut parts = Vec::new();
+        if let Some(error) = &store.error {
+            parts.push((clean(error), theme.bad));
         }
-        if !it.nodes.is_empty() {
-            let up = it.nodes.iter().filter(|node| node.up).count();
-            let style = if up == it.nodes.len() { theme.good } else { theme.bad };
-            said.push((format!("{up} of {} nodes up", it.nodes.len()), style));
+        if !store.nodes.is_empty() {
+            let up = store.nodes.iter().filter(|node| node.up).count();
+            let style = if up == store.nodes.len() { theme.good } else { theme.bad };
+            parts.push((format!("{up} of {} nodes up", store.nodes.len()), style));
         }
-        if let Some(margin) = it.margin {
-            said.push((problems::margin(margin), if margin > 0 { theme.good } else { theme.bad }));
+        if let Some(margin) = store.margin {
+            parts.push((problems::margin(margin), if margin > 0 { theme.good } else { theme.bad }));
         }
-        if said.is_empty() {
-            said.push(("ok".to_owned(), theme.good));
+        if parts.is_empty() {
+            parts.push(("ok".to_owned(), theme.good));
         }
-        let mut spans =
-            vec![self.health_symbol(good), Span::styled(format!("store {}  ", clean(&it.name)), theme.title)];
-        for (text, style) in said {
+        let mut spans = vec![
+            self.health_symbol(good),
+            Span::styled(format!("store {}  ", clean(&store.name)), theme.title),
+        ];
+        for (text, style) in parts {
             spans.push(Span::styled(format!("{text}  "), style));
         }
         let taken: usize = spans.iter().map(|span| width(&span.content)).sum();
-        spans.push(Span::styled(cut(&clean(&it.url), self.width.saturating_sub(taken)), theme.faint));
-        self.push(format!("store {}", it.name), spans);
-        for node in &it.nodes {
+        spans.push(Span::styled(cut(&clean(&store.url), self.width.saturating_sub(taken)), theme.faint));
+        self.push(format!("store {}", store.name), spans);
+        for node in &store.nodes {
             let (state, style) = if node.up { ("up  ", theme.good) } else { ("DOWN", theme.bad) };
-            let mut more = clean(&node.datacenter);
+            let mut details = clean(&node.datacenter);
             if let Some(version) = &node.version {
-                more += &format!(", {}", clean(version));
+                details += &format!(", {}", clean(version));
             }
             if let Some(ahead) = node.ahead_ms.filter(|ahead| *ahead != 0) {
-                more += &format!(", clock {} ms {}", ahead.abs(), if ahead > 0 { "ahead" } else { "behind" });
+                details +=
+                    &format!(", clock {} ms {}", ahead.abs(), if ahead > 0 { "ahead" } else { "behind" });
             }
             let spans = vec![
                 Span::raw("    "),
                 Span::styled(format!("{state}  "), style),
                 Span::styled(format!("{}  ", clean(&node.address)), theme.plain),
-                Span::styled(more, theme.faint),
+                Span::styled(details, theme.faint),
             ];
-            self.push(format!("store {} {}", it.name, node.address), spans);
+            self.push(format!("store {} {}", store.name, node.address), spans);
         }
     }
 
-    fn job(&mut self, it: &Job) {
+    fn job(&mut self, job: &Job) {
         let theme = self.model.settings.theme;
-        let next = match it.next_round_at.as_deref().and_then(Timestamp::parse) {
+        let next = match job.next_round_at.as_deref().and_then(Timestamp::parse) {
             Some(at) => format!("next at {}", self.model.settings.clock(at, self.model.now)),
-            None => format!("running, {} done", count(usize::try_from(it.round_steps).unwrap_or(0), "step")),
+            None => format!("running, {} done", count(usize::try_from(job.round_steps).unwrap_or(0), "step")),
         };
-        let (state, style) = match (&it.failure, &it.waits_for) {
+        let (state, style) = match (&job.failure, &job.waits_for) {
             (Some(failure), _) => (format!("FAILED: {}", clean(failure)), theme.bad),
             (None, Some(what)) => (format!("waiting for {}", clean(what)), theme.acknowledged),
             (None, None) => (String::new(), theme.plain),
         };
-        let rounds = count(usize::try_from(it.rounds).unwrap_or(0), "run");
+        let rounds = count(usize::try_from(job.rounds).unwrap_or(0), "run");
         let spans = vec![
-            self.health_symbol(it.failure.is_none()),
-            Span::styled(format!("job {}  ", clean(&it.name)), theme.title),
+            self.health_symbol(job.failure.is_none()),
+            Span::styled(format!("job {}  ", clean(&job.name)), theme.title),
             Span::styled(state.clone(), style),
             Span::raw(if state.is_empty() { "" } else { "  " }),
-            Span::styled(format!("every {}, {rounds}, {next}", fine_span(it.every_seconds)), theme.faint),
+            Span::styled(format!("every {}, {rounds}, {next}", fine_span(job.every_seconds)), theme.faint),
         ];
-        self.push(format!("job {}", it.name), spans);
+        self.push(format!("job {}", job.name), spans);
     }
 
-    /// The latest quarantined inputs.
+    /// Adds the most recently quarantined inputs.
     fn quarantine(&mut self, status: &Status) {
         let theme = self.model.settings.theme;
-        for it in &status.quarantine.last {
-            let at = Timestamp::parse(&it.at).map(|at| self.model.settings.clock(at, self.model.now));
+        for input in &status.quarantine.last {
+            let at = Timestamp::parse(&input.at).map(|at| self.model.settings.clock(at, self.model.now));
             let spans = vec![
                 Span::styled("  quarantined ", theme.plain),
                 Span::styled(format!("{}  ", at.unwrap_or_default()), theme.faint),
-                Span::styled(clean(&it.reason), theme.acknowledged),
-                Span::styled(format!("  {}", clean(&it.address)), theme.faint),
+                Span::styled(clean(&input.reason), theme.acknowledged),
+                Span::styled(format!("  {}", clean(&input.address)), theme.faint),
             ];
-            self.push(format!("quarantine {}", it.address), spans);
+            self.push(format!("quarantine {}", input.address), spans);
         }
     }
 }
 
-fn works_on(it: &Stage) -> String {
-    match &it.works_on {
+fn works_on(stage: &Stage) -> String {
+    match &stage.works_on {
         Some(works) if works.is_empty() => "standby".to_owned(),
         Some(works) => clean(&works.join(", ")),
-        None if it.working => "active".to_owned(),
+        None if stage.working => "active".to_owned(),
         None => "standby".to_owned(),
     }
 }

@@ -1,4 +1,4 @@
-//! Notifications to users and their results, the newest first.
+//! The notifications screen: messages sent to users and their outcomes, newest first.
 
 use ratatui::Frame;
 use ratatui::style::Style;
@@ -15,28 +15,28 @@ enum Outcome {
     Sent,
     Failed,
     Unknown,
-    /// It was not needed any more.
+    /// The notification was no longer needed.
     Cancelled,
-    /// Nobody was there to be notified.
+    /// There was no one to notify.
     Nobody,
     /// A reminder to the user who acknowledged the incident.
     Reminded,
 }
 
-/// Whether an entry is about a notification, or about the lack of one.
+/// Whether a log entry records a notification or a failure to reach anyone.
 pub(crate) fn is_notification_entry(line: &LogLine) -> bool {
     line.kind == "notify" || reached_nobody(line)
 }
 
 fn reached_nobody(line: &LogLine) -> bool {
     matches!(line.kind.as_str(), "exhaust_escalation_path" | "nobody_reached")
-        // Servers of earlier releases send this as a note, with no field that identifies it.
+        // Older servers send this as an annotation, with no field that identifies it.
         || line.kind == "annotate" && line.note.is_none() && line.summary.contains("reached nobody")
 }
 
 impl Outcome {
     fn of(line: &LogLine) -> Self {
-        match line.notification.as_ref().map(|sent| sent.status.as_str()) {
+        match line.notification.as_ref().map(|notification| notification.status.as_str()) {
             Some("success") => Self::Sent,
             Some("failed") => Self::Failed,
             Some("cancelled") => Self::Cancelled,
@@ -46,10 +46,11 @@ impl Outcome {
         }
     }
 
-    /// Symbol, word and style.
+    /// Returns the outcome's symbol, label and style.
     fn display(self, model: &Model) -> (&'static str, &'static str, Style) {
-        let (theme, icons) = (&model.settings.theme, model.settings.icons);
-        let (sign, letter, word, style) = match self {
+        let theme = &model.settings.theme;
+        let icons = model.settings.icons;
+        let (icon, letter, word, style) = match self {
             Self::Sent => ("✓", "+", "sent", theme.good),
             Self::Failed => ("✗", "!", "FAILED", theme.bad),
             Self::Unknown => ("?", "?", "unknown", theme.bad),
@@ -57,7 +58,7 @@ impl Outcome {
             Self::Nobody => ("✗", "!", "MISSED", theme.bad),
             Self::Reminded => ("↻", "r", "reminded", theme.plain),
         };
-        (if icons { sign } else { letter }, word, style)
+        (if icons { icon } else { letter }, word, style)
     }
 
     fn is_bad(self) -> bool {
@@ -65,13 +66,13 @@ impl Outcome {
     }
 }
 
-/// The filtered entries, the newest first.
+/// Returns the entries that match the filter, newest first.
 pub(crate) fn lines(model: &Model) -> Vec<&LogLine> {
     let filter = &model.notifications.filter;
-    let lets = |line: &&LogLine| {
+    let matches_filter = |line: &&LogLine| {
         filter.is_empty() || {
             let (_, word, _) = Outcome::of(line).display(model);
-            let channel = line.notification.as_ref().map_or("", |sent| sent.kind.as_str());
+            let channel = line.notification.as_ref().map_or("", |notification| notification.kind.as_str());
             let text = format!(
                 "{} {word} {channel} {} {}",
                 recipient_name(line),
@@ -82,16 +83,23 @@ pub(crate) fn lines(model: &Model) -> Vec<&LogLine> {
         }
     };
     match &model.notifications.frozen {
-        Some(frozen) => frozen.lines.iter().filter(lets).collect(),
-        None => model.data.log.iter().rev().filter(|line| is_notification_entry(line)).filter(lets).collect(),
+        Some(frozen) => frozen.lines.iter().filter(matches_filter).collect(),
+        None => model
+            .data
+            .log
+            .iter()
+            .rev()
+            .filter(|line| is_notification_entry(line))
+            .filter(matches_filter)
+            .collect(),
     }
 }
 
-/// Whether the screen is frozen, and how many messages failed.
+/// Returns the status text, which shows whether the screen is frozen and how many messages failed.
 pub(super) fn status_text(model: &Model) -> Option<String> {
     let outcomes = || model.data.log.iter().filter(|line| is_notification_entry(line)).map(Outcome::of);
     let bad = outcomes().filter(|outcome| matches!(outcome, Outcome::Failed | Outcome::Unknown)).count();
-    // These rows sum up a page, and are not messages.
+    // These rows summarize a whole page, so they are not counted as messages.
     let missed = outcomes().filter(|outcome| matches!(outcome, Outcome::Nobody)).count();
     let mut parts = Vec::new();
     if let Some(frozen) = &model.notifications.frozen {
@@ -105,12 +113,12 @@ pub(super) fn status_text(model: &Model) -> Option<String> {
     (!parts.is_empty()).then(|| parts.join("  ·  "))
 }
 
-/// The notified user.
+/// Returns the name of the notified user.
 fn recipient_name(line: &LogLine) -> String {
-    line.notification.as_ref().map(|sent| sent.user.name.clone()).unwrap_or_default()
+    line.notification.as_ref().map(|notification| notification.user.name.clone()).unwrap_or_default()
 }
 
-/// `#12 disk full`
+/// Returns the entry's incident, as in `#12 disk full`.
 fn incident_text(model: &Model, line: &LogLine) -> String {
     match line.number.and_then(|number| Some((number, model.data.incidents.get(&number)?))) {
         Some((_, incident)) => incident.headline(),
@@ -122,35 +130,35 @@ fn incident_text(model: &Model, line: &LogLine) -> String {
     }
 }
 
-/// The reason, if it says more than the result.
+/// Returns the reason for the outcome, or an empty string if there is nothing to add.
 fn reason_text(line: &LogLine) -> String {
-    let detail = || line.notification.as_ref().and_then(|sent| sent.detail.clone());
+    let detail = || line.notification.as_ref().and_then(|notification| notification.detail.clone());
     match Outcome::of(line) {
         Outcome::Sent => String::new(),
         Outcome::Failed => detail().unwrap_or_else(|| "no reason given".to_owned()),
         Outcome::Unknown => {
-            let why = detail().map(|detail| format!(": {detail}")).unwrap_or_default();
-            format!("delivery unconfirmed{why}")
+            let suffix = detail().map(|detail| format!(": {detail}")).unwrap_or_default();
+            format!("delivery unconfirmed{suffix}")
         }
         Outcome::Cancelled => detail().unwrap_or_else(|| line.text()),
         Outcome::Nobody | Outcome::Reminded => line.text(),
     }
 }
 
-/// The channel.
+/// Returns the name of the delivery channel.
 fn channel_name(line: &LogLine) -> &str {
-    line.notification.as_ref().map_or("", |sent| match sent.kind.as_str() {
+    line.notification.as_ref().map_or("", |notification| match notification.kind.as_str() {
         "push_notification" => "push",
-        // A cancelled message has no channel.
+        // A canceled message has no channel.
         "auto" => "",
         kind => kind,
     })
 }
 
-/// Number of entries that determine the widths.
+/// Number of entries measured to determine the column widths.
 const MEASURED_ROWS: usize = 200;
 
-/// Widths of the columns; those of width 0 are left out.
+/// Column widths. A column with a width of 0 is omitted.
 struct Columns {
     time: usize,
     outcome: usize,
@@ -162,7 +170,7 @@ struct Columns {
 
 impl Columns {
     fn of(model: &Model, lines: &[&LogLine], width: usize) -> Self {
-        let (outcome, who, by, about) = match width {
+        let (outcome, recipient, channel, incident) = match width {
             0..58 => (1, 9, 0, 0),
             // On small screens, the reason is more important than the title.
             58..100 => (10, 12, 7, 0),
@@ -172,28 +180,29 @@ impl Columns {
         Self {
             time,
             outcome,
-            recipient: who,
-            channel: by,
-            incident: about,
-            reason: Cells::rest(width, &[time, outcome, who, by, about]),
+            recipient,
+            channel,
+            incident,
+            reason: Cells::rest(width, &[time, outcome, recipient, channel, incident]),
         }
     }
 
-    /// Columns as wide as necessary; incident and reason share the rest, and the incident gets what the reasons do not
-    /// need.
+    /// Sizes each column to its content. The incident and reason columns share the remaining width, and the
+    /// incident gets any space that the reasons do not need.
     fn wide(model: &Model, lines: &[&LogLine], width: usize) -> Self {
-        let longest = |text: &dyn Fn(&LogLine) -> String, heading: &str, most: usize| {
-            let each = lines.iter().take(MEASURED_ROWS).map(|line| text_width(&text(line)));
-            each.max().unwrap_or(0).max(heading.len()).min(most)
+        let longest = |text: &dyn Fn(&LogLine) -> String, heading: &str, max_width: usize| {
+            let widths = lines.iter().take(MEASURED_ROWS).map(|line| text_width(&text(line)));
+            widths.max().unwrap_or(0).max(heading.len()).min(max_width)
         };
-        let (time, outcome) = (8, 10);
-        let who = longest(&recipient_name, "WHO", 20);
-        let by = longest(&|line: &LogLine| channel_name(line).to_owned(), "VIA", 17);
-        let rest = Cells::rest(width, &[time, outcome, who, by]).saturating_sub(1);
-        let why = longest(&reason_text, "WHY", rest);
-        let about = longest(&|line: &LogLine| incident_text(model, line), "INCIDENT", rest);
-        let about = about.min(rest.saturating_sub(why).max(rest / 2));
-        Self { time, outcome, recipient: who, channel: by, incident: about, reason: rest - about }
+        let time = 8;
+        let outcome = 10;
+        let recipient = longest(&recipient_name, "WHO", 20);
+        let channel = longest(&|line: &LogLine| channel_name(line).to_owned(), "VIA", 17);
+        let rest = Cells::rest(width, &[time, outcome, recipient, channel]).saturating_sub(1);
+        let reason = longest(&reason_text, "WHY", rest);
+        let longest_incident = longest(&|line: &LogLine| incident_text(model, line), "INCIDENT", rest);
+        let incident = longest_incident.min(rest.saturating_sub(reason).max(rest / 2));
+        Self { time, outcome, recipient, channel, incident, reason: rest - incident }
     }
 }
 
@@ -219,7 +228,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
 fn cells(model: &Model, line: &LogLine, columns: &Columns) -> Line<'static> {
     let theme = &model.settings.theme;
     let outcome = Outcome::of(line);
-    let (sign, word, style) = outcome.display(model);
+    let (symbol, word, style) = outcome.display(model);
     let body = match outcome {
         Outcome::Cancelled => theme.faint,
         bad if bad.is_bad() => theme.bad,
@@ -227,7 +236,7 @@ fn cells(model: &Model, line: &LogLine, columns: &Columns) -> Line<'static> {
     };
     let mut cells = Cells::default();
     cells.left(&model.settings.seconds(line.at), columns.time, theme.faint);
-    let outcome_text = if columns.outcome == 1 { sign.to_owned() } else { format!("{sign} {word}") };
+    let outcome_text = if columns.outcome == 1 { symbol.to_owned() } else { format!("{symbol} {word}") };
     cells.left(&outcome_text, columns.outcome, style);
     cells.left(&recipient_name(line), columns.recipient, body);
     cells.left(channel_name(line), columns.channel, theme.faint);
@@ -235,7 +244,7 @@ fn cells(model: &Model, line: &LogLine, columns: &Columns) -> Line<'static> {
         cells.left(&incident_text(model, line), columns.incident, theme.plain);
         cells.left(&reason_text(line), columns.reason, body);
     } else {
-        // One column for both: the number, then whichever is more important.
+        // The incident and reason share one column: show the number, then whichever of the two matters more.
         let number = line.number.map(|number| format!("#{number} ")).unwrap_or_default();
         let text = if outcome.is_bad() {
             format!("{number}{}", reason_text(line))

@@ -1,4 +1,4 @@
-//! Who is on call: a screen, a line below the header, and a pane below the timeline.
+//! Shows who is on call, as a full screen, a line below the header, or a pane below the timeline.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ pub(super) fn ids(model: &Model) -> Vec<String> {
     }
 }
 
-/// Id of the schedule in the row under the cursor.
+/// Returns the ID of the schedule in the row under the cursor.
 pub(crate) fn selected_schedule_id(model: &Model) -> Option<String> {
     chart::all(model).into_iter().nth(model.oncall.at)?.schedule
 }
@@ -37,22 +37,22 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     }
 }
 
-/// A level, and the names of its users on call.
+/// An escalation level and the names of the users on call for it.
 type Level = (u64, Vec<String>);
 
 /// Users on call by policy and level.
 fn by_policy(model: &Model) -> Vec<(String, Vec<Level>)> {
     let mut policies: BTreeMap<&str, BTreeMap<u64, Vec<String>>> = BTreeMap::new();
-    for it in &model.data.oncalls {
-        let names = policies.entry(&it.policy.name).or_default().entry(it.level).or_default();
-        if !names.contains(&it.user.name) {
-            names.push(it.user.name.clone());
+    for entry in &model.data.oncalls {
+        let names = policies.entry(&entry.policy.name).or_default().entry(entry.level).or_default();
+        if !names.contains(&entry.user.name) {
+            names.push(entry.user.name.clone());
         }
     }
     policies.into_iter().map(|(policy, levels)| (policy.to_owned(), levels.into_iter().collect())).collect()
 }
 
-/// `on call  default: ann → bob   database: carol`
+/// Returns the one-line summary, as in `on call  default: ann → bob   database: carol`.
 pub(super) fn line(model: &Model, columns: usize) -> Line<'static> {
     let theme = &model.settings.theme;
     let mut spans = vec![Span::styled(" on call  ", theme.faint)];
@@ -60,22 +60,22 @@ pub(super) fn line(model: &Model, columns: usize) -> Line<'static> {
         let text = if model.data.as_of.is_some() { "nobody" } else { "..." };
         spans.push(Span::styled(text, theme.faint));
     }
-    let mut left = columns.saturating_sub(10);
+    let mut remaining = columns.saturating_sub(10);
     for (policy, levels) in by_policy(model) {
         let names = format_levels(model, &levels);
         let taken = width(&policy) + width(&names) + 5;
-        if taken > left {
-            spans.push(Span::styled(cut(&format!("{policy}: {names}"), left), theme.plain));
+        if taken > remaining {
+            spans.push(Span::styled(cut(&format!("{policy}: {names}"), remaining), theme.plain));
             break;
         }
-        left -= taken;
+        remaining -= taken;
         spans.push(Span::styled(format!("{policy}: "), theme.faint));
         spans.push(Span::styled(format!("{names}   "), theme.plain));
     }
     Line::from(spans)
 }
 
-/// `ann → bob, carol`
+/// Joins the names level by level, as in `ann → bob, carol`.
 fn format_levels(model: &Model, levels: &[(u64, Vec<String>)]) -> String {
     let arrow = if model.settings.icons { " → " } else { " > " };
     levels.iter().map(|(_, names)| names.join(", ")).collect::<Vec<_>>().join(arrow)
@@ -87,7 +87,8 @@ pub(super) fn side_pane_height(model: &Model) -> usize {
 }
 
 pub(super) fn draw_side_pane(model: &Model, frame: &mut Frame<'_>, area: Rect) {
-    let (theme, buffer) = (&model.settings.theme, frame.buffer_mut());
+    let theme = &model.settings.theme;
+    let buffer = frame.buffer_mut();
     let area = pane(&model.settings, buffer, area, "on call", false);
     for (row, (policy, levels)) in (0..area.height).zip(by_policy(model)) {
         let room = usize::from(area.width).saturating_sub(width(&policy) + 4);

@@ -1,4 +1,4 @@
-//! Dialogues that are drawn as boxes: choices, the palette, the help.
+//! Dialogs that are drawn as boxes: choosers, the command palette and the help.
 
 use ratatui::Frame;
 use ratatui::buffer::Buffer;
@@ -76,7 +76,7 @@ fn plain_label<T>(name: &str, _: &T) -> String {
     name.to_owned()
 }
 
-/// With the key and the description, so that the palette teaches the keys.
+/// Returns an entry's label with its key and description, so that the palette teaches the key bindings.
 fn palette_label(model: &Model, name: &str, entry: &PaletteEntry) -> String {
     let action = match entry {
         PaletteEntry::Perform(action) => Some(*action),
@@ -88,7 +88,7 @@ fn palette_label(model: &Model, name: &str, entry: &PaletteEntry) -> String {
     format!("{name:<19} {key:<7} {}", action.binding().help)
 }
 
-/// A centred area of this size without borders, or as large as possible.
+/// Returns a centered box whose inner area has the given size, shrunk to fit in `area` if necessary.
 pub(super) fn centered(area: Rect, width: u16, height: usize) -> Rect {
     let height =
         u16::try_from(height).unwrap_or(u16::MAX).saturating_add(2).min(area.height.saturating_sub(2));
@@ -96,14 +96,14 @@ pub(super) fn centered(area: Rect, width: u16, height: usize) -> Rect {
     Rect { x: area.x + (area.width - width) / 2, y: area.y + (area.height - height) / 2, width, height }
 }
 
-/// An area at the bottom left, above the input.
+/// Returns a box at the bottom left of `area`, just above the input line.
 fn above(area: Rect, width: u16, height: usize) -> Rect {
     let height = u16::try_from(height).unwrap_or(u16::MAX).saturating_add(2).min(area.height);
     let width = width.min(area.width);
     Rect { x: area.x, y: area.y + area.height - height, width, height }
 }
 
-/// Clears an area and draws a border; returns the inner area.
+/// Clears an area and draws a border around it. Returns the inner area.
 pub(super) fn boxed(model: &Model, frame: &mut Frame<'_>, area: Rect, title: &str) -> Rect {
     let theme = &model.settings.theme;
     let kind = if model.settings.icons { BorderType::Rounded } else { BorderType::Plain };
@@ -120,7 +120,8 @@ pub(super) fn boxed(model: &Model, frame: &mut Frame<'_>, area: Rect, title: &st
     inner
 }
 
-/// Removes wide characters of which the box would cover the second half: a terminal would draw them over the border.
+/// Erases any wide character whose second half the box would cover, because the terminal would draw it over the
+/// border.
 fn erase_overlapped_wide_chars(buffer: &mut Buffer, area: Rect) {
     let Some(x) = area.x.checked_sub(1) else { return };
     for y in area.y..area.bottom() {
@@ -130,7 +131,7 @@ fn erase_overlapped_wide_chars(buffer: &mut Buffer, area: Rect) {
     }
 }
 
-/// A list with an input line above.
+/// Draws a list with an input line above it.
 fn list_with_input<T>(
     model: &Model,
     frame: &mut Frame<'_>,
@@ -144,19 +145,19 @@ fn list_with_input<T>(
     if inner.is_empty() {
         return;
     }
-    let sign = Span::styled("> ", model.settings.theme.key);
+    let prefix = Span::styled("> ", model.settings.theme.key);
     let value = picker.input.value().to_owned();
     let text = if value.is_empty() {
         Span::styled(hint.to_owned(), model.settings.theme.faint)
     } else {
         Span::raw(value)
     };
-    put(frame.buffer_mut(), inner, 0, &Line::from(vec![sign, text]));
+    put(frame.buffer_mut(), inner, 0, &Line::from(vec![prefix, text]));
     let column = u16::try_from(picker.input.visual_cursor()).unwrap_or(0).saturating_add(2);
     frame.set_cursor_position((inner.x + column.min(inner.width.saturating_sub(1)), inner.y));
     let below = Rect { y: inner.y + 1, height: inner.height.saturating_sub(1), ..inner };
-    let none = if picker.input.value().is_empty() { "" } else { "no matches" };
-    list(model, frame, below, picker, none, label);
+    let empty_text = if picker.input.value().is_empty() { "" } else { "no matches" };
+    list(model, frame, below, picker, empty_text, label);
 }
 
 fn list<T>(
@@ -171,10 +172,10 @@ fn list<T>(
     if picker.shown.is_empty() {
         return put(frame.buffer_mut(), area, 0, &Line::from(Span::styled(format!(" {hint}"), theme.faint)));
     }
-    for (row, (here, _, (name, what))) in (0..).zip(picker.visible(usize::from(area.height))) {
-        let mark = if here { "> " } else { "  " };
-        let text = fit(&format!("{mark}{}", label(name, what)), usize::from(area.width));
-        let style = if here { theme.cursor } else { theme.plain };
+    for (row, (is_current, _, (name, value))) in (0..).zip(picker.visible(usize::from(area.height))) {
+        let mark = if is_current { "> " } else { "  " };
+        let text = fit(&format!("{mark}{}", label(name, value)), usize::from(area.width));
+        let style = if is_current { theme.cursor } else { theme.plain };
         put(frame.buffer_mut(), area, row, &Line::from(Span::styled(text, style)));
     }
 }

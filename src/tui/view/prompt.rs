@@ -1,4 +1,4 @@
-//! A box for typing a text. The text wraps, so that all of a status update can be read before it is sent.
+//! A text input box. The text wraps, so that a whole status update can be read before it is sent.
 
 use ratatui::Frame;
 use ratatui::text::{Line, Span};
@@ -31,8 +31,8 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout, prompt
     let (row, column) = locate(&rows, prompt.input.cursor());
     let cursor_line = lines.len() + row;
     for (index, text) in rows.into_iter().enumerate() {
-        let sign = if index == 0 { " > " } else { "   " };
-        lines.push(Line::from(vec![Span::styled(sign, theme.key), Span::raw(text)]));
+        let prefix = if index == 0 { " > " } else { "   " };
+        lines.push(Line::from(vec![Span::styled(prefix, theme.key), Span::raw(text)]));
     }
     let inner = boxed(model, frame, centered(layout.area, WIDTH, lines.len()), &prompt.purpose.title());
     if inner.is_empty() {
@@ -44,7 +44,8 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout, prompt
     frame.set_cursor_position((inner.x + x, inner.y + u16::try_from(cursor_line - first).unwrap_or(0)));
 }
 
-/// Breaks after spaces if possible. Unlike `text::wrap`, it keeps every character, so that the cursor can be located.
+/// Wraps `text`, breaking after spaces where possible. Unlike `text::wrap`, this keeps every character, so that the
+/// cursor can be located.
 fn split_into_rows(text: &str, columns: usize) -> Vec<String> {
     let mut rows = Vec::new();
     let mut row = String::new();
@@ -59,7 +60,7 @@ fn split_into_rows(text: &str, columns: usize) -> Vec<String> {
     rows
 }
 
-/// The row and the column that follow this many characters.
+/// Returns the row and column of a cursor that is `characters` characters into the text.
 fn locate(rows: &[String], mut characters: usize) -> (usize, usize) {
     for (index, row) in rows.iter().enumerate() {
         let length = row.chars().count();

@@ -1,4 +1,4 @@
-//! Rows with a cursor, for all screens except the incidents.
+//! Draws rows with a cursor, for every screen except the incidents screen.
 
 use ratatui::Frame;
 use ratatui::buffer::Buffer;
@@ -11,22 +11,22 @@ use super::layout::Layout;
 use crate::model::Model;
 use crate::text::{fit, fit_right};
 
-/// Width of the cursor's mark.
+/// Width of the cursor marker.
 pub(super) const MARK_WIDTH: u16 = 2;
 
-/// Cells of a row or of the headings.
+/// The cells of a row or of the heading line.
 #[derive(Default)]
 pub(super) struct Cells(Vec<Span<'static>>);
 
 impl Cells {
-    /// A left-aligned cell, followed by a space; one of width 0 is left out.
+    /// Adds a left-aligned cell, followed by a space. A cell with a width of 0 is omitted.
     pub(super) fn left(&mut self, text: &str, width: usize, style: Style) {
         if width > 0 {
             self.0.push(Span::styled(fit(text, width) + " ", style));
         }
     }
 
-    /// A right-aligned cell.
+    /// Adds a right-aligned cell.
     pub(super) fn right(&mut self, text: &str, width: usize, style: Style) {
         if width > 0 {
             self.0.push(Span::styled(fit_right(text, width) + " ", style));
@@ -37,9 +37,10 @@ impl Cells {
         self.0.extend(spans);
     }
 
-    /// What remains of `width` after columns of these widths.
+    /// Returns how much of `width` remains after the columns in `taken` and their separators.
     pub(super) fn rest(width: usize, taken: &[usize]) -> usize {
-        let used: usize = taken.iter().filter(|it| **it > 0).map(|it| it + 1).sum();
+        let used: usize =
+            taken.iter().filter(|column_width| **column_width > 0).map(|column_width| column_width + 1).sum();
         width.saturating_sub(used)
     }
 
@@ -48,7 +49,7 @@ impl Cells {
     }
 }
 
-/// Width of a row without the cursor's mark.
+/// Returns the width of a row, excluding the cursor marker.
 pub(super) fn width(layout: &Layout) -> usize {
     usize::from(layout.body.width.saturating_sub(MARK_WIDTH))
 }
@@ -66,16 +67,18 @@ pub(super) fn headings(frame: &mut Frame<'_>, layout: &Layout, line: &Line<'_>) 
     }
 }
 
-/// Draws the visible rows: `each` is given the area of one line and the index of the row.
+/// Draws the visible rows by calling `draw_row` with each row's area and index.
 pub(super) fn draw(
     model: &Model,
     frame: &mut Frame<'_>,
     layout: &Layout,
     rows: usize,
     empty: &str,
-    mut each: impl FnMut(&mut Buffer, Rect, usize),
+    mut draw_row: impl FnMut(&mut Buffer, Rect, usize),
 ) {
-    let (theme, buffer, area) = (&model.settings.theme, frame.buffer_mut(), layout.pane_area());
+    let theme = &model.settings.theme;
+    let buffer = frame.buffer_mut();
+    let area = layout.pane_area();
     if rows == 0 {
         let text = if model.filter().is_empty() { empty } else { "nothing matches the filter" };
         return draw_empty_state(model, buffer, area, text);
@@ -88,7 +91,7 @@ pub(super) fn draw(
             width: line.width.saturating_sub(MARK_WIDTH),
             ..line
         };
-        each(buffer, inner, index);
+        draw_row(buffer, inner, index);
         if index == at {
             let mark = if model.settings.icons { "▸" } else { ">" };
             put(buffer, line, 0, &Line::from(Span::styled(mark, theme.key)));
@@ -99,7 +102,7 @@ pub(super) fn draw(
 
 const HEIGHTS: [&str; 8] = ["▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"];
 
-/// A bar of so many eighths of a cell.
+/// Returns the character for a bar that fills the given number of eighths of a cell.
 pub(super) fn eighths(eighths: usize, icons: bool) -> &'static str {
     match (eighths, icons) {
         (0, _) => " ",
@@ -110,7 +113,7 @@ pub(super) fn eighths(eighths: usize, icons: bool) -> &'static str {
     }
 }
 
-/// A small number in one cell: as a bar, or as a digit.
+/// Represents a small number in a single cell, as a bar or, without icons, as a digit.
 pub(super) fn count_glyph(number: usize, icons: bool) -> &'static str {
     const DIGITS: [&str; 11] = [".", "1", "2", "3", "4", "5", "6", "7", "8", "9", "+"];
     match (number, icons) {

@@ -1,4 +1,5 @@
-//! The services, those with problems first: status, open incidents, and the last hour.
+//! The service list, with each service's status, open incidents and activity in the last hour. Services with
+//! problems come first.
 
 use std::collections::BTreeMap;
 
@@ -17,29 +18,30 @@ use crate::text::{age, count, width as text_width};
 const EMPTY: &str =
     "no services: define them in a file and run `pd apply -f FILE` (see docs/guides/config-as-code.md)";
 
-/// Number of minutes in the last column.
+/// Number of minutes that the `LAST HOUR` column covers.
 const HOUR: usize = 60;
 
-/// The filtered services, those with problems first.
+/// Returns the services that match the filter, worst status first.
 pub(crate) fn sorted(model: &Model) -> Vec<&Service> {
     let filter = model.filter();
-    let text = |it: &Service| {
-        format!("{} {} {} {}", it.name, it.status, it.policy.name, names(&it.teams)).to_lowercase()
+    let text = |service: &Service| {
+        format!("{} {} {} {}", service.name, service.status, service.policy.name, names(&service.teams))
+            .to_lowercase()
     };
     let all = model.data.services.iter();
     let mut shown: Vec<&Service> =
-        all.filter(|it| filter.is_empty() || filter.matches_text(&text(it))).collect();
-    shown.sort_by_cached_key(|it| {
-        let open = model.data.service_counts.get(&it.id);
+        all.filter(|service| filter.is_empty() || filter.matches_text(&text(service))).collect();
+    shown.sort_by_cached_key(|service| {
+        let open = model.data.service_counts.get(&service.id);
         let counts = open.map_or((0, 0), |open| (open.triggered(), open.acknowledged));
-        // Then the one whose oldest incident has waited for longest.
-        let waits = open.and_then(|open| open.waiting_since()).unwrap_or(Timestamp::MAX);
-        (rank(it), std::cmp::Reverse(counts), waits, it.name.clone())
+        // Break ties by the longest-waiting incident, then by name.
+        let waiting_since = open.and_then(|open| open.waiting_since()).unwrap_or(Timestamp::MAX);
+        (rank(service), std::cmp::Reverse(counts), waiting_since, service.name.clone())
     });
     shown
 }
 
-/// Sort key of the status; 0 is the worst.
+/// Returns the sort key for a service's status, where 0 is the worst.
 fn rank(service: &Service) -> u8 {
     match service.status.as_str() {
         "critical" => 0,
@@ -50,20 +52,26 @@ fn rank(service: &Service) -> u8 {
     }
 }
 
-/// `2 critical, 1 warning`.
+/// Summarizes the services by status, such as `5 services: 2 critical, 1 warning`. Returns `None` if there are no
+/// services.
 pub(super) fn status_text(model: &Model) -> Option<String> {
-    let of = |status: &str| model.data.services.iter().filter(|it| it.status == status).count();
-    let counts = ["critical", "warning", "maintenance", "disabled"].map(|status| (of(status), status));
-    let said: Vec<_> =
+    let count_with =
+        |status: &str| model.data.services.iter().filter(|service| service.status == status).count();
+    let counts =
+        ["critical", "warning", "maintenance", "disabled"].map(|status| (count_with(status), status));
+    let parts: Vec<_> =
         counts.iter().filter(|(n, _)| *n > 0).map(|(n, status)| format!("{n} {status}")).collect();
-    let all = count(model.data.services.len(), "service");
-    (!model.data.services.is_empty()).then(|| match said.is_empty() {
-        true => format!("{all}, all healthy"),
-        false => format!("{all}: {}", said.join(", ")),
+    let total = count(model.data.services.len(), "service");
+    (!model.data.services.is_empty()).then(|| {
+        if parts.is_empty() {
+            format!("{total}, all healthy")
+        } else {
+            format!("{total}: {}", parts.join(", "))
+        }
     })
 }
 
-/// Widths of the columns; those of width 0 are left out.
+/// Column widths. A column with a width of 0 is hidden.
 struct Columns {
     status: usize,
     name: usize,
@@ -83,9 +91,11 @@ impl Columns {
             100..140 => (13, 4, 6, 5, 12, 18, 12),
             _ => (13, 4, 6, 5, HOUR, 16, 12),
         };
-        // Without teams, the names get their room.
-        let teams = if model.data.services.iter().all(|it| it.teams.is_empty()) { 0 } else { teams };
-        let longest = model.data.services.iter().map(|it| text_width(&it.policy.name)).max().unwrap_or(0);
+        // If no service has a team, give that column's space to the service names.
+        let teams =
+            if model.data.services.iter().all(|service| service.teams.is_empty()) { 0 } else { teams };
+        let longest =
+            model.data.services.iter().map(|service| text_width(&service.policy.name)).max().unwrap_or(0);
         let policy = policy.min(longest.max("POLICY".len()));
         let taken = [status, number, number, oldest, last, strip, policy, teams];
         Self { status, name: Cells::rest(width, &taken), number, oldest, last, strip, policy, teams }
@@ -107,7 +117,8 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     heading.left("TEAMS", columns.teams, title);
     rows::headings(frame, layout, &heading.line());
     let services = sorted(model);
-    let (hours, last) = (HourlyActivity::new(model, columns.strip), last_events(model));
+    let hours = HourlyActivity::new(model, columns.strip);
+    let last = last_events(model);
     rows::draw(model, frame, layout, services.len(), EMPTY, |buffer, area, index| {
         let Some(service) = services.get(index) else { return };
         let line = line(model, service, &columns, &hours, last.get(service.id.as_str()).copied());
@@ -125,9 +136,9 @@ fn line(
     let theme = &model.settings.theme;
     let open = model.data.service_counts.get(&service.id).cloned().unwrap_or_default();
     let (word, style) = status(model, service, columns.status < 12);
-    let quiet = if model.settings.icons { "·" } else { "-" };
+    let placeholder = if model.settings.icons { "·" } else { "-" };
     let number = |n: usize, style: Style| match n {
-        0 => (quiet.to_owned(), theme.faint),
+        0 => (placeholder.to_owned(), theme.faint),
         n => (n.to_string(), style),
     };
     let mut cells = Cells::default();
@@ -138,8 +149,8 @@ fn line(
     cells.right(&text, columns.number, style);
     let (text, style) = number(open.acknowledged, theme.acknowledged);
     cells.right(&text, columns.number, style);
-    let waits = open.waiting_since().map(|at| age(model.now, at)).unwrap_or_default();
-    cells.right(&waits, columns.oldest, theme.triggered);
+    let wait_time = open.waiting_since().map(|at| age(model.now, at)).unwrap_or_default();
+    cells.right(&wait_time, columns.oldest, theme.triggered);
     let last = service.last_incident_at.max(event_at).map(|at| age(model.now, at)).unwrap_or_default();
     cells.right(&last, columns.last, theme.faint);
     if columns.strip > 0 {
@@ -150,9 +161,10 @@ fn line(
     cells.line()
 }
 
-/// Symbol and word of the status.
+/// Returns the symbol and label for a service's status, and their style.
 fn status(model: &Model, service: &Service, short: bool) -> (String, Style) {
-    let (theme, icons) = (&model.settings.theme, model.settings.icons);
+    let theme = &model.settings.theme;
+    let icons = model.settings.icons;
     let (sign, letter, brief, style) = match service.status.as_str() {
         "critical" => ("●", "!", "crit", theme.triggered),
         "warning" => ("◐", "~", "warn", theme.acknowledged),
@@ -166,7 +178,7 @@ fn status(model: &Model, service: &Service, short: bool) -> (String, Style) {
     (format!("{sign}{}{word}", if short { "" } else { " " }), style)
 }
 
-/// Time of the last event of each service since the terminal UI started.
+/// Returns the time of each service's latest trigger event since the TUI started.
 fn last_events(model: &Model) -> BTreeMap<&str, Timestamp> {
     let mut last = BTreeMap::new();
     for line in model.data.log.iter().filter(|line| line.kind == "trigger") {
@@ -177,7 +189,8 @@ fn last_events(model: &Model) -> BTreeMap<&str, Timestamp> {
     last
 }
 
-/// Incidents opened in the last hour, by service and part of the hour: their number, and the worst status.
+/// Incidents opened in the last hour, grouped by service and time bucket. Each bucket holds the number of incidents
+/// and their worst status.
 struct HourlyActivity<'a>(BTreeMap<&'a str, Vec<(usize, Status)>>);
 
 impl<'a> HourlyActivity<'a> {
@@ -186,7 +199,7 @@ impl<'a> HourlyActivity<'a> {
         if columns == 0 {
             return Self(hours);
         }
-        let each = HOUR / columns;
+        let minutes_per_bin = HOUR / columns;
         for incident in model.data.incidents.values() {
             let Some(ago) = minutes_ago(model.now, incident.created_at).filter(|ago| *ago < HOUR) else {
                 continue;
@@ -194,7 +207,7 @@ impl<'a> HourlyActivity<'a> {
             let bins = hours
                 .entry(incident.service.id.as_str())
                 .or_insert_with(|| vec![(0, Status::Resolved); columns]);
-            if let Some((number, worst)) = bins.get_mut(columns - 1 - ago / each) {
+            if let Some((number, worst)) = bins.get_mut(columns - 1 - ago / minutes_per_bin) {
                 *number += 1;
                 *worst = incident.status.min(*worst);
             }
@@ -204,8 +217,8 @@ impl<'a> HourlyActivity<'a> {
 
     fn strip(&self, model: &Model, service: &str, columns: usize) -> Vec<Span<'static>> {
         let theme = &model.settings.theme;
-        let nothing = vec![(0, Status::Resolved); columns];
-        let bins = self.0.get(service).unwrap_or(&nothing);
+        let empty_bins = vec![(0, Status::Resolved); columns];
+        let bins = self.0.get(service).unwrap_or(&empty_bins);
         let mut spans: Vec<_> = bins
             .iter()
             .map(|(number, worst)| {
@@ -221,7 +234,7 @@ impl<'a> HourlyActivity<'a> {
     }
 }
 
-/// Number of full minutes between two times of the clock; `None`: `at` is in the future.
+/// Returns the number of minute boundaries between `at` and `now`, or `None` if `at` is in a future minute.
 pub(super) fn minutes_ago(now: Timestamp, at: Timestamp) -> Option<usize> {
     let minute = |at: Timestamp| at.as_millis().div_euclid(60_000);
     usize::try_from(minute(now) - minute(at)).ok()

@@ -1,4 +1,4 @@
-//! The demo's story beside the list, the newest line at the bottom.
+//! The demo's narration, shown beside the list with the newest line at the bottom.
 
 use ratatui::Frame;
 use ratatui::layout::Rect;
@@ -8,21 +8,21 @@ use super::cells::{indented, pane, put_lines};
 use crate::model::Model;
 use crate::text::wrap;
 
-/// Preferred height at a width; 0 without a story.
+/// Returns the preferred height for the given width, or 0 if there is no story.
 pub(super) fn rows(model: &Model, width: u16) -> usize {
     if model.story.is_empty() { 0 } else { lines(model, width).len() + 1 }
 }
 
-/// `0:28 bob acknowledges the payments`; wrapped lines are indented.
+/// Renders the story as lines such as `0:28 bob acknowledges the payments`. Wrapped lines are indented.
 fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
     let theme = &model.settings.theme;
     let last = model.story.len().saturating_sub(1);
     let mut lines = Vec::new();
-    for (place, beat) in model.story.iter().enumerate() {
+    for (index, beat) in model.story.iter().enumerate() {
         let time = format!(" {}:{:02} ", beat.second / 60, beat.second % 60);
-        let style = if place == last { theme.plain } else { theme.faint };
-        let room = usize::from(width).saturating_sub(time.len() + 1);
-        lines.extend(indented(time, theme.faint, wrap(&beat.text, room), style));
+        let style = if index == last { theme.plain } else { theme.faint };
+        let text_width = usize::from(width).saturating_sub(time.len() + 1);
+        lines.extend(indented(time, theme.faint, wrap(&beat.text, text_width), style));
     }
     lines
 }

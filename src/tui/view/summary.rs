@@ -1,4 +1,4 @@
-//! The top of an incident's details: where it stands, and who is working on it.
+//! The top of the incident details: the incident's status and who is working on it.
 
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
@@ -11,10 +11,10 @@ use crate::model::read::names;
 use crate::model::{Detail, Incident, Model, Status};
 use crate::text::age;
 
-/// With these limits, the lead, the bridge and the latest update are on the first screen at 80x24.
+/// This limit and the next keep the lead, the bridge and the latest update on the first screen at 80x24.
 const TITLE_LINES_MAX: usize = 2;
 const FIELD_LINES_MAX: usize = 4;
-/// A field's name with the spaces around it.
+/// Width of a field's label, including its padding.
 const LABEL_WIDTH: usize = 10;
 
 pub(super) fn lines(model: &Model, incident: &Incident, detail: &Detail, width: usize) -> Vec<Line<'static>> {
@@ -45,7 +45,7 @@ pub(super) fn lines(model: &Model, incident: &Incident, detail: &Detail, width: 
     lines
 }
 
-/// The lead, the bridge and the latest update, as far as the incident has them.
+/// Renders the lead, the bridge and the latest update, skipping any that the incident does not have.
 pub(super) fn briefing(
     model: &Model,
     incident: &Incident,
@@ -70,7 +70,7 @@ pub(super) fn briefing(
     lines
 }
 
-/// Why the incident is the user's. `None` if it is not.
+/// Returns the current user's role in the incident, or `None` if the incident is not theirs.
 pub(super) fn own_role(model: &Model, incident: &Incident) -> Option<&'static str> {
     let me = model.data.me();
     if !incident.is_mine() {
@@ -115,7 +115,7 @@ fn title(model: &Model, incident: &Incident, width: usize, lines_max: usize) -> 
     lines
 }
 
-/// `acknowledged at 12:03, high urgency, opened 11:49 (12m ago)`
+/// Formats the status line, such as `acknowledged at 12:03, high urgency, opened 11:49 (12m ago)`.
 fn status(model: &Model, incident: &Incident) -> String {
     let clock = |at| model.settings.clock(at, model.now);
     let status = match (&incident.merged_into, incident.snoozed_until, &incident.hold) {
@@ -172,18 +172,18 @@ fn service(incident: &Incident) -> String {
 
 fn next_steps(model: &Model, incident: &Incident) -> Option<String> {
     let steps = incident.pending.iter().map(|(kind, at)| {
-        let what = match kind.as_str() {
+        let action = match kind.as_str() {
             "escalate" => "escalates".to_owned(),
             "unacknowledge" => "triggers again".to_owned(),
             "resolve" => "resolves automatically".to_owned(),
             other => other.replace('_', " "),
         };
-        format!("{what} at {}", model.settings.clock(*at, model.now))
+        format!("{action} at {}", model.settings.clock(*at, model.now))
     });
     steps.reduce(|first, second| format!("{first}, {second}"))
 }
 
-/// The keys for what the incident does not have yet.
+/// Returns key hints for adding the lead, bridge or status update that the incident still lacks.
 fn missing(model: &Model, incident: &Incident) -> Option<String> {
     if !incident.status.is_open() || model.read_only().is_some() {
         return None;

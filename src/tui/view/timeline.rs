@@ -1,4 +1,4 @@
-//! The timeline of the current incident, the newest line at the bottom.
+//! The timeline of the current incident, with the newest line at the bottom.
 
 use ratatui::Frame;
 use ratatui::layout::Rect;
@@ -12,10 +12,10 @@ use crate::model::{Focus, Model};
 use crate::text::paragraphs;
 use crate::theme::Theme;
 
-/// Longer runs of similar entries are folded.
+/// Maximum number of consecutive similar entries to show before folding them.
 const RUN_MAX: usize = 4;
 
-/// All lines, wrapped to a width.
+/// Returns all lines of the timeline, wrapped to `width`.
 pub(crate) fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
     let faint = |text: &str| vec![Line::from(Span::styled(format!(" {text}"), model.settings.theme.faint))];
     let Some(incident) = model.current() else { return Vec::new() };
@@ -31,12 +31,12 @@ pub(crate) fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
             let is_unfolded = model.detail.as_ref().is_some_and(|detail| detail.is_unfolded);
             for run in log.chunk_by(|first, second| !is_unfolded && are_alike(first, second)) {
                 let line = &run[0];
-                let today = model.settings.zoned(line.at).map(|at| at.date());
-                if day.is_some_and(|day| day != today) || (day.is_none() && !is_today(model, line)) {
-                    let text = today.map(|day| format!(" {day}")).unwrap_or_default();
+                let entry_day = model.settings.zoned(line.at).map(|at| at.date());
+                if day.is_some_and(|day| day != entry_day) || (day.is_none() && !is_today(model, line)) {
+                    let text = entry_day.map(|day| format!(" {day}")).unwrap_or_default();
                     lines.push(Line::from(Span::styled(text, model.settings.theme.faint)));
                 }
-                day = Some(today);
+                day = Some(entry_day);
                 lines.extend(folded(model, run, usize::from(width)));
             }
             lines
@@ -44,7 +44,8 @@ pub(crate) fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
     }
 }
 
-/// Whether both entries record arriving alerts with their rules, or both record resolved alerts.
+/// Whether the entries can be folded together: both are triggers or event rule actions, or both are alert
+/// resolutions.
 fn are_alike(first: &LogLine, second: &LogLine) -> bool {
     let is_trigger = |line: &LogLine| matches!(line.kind.as_str(), "trigger" | "event_rule_action");
     let is_recovery = |line: &LogLine| line.kind == "alert_resolve";
@@ -68,7 +69,7 @@ fn is_today(model: &Model, line: &LogLine) -> bool {
     day(line.at) == day(model.now)
 }
 
-/// `12:01:33 what happened`; wrapped lines are indented.
+/// Renders an entry as its time (`12:01:33`) followed by its text. Wrapped lines are indented.
 pub(super) fn entry(model: &Model, line: &LogLine, width: usize) -> Vec<Line<'static>> {
     let theme = &model.settings.theme;
     let time = format!(" {} ", model.settings.seconds(line.at));
@@ -76,9 +77,9 @@ pub(super) fn entry(model: &Model, line: &LogLine, width: usize) -> Vec<Line<'st
     indented(time, theme.faint, words, style(theme, line))
 }
 
-/// Failures and changes of the status are highlighted.
+/// Returns the style for an entry, which highlights failures and status changes.
 pub(super) fn style(theme: &Theme, line: &LogLine) -> Style {
-    if line.notification.as_ref().is_some_and(|it| it.status == "failed") {
+    if line.notification.as_ref().is_some_and(|notification| notification.status == "failed") {
         return theme.bad;
     }
     match line.kind.as_str() {
@@ -89,7 +90,8 @@ pub(super) fn style(theme: &Theme, line: &LogLine) -> Style {
     }
 }
 
-/// The lead, the bridge and the latest update stay above the timeline, in about half of this area.
+/// Returns the lines pinned above the timeline: the lead, the bridge and the latest update. They use at most about
+/// half of `area`.
 fn pinned(model: &Model, area: Rect) -> Vec<Line<'static>> {
     let Some(incident) = model.current() else { return Vec::new() };
     let room = usize::from(area.height / 2);
@@ -100,7 +102,7 @@ fn pinned(model: &Model, area: Rect) -> Vec<Line<'static>> {
         room.saturating_sub(2).clamp(1, 4),
     );
     lines.truncate(room);
-    // Without it, the first visible timeline line could be read as a part of the update.
+    // Without a separator, the first visible timeline line would look like part of the update.
     if !lines.is_empty() {
         lines.push(rule(&model.settings, "timeline", false, usize::from(area.width)));
     }

@@ -1,4 +1,4 @@
-//! The chart of who is on call: the levels of each policy, then the layers of each schedule.
+//! The on-call chart, which shows the levels of each policy followed by the layers of each schedule.
 
 use pd_base::time::Timestamp;
 use ratatui::Frame;
@@ -19,7 +19,7 @@ use crate::text::{age, cut, fit};
 const EMPTY: &str = "no schedules and nobody on call: define policies and schedules in a file and run `pd apply -f FILE` \
      (see docs/guides/config-as-code.md)";
 
-/// A row: its id, the schedule that it is about, and its content.
+/// A row of the chart. `schedule` is the ID of the schedule that it shows, if any.
 pub(super) struct Row<'a> {
     pub(super) id: String,
     pub(super) schedule: Option<String>,
@@ -27,7 +27,7 @@ pub(super) struct Row<'a> {
 }
 
 enum RowContent<'a> {
-    /// Name of a policy or a schedule, and who is on call now.
+    /// The name of a policy or schedule, and who is currently on call.
     Heading {
         name: String,
         summary: String,
@@ -41,7 +41,7 @@ enum RowContent<'a> {
         label: String,
         user: &'a Reference,
     },
-    /// Why shifts are not known.
+    /// Explains why the shifts cannot be shown.
     Unknown {
         label: String,
         reason: String,
@@ -54,7 +54,7 @@ impl<'a> Row<'a> {
     }
 }
 
-/// All rows that match the filter: policies and schedules are filtered as a whole.
+/// Returns the rows that match the filter. A policy or schedule is shown or hidden as a whole.
 pub(super) fn all(model: &Model) -> Vec<Row<'_>> {
     let mut rows = Vec::new();
     if let Some((reason, _, due)) = &model.oncall_data.failed {
@@ -62,38 +62,38 @@ pub(super) fn all(model: &Model) -> Vec<Row<'_>> {
         let why = format!("{reason}; retry in {wait} s");
         rows.push(Row::new("failed", RowContent::Unknown { label: String::new(), reason: why }));
     }
-    let lets =
+    let matches_filter =
         |text: &str| model.oncall.filter.is_empty() || model.oncall.filter.matches_text(&text.to_lowercase());
     match &model.oncall_data.response {
         Some(response) => {
-            for it in response.policies.iter().filter(|it| lets(&policy_text(model, it))) {
-                push_policy_rows(model, it, &mut rows);
+            for policy in
+                response.policies.iter().filter(|policy| matches_filter(&policy_text(model, policy)))
+            {
+                push_policy_rows(model, policy, &mut rows);
             }
         }
-        // Until the levels are loaded, those with users on call.
+        // Until the policies' levels are loaded, list only policies that have someone on call.
         None => {
             for (name, levels) in super::by_policy(model) {
-                let says = super::format_levels(model, &levels);
-                if lets(&format!("{name} {says}")) {
-                    rows.push(Row::new(
-                        format!("policy {name}"),
-                        RowContent::Heading { name, summary: says },
-                    ));
+                let summary = super::format_levels(model, &levels);
+                if matches_filter(&format!("{name} {summary}")) {
+                    rows.push(Row::new(format!("policy {name}"), RowContent::Heading { name, summary }));
                 }
             }
         }
     }
-    for told in model.oncall_data.schedules() {
-        match told {
-            ScheduleResult::Loaded(it) => {
-                if lets(&schedule_text(it)) {
-                    push_schedule_rows(model, it, &mut rows);
+    for result in model.oncall_data.schedules() {
+        match result {
+            ScheduleResult::Loaded(schedule) => {
+                if matches_filter(&schedule_text(schedule)) {
+                    push_schedule_rows(model, schedule, &mut rows);
                 }
             }
-            ScheduleResult::Failed { schedule: it, reason } => {
-                if lets(&it.name) {
-                    let what = RowContent::Unknown { label: it.name.clone(), reason: reason.clone() };
-                    rows.push(Row::new(format!("schedule {}", it.id), what));
+            ScheduleResult::Failed { schedule, reason } => {
+                if matches_filter(&schedule.name) {
+                    let content =
+                        RowContent::Unknown { label: schedule.name.clone(), reason: reason.clone() };
+                    rows.push(Row::new(format!("schedule {}", schedule.id), content));
                 }
             }
         }
@@ -105,38 +105,43 @@ pub(super) fn all(model: &Model) -> Vec<Row<'_>> {
     rows
 }
 
-fn policy_text(model: &Model, it: &Policy) -> String {
-    let targets = it.levels.iter().flatten().map(|target| target.who.name.as_str());
-    let people = model.data.oncalls.iter().filter(|on| on.policy.id == it.id).map(|on| on.user.name.as_str());
-    format!("{} {}", it.name, targets.chain(people).collect::<Vec<_>>().join(" "))
+fn policy_text(model: &Model, policy: &Policy) -> String {
+    let targets = policy.levels.iter().flatten().map(|target| target.who.name.as_str());
+    let people = model
+        .data
+        .oncalls
+        .iter()
+        .filter(|oncall| oncall.policy.id == policy.id)
+        .map(|oncall| oncall.user.name.as_str());
+    format!("{} {}", policy.name, targets.chain(people).collect::<Vec<_>>().join(" "))
 }
 
-fn schedule_text(it: &Schedule) -> String {
-    let layers = it.layers.iter().map(|layer| layer.name.as_str());
-    let people = it.final_shifts.iter().map(|shift| shift.user.name.as_str());
-    format!("{} {}", it.name, layers.chain(people).collect::<Vec<_>>().join(" "))
+fn schedule_text(schedule: &Schedule) -> String {
+    let layers = schedule.layers.iter().map(|layer| layer.name.as_str());
+    let people = schedule.final_shifts.iter().map(|shift| shift.user.name.as_str());
+    format!("{} {}", schedule.name, layers.chain(people).collect::<Vec<_>>().join(" "))
 }
 
-/// A policy, with a row for each target of each level.
-fn push_policy_rows<'a>(model: &'a Model, it: &'a Policy, rows: &mut Vec<Row<'a>>) {
-    let levels = super::by_policy(model).into_iter().find(|(name, _)| *name == it.name);
-    let says = match levels {
+/// Adds a policy's heading, followed by a row for each target of each level.
+fn push_policy_rows<'a>(model: &'a Model, policy: &'a Policy, rows: &mut Vec<Row<'a>>) {
+    let levels = super::by_policy(model).into_iter().find(|(name, _)| *name == policy.name);
+    let summary = match levels {
         Some((_, levels)) => super::format_levels(model, &levels),
         None => "nobody is on call".to_owned(),
     };
-    let id = format!("policy {}", it.id);
-    rows.push(Row::new(&id, RowContent::Heading { name: it.name.clone(), summary: says }));
-    for (n, targets) in it.levels.iter().enumerate() {
+    let id = format!("policy {}", policy.id);
+    rows.push(Row::new(&id, RowContent::Heading { name: policy.name.clone(), summary }));
+    for (n, targets) in policy.levels.iter().enumerate() {
         for (m, target) in targets.iter().enumerate() {
             let label = format!("{} {}", n + 1, target.who.name);
-            let (schedule, what) = match (target.is_schedule, model.oncall_data.schedule(&target.who.id)) {
+            let (schedule, content) = match (target.is_schedule, model.oncall_data.schedule(&target.who.id)) {
                 (false, _) => (None, RowContent::Always { label, user: &target.who }),
-                (true, Some(it)) => {
-                    (Some(it.id.clone()), RowContent::Bars { label, track: final_track(model, it) })
+                (true, Some(loaded)) => {
+                    (Some(loaded.id.clone()), RowContent::Bars { label, track: final_track(model, loaded) })
                 }
                 (true, None) => (None, RowContent::Unknown { label, reason: "shifts not loaded".to_owned() }),
             };
-            rows.push(Row { id: format!("{id} {n} {m}"), schedule, content: what });
+            rows.push(Row { id: format!("{id} {n} {m}"), schedule, content });
         }
     }
 }
@@ -146,30 +151,36 @@ fn track<'a>(model: &Model, shifts: &'a [Shift], overrides: &'a [Shift]) -> Trac
     Track { shifts, overrides, gaps_since: None, known }
 }
 
-/// The final schedule, in which somebody must be on call.
-fn final_track<'a>(model: &Model, it: &'a Schedule) -> Track<'a> {
-    // A schedule whose first layer is still to begin exists already.
-    let since = it.since.map_or(Timestamp::MIN, |since| since.min(model.now));
-    Track { gaps_since: Some(since), ..track(model, &it.final_shifts, &it.overrides) }
+/// Returns the track for the final schedule, where any time with no one on call is a gap.
+fn final_track<'a>(model: &Model, schedule: &'a Schedule) -> Track<'a> {
+    // If the first layer starts in the future, the time until then still counts as a gap.
+    let since = schedule.since.map_or(Timestamp::MIN, |since| since.min(model.now));
+    Track { gaps_since: Some(since), ..track(model, &schedule.final_shifts, &schedule.overrides) }
 }
 
-/// A schedule: its overrides, its layers from the highest to the lowest, and the final schedule.
-fn push_schedule_rows<'a>(model: &Model, it: &'a Schedule, rows: &mut Vec<Row<'a>>) {
-    let id = format!("schedule {}", it.id);
-    let mut push = |id: String, what| rows.push(Row { id, schedule: Some(it.id.clone()), content: what });
-    push(id.clone(), RowContent::Heading { name: it.name.clone(), summary: oncall_summary(model, it) });
+/// Adds a schedule's rows: its heading, its overrides, its layers from highest to lowest, and the final schedule.
+fn push_schedule_rows<'a>(model: &Model, schedule: &'a Schedule, rows: &mut Vec<Row<'a>>) {
+    let id = format!("schedule {}", schedule.id);
+    let mut push = |id: String, content| rows.push(Row { id, schedule: Some(schedule.id.clone()), content });
+    push(
+        id.clone(),
+        RowContent::Heading { name: schedule.name.clone(), summary: oncall_summary(model, schedule) },
+    );
     let bars = |label: &str, track| RowContent::Bars { label: label.to_owned(), track };
-    if !it.overrides.is_empty() {
-        push(format!("{id} overrides"), bars("overrides", track(model, &it.overrides, &it.overrides)));
+    if !schedule.overrides.is_empty() {
+        push(
+            format!("{id} overrides"),
+            bars("overrides", track(model, &schedule.overrides, &schedule.overrides)),
+        );
     }
-    for (n, layer) in it.layers.iter().enumerate() {
+    for (n, layer) in schedule.layers.iter().enumerate() {
         push(format!("{id} {n}"), bars(&layer.name, track(model, &layer.shifts, &[])));
     }
-    push(format!("{id} final"), bars("final", final_track(model, it)));
+    push(format!("{id} final"), bars("final", final_track(model, schedule)));
 }
 
-/// `ann until 08:00, then bob`
-pub(super) fn oncall_summary(model: &Model, it: &Schedule) -> String {
+/// Describes who is on call and who is next, such as `ann until 08:00, then bob`.
+pub(super) fn oncall_summary(model: &Model, schedule: &Schedule) -> String {
     let known = model
         .oncall_data
         .loaded
@@ -177,11 +188,11 @@ pub(super) fn oncall_summary(model: &Model, it: &Schedule) -> String {
     if !known {
         return String::new();
     }
-    let next = |at: Timestamp| it.after(at).map(|next| (next.start, &next.user.name));
-    match it.at(model.now) {
+    let next = |at: Timestamp| schedule.after(at).map(|next| (next.start, &next.user.name));
+    match schedule.at(model.now) {
         Some(shift) => {
-            let ends = model.oncall_data.loaded.is_some_and(|(window, _)| shift.end < window.until);
-            if !ends {
+            let ends_in_window = model.oncall_data.loaded.is_some_and(|(window, _)| shift.end < window.until);
+            if !ends_in_window {
                 return shift.user.name.clone();
             }
             let then = match next(shift.end) {
@@ -198,9 +209,9 @@ pub(super) fn oncall_summary(model: &Model, it: &Schedule) -> String {
     }
 }
 
-/// Width of the labels.
-fn label_width(wide: u16) -> u16 {
-    match wide {
+/// Returns the width of the label column for the given total width.
+fn label_width(total_width: u16) -> u16 {
+    match total_width {
         0..58 => 11,
         58..100 => 18,
         _ => 26,
@@ -208,9 +219,9 @@ fn label_width(wide: u16) -> u16 {
 }
 
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
-    let wide = u16::try_from(rows::width(layout)).unwrap_or(0);
-    let label = label_width(wide).min(wide);
-    let chart = bars::chart(model, wide.saturating_sub(label + 1));
+    let total_width = u16::try_from(rows::width(layout)).unwrap_or(0);
+    let label = label_width(total_width).min(total_width);
+    let chart = bars::chart(model, total_width.saturating_sub(label + 1));
     heading(model, frame, layout, label, &chart);
     let all = all(model);
     let empty = match &model.oncall_data.response {
@@ -225,7 +236,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     });
 }
 
-/// The length of the range and the age of the data, then the axis.
+/// Draws the heading row: the zoom level and the age of the data, followed by the axis.
 fn heading(model: &Model, frame: &mut Frame<'_>, layout: &Layout, label: u16, chart: &Chart<'_>) {
     let theme = &model.settings.theme;
     let area = Rect { height: 1.min(layout.body.height), ..layout.body };
@@ -235,7 +246,7 @@ fn heading(model: &Model, frame: &mut Frame<'_>, layout: &Layout, label: u16, ch
     let room = usize::from(label + rows::MARK_WIDTH);
     let short = freshness(model);
     let long = format!("{} view, {short}", model.oncall_data.zoom.adjective());
-    // The status line also names the range.
+    // The zoom level can be dropped if space is tight, because the status line also shows it.
     let text = [&long, &short].into_iter().find(|text| text.len() <= room);
     let text = text.map_or(short.trim_start_matches("updated "), String::as_str);
     put(frame.buffer_mut(), area, 0, &Line::from(Span::styled(fit(text, room), theme.faint)));
@@ -244,7 +255,7 @@ fn heading(model: &Model, frame: &mut Frame<'_>, layout: &Layout, label: u16, ch
     bars::axis(model, chart, frame.buffer_mut(), axis);
 }
 
-/// The age of the data, or that they are being loaded.
+/// Describes the age of the data, or returns `...` while it is loading.
 fn freshness(model: &Model) -> String {
     let roster = &model.oncall_data;
     match (&roster.failed, roster.loaded) {
@@ -279,11 +290,11 @@ fn draw_row(model: &Model, buffer: &mut Buffer, area: Rect, row: &Row<'_>, label
     };
     match &row.content {
         RowContent::Heading { name, summary: says } => {
-            let bad = says.contains("NOBODY") || says.as_str() == "nobody is on call";
+            let is_uncovered = says.contains("NOBODY") || says.as_str() == "nobody is on call";
             let name = cut(name, usize::from(area.width / 2));
             let line = Line::from(vec![
                 Span::styled(format!("{name}  "), theme.title),
-                Span::styled(says.clone(), if bad { theme.bad } else { theme.plain }),
+                Span::styled(says.clone(), if is_uncovered { theme.bad } else { theme.plain }),
             ]);
             buffer.set_line(area.x, area.y, &line, area.width);
         }

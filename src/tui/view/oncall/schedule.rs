@@ -1,4 +1,4 @@
-//! Details of a schedule: who is on call and who is next, gaps, overrides, coming shifts.
+//! The details of a schedule: who is on call and who is next, gaps, overrides and upcoming shifts.
 
 use pd_base::time::Timestamp;
 use ratatui::Frame;
@@ -21,7 +21,8 @@ const SHIFTS_MAX: usize = 300;
 
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     let open = model.oncall_data.open.as_deref();
-    let name = open.and_then(|id| model.oncall_data.schedule(id)).map_or("", |it| it.name.as_str());
+    let name =
+        open.and_then(|id| model.oncall_data.schedule(id)).map_or("", |schedule| schedule.name.as_str());
     let area = ratatui::layout::Rect { height: 1.min(layout.body.height), ..layout.body };
     let line = Line::from(vec![
         Span::raw("  "),
@@ -40,37 +41,49 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
 pub(super) fn lines(model: &Model) -> Vec<Line<'static>> {
     let theme = &model.settings.theme;
     let known = model.oncall_data.open.as_deref().and_then(|id| model.oncall_data.schedule(id));
-    let (Some(it), Some((window, _))) = (known, model.oncall_data.loaded) else {
+    let (Some(schedule), Some((window, _))) = (known, model.oncall_data.loaded) else {
         return vec![Line::from(Span::styled("no longer available", theme.faint))];
     };
     let title = |text: String| Line::from(Span::styled(text, theme.title));
     let field = |name: &str, text: String| {
         Line::from(vec![Span::styled(format!("{name:<9}"), theme.faint), Span::styled(text, theme.plain)])
     };
-    let used = if it.policies.is_empty() { "none (nobody is paged)".to_owned() } else { names(&it.policies) };
+    let used_by = if schedule.policies.is_empty() {
+        "none (nobody is paged)".to_owned()
+    } else {
+        names(&schedule.policies)
+    };
     let mut lines = vec![
-        field("now", oncall_summary(model, it)),
-        field("used by", used),
-        field("zone", format!("{}; shown in your time zone", it.zone)),
+        field("now", oncall_summary(model, schedule)),
+        field("used by", used_by),
+        field("zone", format!("{}; shown in your time zone", schedule.zone)),
     ];
     let from = model.now.max(window.from);
-    gaps(model, it, from, window.until, &mut lines);
-    let coming = |shifts: &[Shift]| -> Vec<Shift> {
-        let seen = shifts.iter().filter(|shift| shift.end > from && shift.start < window.until);
-        seen.take(SHIFTS_MAX).cloned().collect()
+    gaps(model, schedule, from, window.until, &mut lines);
+    let upcoming = |shifts: &[Shift]| -> Vec<Shift> {
+        let visible = shifts.iter().filter(|shift| shift.end > from && shift.start < window.until);
+        visible.take(SHIFTS_MAX).cloned().collect()
     };
-    for (name, shifts) in [("overrides", coming(&it.overrides)), ("shifts", coming(&it.final_shifts))] {
+    for (name, shifts) in
+        [("overrides", upcoming(&schedule.overrides)), ("shifts", upcoming(&schedule.final_shifts))]
+    {
         if !shifts.is_empty() {
             lines.push(title(format!("{name} until {}", local_time(model, window.until))));
-            lines.extend(shifts.iter().map(|shift| line(model, it, shift, window.until)));
+            lines.extend(shifts.iter().map(|shift| line(model, schedule, shift, window.until)));
         }
     }
     lines
 }
 
-/// Times without anybody on call.
-fn gaps(model: &Model, it: &Schedule, from: Timestamp, until: Timestamp, lines: &mut Vec<Line<'static>>) {
-    let gaps = it.gaps(from, until);
+/// Adds a line for each period with no one on call.
+fn gaps(
+    model: &Model,
+    schedule: &Schedule,
+    from: Timestamp,
+    until: Timestamp,
+    lines: &mut Vec<Line<'static>>,
+) {
+    let gaps = schedule.gaps(from, until);
     let style = model.settings.theme.bad.add_modifier(Modifier::REVERSED);
     for (start, end) in gaps.iter().take(GAPS_MAX) {
         let end_text = if *end >= until { "?".to_owned() } else { local_time(model, *end) };
@@ -84,34 +97,34 @@ fn gaps(model: &Model, it: &Schedule, from: Timestamp, until: Timestamp, lines: 
     }
 }
 
-/// `Mon 5 Jan 08:00 to 16:00  8h  ann`
-fn line(model: &Model, it: &Schedule, shift: &Shift, known_until: Timestamp) -> Line<'static> {
+/// Renders a shift, such as `Mon 5 Jan 08:00 to 16:00  8h  ann`.
+fn line(model: &Model, schedule: &Schedule, shift: &Shift, known_until: Timestamp) -> Line<'static> {
     let theme = &model.settings.theme;
-    let now = shift.start <= model.now && model.now < shift.end;
-    let ends = shift.end < known_until;
-    let end = if ends { local_time(model, shift.end) } else { "?".to_owned() };
+    let is_current = shift.start <= model.now && model.now < shift.end;
+    let is_end_known = shift.end < known_until;
+    let end = if is_end_known { local_time(model, shift.end) } else { "?".to_owned() };
     let start = local_time(model, shift.start);
-    let mine = model.data.me() == Some(shift.user.id.as_str());
-    let instead = it
+    let is_mine = model.data.me() == Some(shift.user.id.as_str());
+    let is_override = schedule
         .overrides
         .iter()
         .any(|other| other.user.id == shift.user.id && other.start < shift.end && shift.start < other.end);
     let mut notes = Vec::new();
-    if now {
+    if is_current {
         notes.push("now");
     }
-    if mine {
+    if is_mine {
         notes.push("you");
     }
-    if instead {
+    if is_override {
         notes.push("override");
     }
     let notes = if notes.is_empty() { String::new() } else { format!("  ({})", notes.join(", ")) };
-    let long = if ends { full_span(shift.end.since(shift.start)) } else { String::new() };
+    let duration = if is_end_known { full_span(shift.end.since(shift.start)) } else { String::new() };
     Line::from(vec![
         Span::styled(format!("  {start:<16} to {end:<16}  "), theme.faint),
-        Span::styled(format!("{long:<10}"), theme.faint),
-        Span::styled(shift.user.name.clone(), if now || mine { theme.key } else { theme.plain }),
+        Span::styled(format!("{duration:<10}"), theme.faint),
+        Span::styled(shift.user.name.clone(), if is_current || is_mine { theme.key } else { theme.plain }),
         Span::styled(notes, theme.faint),
     ])
 }

@@ -1,4 +1,5 @@
-//! Tests of all screens except the incidents: drawn at three sizes, and used by keys.
+//! Tests for every screen except the incident list. They render each screen at three sizes and drive it with key
+//! presses.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -29,7 +30,7 @@ fn at(text: &str) -> Timestamp {
 }
 
 #[test]
-fn an_unreached_incident_has_a_banner_on_every_screen_until_someone_is_reached() {
+fn unreached_banner_shows_until_someone_is_reached() {
     let mut model = model(Screen::Nodes);
     for unreached in [true, false] {
         let incident =
@@ -42,7 +43,7 @@ fn an_unreached_incident_has_a_banner_on_every_screen_until_someone_is_reached()
     }
 }
 
-/// Connected as ann, without any data.
+/// Returns a model that is connected as ann and has no data.
 fn model(screen: Screen) -> Model {
     let mut model = Model::new(Settings::default(), at(NOW));
     let user = Some(json!({"id": "UANN", "summary": "ann"}));
@@ -55,13 +56,13 @@ fn model(screen: Screen) -> Model {
 
 fn apply_change(model: &mut Model, change: Change) -> Vec<Command> {
     let mut commands = update(model, Message::Change(change));
-    // As before each frame.
+    // The event loop sends a tick before each frame.
     let now = model.now;
     commands.extend(update(model, Message::Tick(now)));
     commands
 }
 
-/// Presses keys: letters, and names in `<…>`.
+/// Presses a sequence of keys, written as plain characters or as key names in `<…>`.
 fn press(model: &mut Model, keys: &str) -> Vec<Command> {
     script(keys).into_iter().flat_map(|key| update(model, Message::Key(key))).collect()
 }
@@ -103,7 +104,7 @@ fn incident(number: u64, service: &str, status: &str, created_at: &str) -> Chang
 #[test]
 fn every_screen_is_drawn_at_every_size_in_every_theme() {
     for &screen in Screen::ALL {
-        for (name, icons, link) in
+        for (name, icons, is_online) in
             ThemeName::ALL.iter().flat_map(|name| [(*name, true, true), (*name, false, false)])
         {
             let mut model = model(screen);
@@ -114,7 +115,7 @@ fn every_screen_is_drawn_at_every_size_in_every_theme() {
             nodes::fill(&mut model);
             model.settings.theme = Theme::of(name);
             model.settings.icons = icons;
-            if !link {
+            if !is_online {
                 let retry_at = model.now;
                 model.connection =
                     ConnectionState::Offline { since: model.now, retry_at, reason: "gone".to_owned() };
@@ -122,10 +123,10 @@ fn every_screen_is_drawn_at_every_size_in_every_theme() {
             for width in [1, 5, 19, 20, 21, 39, 40, 41, 59, 60, 80, 100, 119, 120, 160, 250] {
                 for height in [1, 4, 5, 6, 8, 12, 15, 24, 50] {
                     let buffer = buffer(&mut model, width, height);
-                    // Without symbols, only names and the mark of shortened text are not ASCII.
+                    // With icons off, the only non-ASCII characters come from names and truncation marks.
                     let text: String = buffer.content.iter().map(|cell| cell.symbol()).collect();
-                    let extra = |c: char| c.is_ascii() || "漢字仮名…·–\u{fffd}".contains(c);
-                    assert!(icons || text.chars().all(extra), "{screen:?} {width}x{height}: {text}");
+                    let is_allowed = |c: char| c.is_ascii() || "漢字仮名…·–\u{fffd}".contains(c);
+                    assert!(icons || text.chars().all(is_allowed), "{screen:?} {width}x{height}: {text}");
                     assert!(!text.contains('\u{1b}'));
                 }
             }
@@ -134,7 +135,7 @@ fn every_screen_is_drawn_at_every_size_in_every_theme() {
 }
 
 #[test]
-fn themes_change_no_character() {
+fn themes_do_not_change_text() {
     for &screen in Screen::ALL {
         let mut model = model(screen);
         oncall::fill(&mut model);
@@ -146,6 +147,6 @@ fn themes_change_no_character() {
             body(&mut model, 80, 24)
         });
         let first = drawn.next();
-        assert!(drawn.all(|it| Some(it) == first), "{screen:?}");
+        assert!(drawn.all(|text| Some(text) == first), "{screen:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! Processes, stores and jobs, with problems first.
+//! Tests for the nodes screen, which lists problems first, then processes, stores and jobs.
 
 use serde_json::json;
 
@@ -21,7 +21,7 @@ fn process(name: &str, ready: bool, stages: &[Value]) -> Value {
     })
 }
 
-/// A single process without problems.
+/// Returns the status of a single healthy process.
 fn single_node() -> Value {
     let mut status =
         process("one", true, &[stage("incidents", 1234, &json!({})), stage("notify", 99, &json!({}))]);
@@ -32,9 +32,9 @@ fn single_node() -> Value {
     status
 }
 
-/// Three processes with several problems.
+/// Returns the status of a three-process cluster with several problems.
 fn cluster() -> Value {
-    let works = |what: &str, age: f64| json!({"works_on": [what], "oldest_undone_seconds": age, "replica_age_seconds": 0.4});
+    let working_on = |task: &str, age: f64| json!({"works_on": [task], "oldest_undone_seconds": age, "replica_age_seconds": 0.4});
     let mut status = single_node();
     let mut silent = process("three", true, &[]);
     silent["told_at"] = json!("2026-01-05T03:00:00Z");
@@ -48,8 +48,8 @@ fn cluster() -> Value {
         "one",
         true,
         &[
-            stage("incidents", 1234, &works("consuming", 0.0)),
-            stage("notify", 99, &works("sending email", 95.0)),
+            stage("incidents", 1234, &working_on("consuming", 0.0)),
+            stage("notify", 99, &working_on("sending email", 95.0)),
         ],
     );
     status["stages"] = one["stages"].clone();
@@ -82,7 +82,7 @@ pub(super) fn fill(model: &mut Model) {
 }
 
 #[test]
-fn what_is_wrong_is_first() {
+fn problems_are_listed_first() {
     let mut model = model(Screen::Nodes);
     fill(&mut model);
     insta::assert_snapshot!("what_is_wrong_is_first_40x12", body(&mut model, 40, 12));
@@ -91,14 +91,14 @@ fn what_is_wrong_is_first() {
 }
 
 #[test]
-fn one_that_is_well_says_so() {
+fn healthy_single_node_reports_no_problems() {
     let mut model = model(Screen::Nodes);
     apply_change(&mut model, event("status", &json!({"status": single_node()})));
     insta::assert_snapshot!("one_that_is_well_says_so_80x24", body(&mut model, 80, 24));
 }
 
 #[test]
-fn before_the_server_told_it_is_not_known() {
+fn shows_placeholder_until_status_arrives() {
     insta::assert_snapshot!(
         "before_the_server_told_it_is_not_known_40x12",
         body(&mut model(Screen::Nodes), 40, 12)
@@ -106,7 +106,7 @@ fn before_the_server_told_it_is_not_known() {
 }
 
 #[test]
-fn the_cursor_stays_on_its_row_while_problems_come() {
+fn cursor_stays_on_its_row_when_problems_appear() {
     let mut model = model(Screen::Nodes);
     apply_change(&mut model, event("status", &json!({"status": single_node()})));
     press(&mut model, "jjj");
@@ -116,7 +116,7 @@ fn the_cursor_stays_on_its_row_while_problems_come() {
 }
 
 #[test]
-fn it_scrolls_and_it_is_filtered() {
+fn list_can_be_scrolled_and_filtered() {
     let mut model = model(Screen::Nodes);
     fill(&mut model);
     body(&mut model, 40, 12);

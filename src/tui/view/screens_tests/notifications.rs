@@ -1,10 +1,10 @@
-//! Notifications and their results.
+//! Tests for the notifications screen, which lists notifications and their outcomes.
 
 use serde_json::json;
 
 use super::*;
 
-/// A timeline entry.
+/// Builds the change that adds a timeline entry.
 fn line(n: u64, seconds: u64, kind: &str, number: u64, rest: &Value) -> Change {
     let mut entry = json!({
         "id": format!("R{n}"), "type": format!("{kind}_log_entry"),
@@ -41,7 +41,7 @@ pub(super) fn fill(model: &mut Model) {
 }
 
 #[test]
-fn what_went_wrong_stands_out() {
+fn failed_notifications_are_highlighted() {
     let mut model = model(Screen::Notifications);
     fill(&mut model);
     insta::assert_snapshot!("what_went_wrong_stands_out_40x12", body(&mut model, 40, 12));
@@ -51,7 +51,7 @@ fn what_went_wrong_stands_out() {
 }
 
 #[test]
-fn nothing_sent_says_since_when() {
+fn empty_list_shows_when_tracking_started() {
     insta::assert_snapshot!(
         "nothing_sent_says_since_when_40x12",
         body(&mut model(Screen::Notifications), 40, 12)
@@ -59,7 +59,7 @@ fn nothing_sent_says_since_when() {
 }
 
 #[test]
-fn an_outcome_replaces_the_line() {
+fn new_outcome_replaces_existing_row() {
     let mut model = model(Screen::Notifications);
     fill(&mut model);
     apply_change(&mut model, line(3, 3, "notify", 7, &sent("push_notification", "success", "", "ann")));
@@ -68,7 +68,7 @@ fn an_outcome_replaces_the_line() {
 }
 
 #[test]
-fn frozen_it_counts_what_comes_and_shows_it_later() {
+fn frozen_list_counts_new_rows_until_unfrozen() {
     let mut model = model(Screen::Notifications);
     fill(&mut model);
     press(&mut model, "f");
@@ -84,7 +84,7 @@ fn frozen_it_counts_what_comes_and_shows_it_later() {
 }
 
 #[test]
-fn the_cursor_follows_the_newest_until_it_is_moved() {
+fn cursor_follows_newest_row_until_moved() {
     let mut model = model(Screen::Notifications);
     fill(&mut model);
     let new = |n| line(n, 30, "notify", 7, &sent("email", "success", "", "carol"));
@@ -100,7 +100,7 @@ fn the_cursor_follows_the_newest_until_it_is_moved() {
 }
 
 #[test]
-fn enter_goes_to_the_incident() {
+fn enter_jumps_to_the_incident() {
     let mut model = model(Screen::Notifications);
     fill(&mut model);
     press(&mut model, "<enter>");
@@ -111,7 +111,7 @@ fn enter_goes_to_the_incident() {
     }
     press(&mut model, "<enter>");
     assert_eq!((model.screen, model.list.cursor), (Screen::Incidents, Some(9)));
-    // An incident that the list does not contain: its details are shown.
+    // If the incident is not in the list, its details open instead.
     apply_change(&mut model, incident(9, "DB", "resolved", NOW));
     let commands = press(&mut model, "4<enter>");
     assert_eq!(model.detail.as_ref().map(|detail| detail.number), Some(9));
@@ -119,7 +119,7 @@ fn enter_goes_to_the_incident() {
 }
 
 #[test]
-fn the_filter_is_of_messages() {
+fn filter_matches_notifications() {
     let mut model = model(Screen::Notifications);
     fill(&mut model);
     for (filter, rows) in [("bob", 2), ("failed", 1), ("!sent", 3), ("#9", 1), ("email", 1)] {

@@ -1,4 +1,4 @@
-//! The on-call chart, and the details of a schedule.
+//! Tests for the on-call chart and the schedule details.
 
 use jiff::tz::TimeZone;
 use serde_json::json;
@@ -15,7 +15,7 @@ fn schedule(
     name: &str,
     overrides: &[Value],
     layers: &[(&str, Vec<Value>)],
-    last: &[Value],
+    final_entries: &[Value],
 ) -> Schedule {
     let layers: Vec<_> = layers
         .iter()
@@ -25,13 +25,14 @@ fn schedule(
         "id": id, "name": name, "time_zone": "Europe/Berlin",
         "overrides_subschedule": {"rendered_schedule_entries": overrides},
         "schedule_layers": layers,
-        "final_schedule": {"rendered_schedule_entries": last},
+        "final_schedule": {"rendered_schedule_entries": final_entries},
         "escalation_policies": [reference("P1", "default")],
     })))
 }
 
 fn response() -> OnCallResponse {
-    let (ann, bob) = ("2026-01-04T20:00:00Z", "2026-01-05T08:00:00Z");
+    let ann = "2026-01-04T20:00:00Z";
+    let bob = "2026-01-05T08:00:00Z";
     let primary = schedule(
         "S1",
         "primary",
@@ -51,7 +52,7 @@ fn response() -> OnCallResponse {
             entry("2026-01-05T20:00:00Z", "2026-01-06T08:00:00Z", "bob"),
         ],
     );
-    // For a minute nobody is on call.
+    // This schedule has a one-minute gap.
     let second = schedule(
         "S2",
         "secondary, of a long name that is cut",
@@ -95,7 +96,7 @@ pub(super) fn fill(model: &mut Model) {
     update(model, Message::OnCallData { window, result: Ok(response()) });
 }
 
-/// The requested range; `None`: nothing was requested.
+/// Returns the time range that the commands request, or `None` if they request no on-call data.
 fn requested_range(commands: &[Command]) -> Option<TimeRange> {
     commands.iter().find_map(|command| match command {
         Command::LoadOnCallData { window, .. } => Some(*window),
@@ -104,7 +105,7 @@ fn requested_range(commands: &[Command]) -> Option<TimeRange> {
 }
 
 #[test]
-fn a_night_is_a_chart() {
+fn chart_renders_overnight_shifts() {
     let mut model = model(Screen::Oncall);
     fill(&mut model);
     insta::assert_snapshot!("a_night_is_a_chart_40x12", body(&mut model, 40, 12));
@@ -116,11 +117,11 @@ fn a_night_is_a_chart() {
 }
 
 #[test]
-fn before_there_was_a_schedule_nobody_was_missing() {
+fn past_time_before_schedule_start_is_not_a_gap() {
     let mut model = model(Screen::Oncall);
     let window = TimeRange { from: at("2026-01-01T00:00:00Z"), until: at("2026-01-20T00:00:00Z") };
-    // It is 03:12.
-    for (start, missing) in [("2026-01-05T02:00:00Z", false), ("2026-01-05T09:00:00Z", true)] {
+    // The current time is 03:12.
+    for (start, has_gap) in [("2026-01-05T02:00:00Z", false), ("2026-01-05T09:00:00Z", true)] {
         let shifts = json!([entry(start, "2026-02-01T00:00:00Z", "ann")]);
         let value = json!({
             "id": "S1", "name": "primary", "time_zone": "UTC",
@@ -130,13 +131,13 @@ fn before_there_was_a_schedule_nobody_was_missing() {
         let schedules = vec![ScheduleResult::Loaded(Schedule::read(&wire(&value)))];
         let result = Ok(OnCallResponse { schedules, policies: Vec::new(), more: false });
         update(&mut model, Message::OnCallData { window, result });
-        let seen = body(&mut model, 120, 24);
-        assert_eq!(seen.contains("nobody!"), missing, "{start}\n{seen}");
+        let text = body(&mut model, 120, 24);
+        assert_eq!(text.contains("nobody!"), has_gap, "{start}\n{text}");
     }
 }
 
 #[test]
-fn longer_and_shorter_times_are_shown() {
+fn chart_zooms_out_and_in() {
     let mut model = model(Screen::Oncall);
     fill(&mut model);
     press(&mut model, "--");
@@ -147,7 +148,7 @@ fn longer_and_shorter_times_are_shown() {
 }
 
 #[test]
-fn scrolled_it_shows_later_and_comes_back() {
+fn chart_scrolls_forward_and_esc_returns_to_now() {
     let mut model = model(Screen::Oncall);
     fill(&mut model);
     let now = body(&mut model, 80, 24);
@@ -161,7 +162,7 @@ fn scrolled_it_shows_later_and_comes_back() {
 }
 
 #[test]
-fn a_schedule_is_shown_whole() {
+fn enter_opens_schedule_details() {
     let mut model = model(Screen::Oncall);
     fill(&mut model);
     press(&mut model, "<enter>");
@@ -175,7 +176,7 @@ fn a_schedule_is_shown_whole() {
 }
 
 #[test]
-fn gaps_are_in_reverse_and_overrides_are_marked() {
+fn gaps_use_reverse_video_and_overrides_are_marked() {
     let mut model = model(Screen::Oncall);
     fill(&mut model);
     model.settings.theme = Theme::of(ThemeName::Mono);
@@ -189,12 +190,12 @@ fn gaps_are_in_reverse_and_overrides_are_marked() {
 }
 
 #[test]
-fn shifts_are_asked_for_when_they_are_looked_at_and_when_they_change() {
+fn shifts_are_requested_when_viewed_or_changed() {
     let mut model = model(Screen::Incidents);
     assert_eq!(requested_range(&oncalls(&mut model)), None, "nobody looks");
     let window = requested_range(&press(&mut model, "2")).unwrap();
     assert_eq!((window.from, window.until), (at("2026-01-03T23:00:00Z"), at("2026-01-06T23:00:00Z")));
-    // One request at a time.
+    // Only one request is in flight at a time.
     assert_eq!(requested_range(&oncalls(&mut model)), None);
     let commands = update(&mut model, Message::OnCallData { window, result: Ok(response()) });
     assert!(requested_range(&commands).is_some(), "it changed meanwhile");
@@ -205,18 +206,18 @@ fn shifts_are_asked_for_when_they_are_looked_at_and_when_they_change() {
 }
 
 #[test]
-fn a_failure_is_said_and_asked_again_later() {
+fn failed_request_is_reported_and_retried() {
     let mut model = model(Screen::Oncall);
     let window = requested_range(&oncalls(&mut model)).unwrap();
-    let again_in = std::time::Duration::from_secs(5);
-    let failed = Message::OnCallData { window, result: Err(("the server is down".to_owned(), again_in)) };
+    let retry_delay = std::time::Duration::from_secs(5);
+    let failed = Message::OnCallData { window, result: Err(("the server is down".to_owned(), retry_delay)) };
     assert_eq!(requested_range(&update(&mut model, failed.clone())), None);
     insta::assert_snapshot!("a_failure_is_said_and_asked_again_later_80x12", body(&mut model, 80, 12));
     let now = model.now;
-    assert_eq!(requested_range(&update(&mut model, Message::Tick(now.plus(again_in / 2)))), None);
-    let commands = update(&mut model, Message::Tick(now.plus(again_in)));
+    assert_eq!(requested_range(&update(&mut model, Message::Tick(now.plus(retry_delay / 2)))), None);
+    let commands = update(&mut model, Message::Tick(now.plus(retry_delay)));
     assert_eq!(commands, [Command::LoadOnCallData { window, tries: 1 }]);
-    // Older data stay, and their age is shown.
+    // After a failure, the previously loaded data stays on screen, marked with its age.
     update(&mut model, Message::OnCallData { window, result: Ok(response()) });
     oncalls(&mut model);
     update(&mut model, failed);
@@ -228,7 +229,7 @@ fn a_failure_is_said_and_asked_again_later() {
 }
 
 #[test]
-fn offline_nothing_is_asked() {
+fn no_requests_are_sent_while_offline() {
     let mut model = model(Screen::Oncall);
     let retry_at = model.now;
     model.connection = ConnectionState::Offline { since: model.now, retry_at, reason: "gone".to_owned() };
@@ -238,16 +239,16 @@ fn offline_nothing_is_asked() {
 }
 
 #[test]
-fn no_schedules_say_what_to_do() {
+fn empty_chart_shows_setup_hint() {
     let mut model = model(Screen::Oncall);
     let window = TimeRange { from: at("2026-01-01T00:00:00Z"), until: at("2026-01-20T00:00:00Z") };
-    let nothing = OnCallResponse { schedules: Vec::new(), policies: Vec::new(), more: false };
-    update(&mut model, Message::OnCallData { window, result: Ok(nothing) });
+    let empty = OnCallResponse { schedules: Vec::new(), policies: Vec::new(), more: false };
+    update(&mut model, Message::OnCallData { window, result: Ok(empty) });
     insta::assert_snapshot!("no_schedules_say_what_to_do_40x12", body(&mut model, 40, 12));
 }
 
 #[test]
-fn days_of_23_and_of_25_hours_are_marked_at_midnight() {
+fn axis_labels_days_across_dst_changes() {
     for (now, night) in [("2026-03-28T22:00:00Z", "Sun 29"), ("2026-10-24T22:00:00Z", "Sun 25")] {
         let mut model = model(Screen::Oncall);
         model.settings.zone = TimeZone::get("Europe/Berlin").unwrap();
@@ -259,7 +260,7 @@ fn days_of_23_and_of_25_hours_are_marked_at_midnight() {
 }
 
 #[test]
-fn the_filter_is_of_policies_and_schedules() {
+fn filter_matches_policies_and_schedules() {
     let mut model = model(Screen::Oncall);
     fill(&mut model);
     press(&mut model, "/secondary, of<enter>");

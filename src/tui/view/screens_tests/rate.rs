@@ -1,4 +1,4 @@
-//! Events per minute.
+//! Tests for the chart of events per minute.
 
 use serde_json::json;
 
@@ -10,7 +10,7 @@ pub(super) fn fill(model: &mut Model) {
 }
 
 #[test]
-fn an_hour_is_a_chart() {
+fn chart_renders_the_last_hour() {
     let mut model = model(Screen::Rate);
     fill(&mut model);
     super::services::fill(&mut model);
@@ -22,7 +22,7 @@ fn an_hour_is_a_chart() {
 }
 
 #[test]
-fn before_the_server_told_it_is_not_known() {
+fn shows_placeholder_until_traffic_data_arrives() {
     insta::assert_snapshot!(
         "before_the_server_told_it_is_not_known_40x12",
         body(&mut model(Screen::Rate), 40, 12)
@@ -30,20 +30,20 @@ fn before_the_server_told_it_is_not_known() {
 }
 
 #[test]
-fn one_event_is_seen_beside_many_and_none_is_not() {
+fn single_event_stays_visible_next_to_a_spike() {
     let mut model = model(Screen::Rate);
     let mut events = vec![0; 60];
     (events[0], events[30], events[59]) = (u64::MAX / 100, 1, 0);
     apply_change(&mut model, event("traffic", &json!({"events": events})));
     let drawn = body(&mut model, 80, 24);
     assert_eq!(drawn.matches('▁').count(), 1, "{drawn}");
-    // The other bar is that of the incident.
+    // The second bar represents the incident.
     apply_change(&mut model, incident(1, "DB", "triggered", NOW));
     assert_eq!(body(&mut model, 80, 24).matches('▁').count(), 2);
 }
 
 #[test]
-fn a_line_of_it_is_for_the_header() {
+fn header_sparkline_shows_recent_traffic() {
     let mut model = model(Screen::Rate);
     assert_eq!(super::super::rate::sparkline(&model, 10), None);
     apply_change(

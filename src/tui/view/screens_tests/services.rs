@@ -1,4 +1,4 @@
-//! The services, with the worst first, and the way to their incidents.
+//! Tests for the services screen, including its sort order and navigation to a service's incidents.
 
 use serde_json::json;
 
@@ -37,7 +37,7 @@ pub(super) fn fill(model: &mut Model) {
 }
 
 #[test]
-fn the_worst_is_first() {
+fn services_are_sorted_worst_first() {
     let mut model = model(Screen::Services);
     fill(&mut model);
     insta::assert_snapshot!("the_worst_is_first_40x12", body(&mut model, 40, 12));
@@ -50,7 +50,7 @@ fn the_worst_is_first() {
 }
 
 #[test]
-fn no_services_say_what_to_do() {
+fn empty_list_shows_setup_hint() {
     insta::assert_snapshot!("no_services_say_what_to_do_40x12", body(&mut model(Screen::Services), 40, 12));
 }
 
@@ -60,7 +60,7 @@ fn enter_shows_the_incidents_of_this_service_only() {
     fill(&mut model);
     press(&mut model, "<enter>");
     assert_eq!(model.screen, Screen::Incidents);
-    // The name of the other service contains this one's.
+    // The other service must not match, even though its name contains this service's name.
     assert_eq!(model.list.rows, [2, 1, 3]);
     assert_eq!(model.list.filter.text(), "-l service=db, the large one");
     press(&mut model, "<esc>");
@@ -72,29 +72,29 @@ fn the_cursor_stays_on_its_service() {
     let mut model = model(Screen::Services);
     fill(&mut model);
     press(&mut model, "jj");
-    let here = |model: &Model| super::super::services::sorted(model)[model.services.at].id.clone();
-    assert_eq!(here(&model), "QUEUE");
-    // It becomes the worst and moves to the top, and the cursor with it.
+    let selected_id = |model: &Model| super::super::services::sorted(model)[model.services.at].id.clone();
+    assert_eq!(selected_id(&model), "QUEUE");
+    // The service becomes the worst and moves to the top. The cursor follows it.
     for number in 10..20 {
         apply_change(&mut model, incident(number, "QUEUE", "triggered", "2026-01-05T03:12:00Z"));
     }
-    model.data.services.iter_mut().for_each(|it| it.status = "critical".to_owned());
+    model.data.services.iter_mut().for_each(|service| service.status = "critical".to_owned());
     apply_change(&mut model, Change::Synced);
-    assert_eq!((here(&model).as_str(), model.services.at), ("QUEUE", 0));
+    assert_eq!((selected_id(&model).as_str(), model.services.at), ("QUEUE", 0));
 }
 
 #[test]
-fn what_is_open_is_counted_as_it_changes() {
+fn open_incident_counts_track_changes() {
     let mut model = model(Screen::Services);
     fill(&mut model);
     let counts = |model: &Model| {
-        let heat = model.data.service_counts.get("DB").cloned().unwrap_or_default();
-        (heat.triggered(), heat.acknowledged, heat.waiting_since())
+        let open = model.data.service_counts.get("DB").cloned().unwrap_or_default();
+        (open.triggered(), open.acknowledged, open.waiting_since())
     };
     assert_eq!(counts(&model), (2, 1, Some(at("2026-01-05T02:30:00Z"))));
     apply_change(&mut model, incident(1, "DB", "acknowledged", "2026-01-05T02:30:00Z"));
     assert_eq!(counts(&model), (1, 2, Some(at("2026-01-05T03:10:00Z"))));
-    // Moved to another service.
+    // The incident moves to another service.
     apply_change(&mut model, incident(2, "API", "triggered", "2026-01-05T03:10:00Z"));
     assert_eq!(counts(&model), (0, 2, None));
     for number in [1, 3] {
@@ -104,7 +104,7 @@ fn what_is_open_is_counted_as_it_changes() {
 }
 
 #[test]
-fn the_filter_is_of_services() {
+fn filter_matches_services() {
     let mut model = model(Screen::Services);
     fill(&mut model);
     press(&mut model, "/warn<enter>");
