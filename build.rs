@@ -1,13 +1,13 @@
-//! Asks the linker for a smaller binary, as far as this machine's linker and loader can do it.
+//! Enables linker options that shrink the binary, if this machine's linker and loader support them.
 //!
-//! The options are not in `.cargo/config.toml`, which `cargo install --git` does not read.
+//! The options are not in `.cargo/config.toml`, because `cargo install --git` does not read that file.
 
 use std::env;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::Command;
 
-/// One copy of identical functions, one of strings that end alike, and a packed table of relocations.
+/// Identical code folding, string tail merging, and packed relative relocations.
 const OPTIONS: [&str; 3] = ["-Wl,--icf=all", "-Wl,-O2", "-Wl,-z,pack-relative-relocs"];
 
 fn main() {
@@ -23,15 +23,17 @@ fn main() {
     }
 }
 
-/// A linker of one's own may aim at an older glibc than this machine's, whose loader does not know packed relocations.
+/// Whether the option is safe with the configured linker. A custom linker may target a glibc older than this
+/// machine's, and an old loader does not support packed relocations.
 fn is_portable(option: &str) -> bool {
     env::var_os("RUSTC_LINKER").is_none() || !option.ends_with("pack-relative-relocs")
 }
 
-/// Whether an empty program links with this option, and then runs.
+/// Whether an empty program links with this option and then runs, or `None` if the probe itself could not be run.
 fn works(option: &str) -> Option<bool> {
     let directory = PathBuf::from(env::var_os("OUT_DIR")?);
-    let (source, program) = (directory.join("probe.rs"), directory.join("probe"));
+    let source = directory.join("probe.rs");
+    let program = directory.join("probe");
     std::fs::write(&source, "fn main() {}").ok()?;
     let mut rustc = Command::new(env::var_os("RUSTC")?);
     rustc.arg(source).arg("-o").arg(&program).arg(format!("-Clink-arg={option}"));

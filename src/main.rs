@@ -2,13 +2,13 @@
 
 use std::process::ExitCode;
 
-/// The stages free on one thread what another has allocated, at which the system's allocator is slow.
+/// The stages often free memory that another thread allocated, which is slow with the system allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    // Before any TLS, since several providers may be compiled in. It fails only if a provider was installed before, and
-    // none was.
+    // Install the crypto provider before any TLS is used, because several providers may be compiled in. This can
+    // only fail if one is already installed, which is not the case here.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     pd_cli::main(std::env::args_os())
 }

@@ -1,7 +1,7 @@
-//! Shell completion: commands and options from the definition, names from the server.
+//! Shell completion. Commands and options come from the clap definition, and object names from the server.
 //!
-//! It prints nothing but the completions, within [`RESPONSE_TIMEOUT`]: names from the server, else from its last answer,
-//! else none.
+//! Nothing but completions is ever printed. If the server does not respond within [`RESPONSE_TIMEOUT`], the names
+//! from its last response are used, if there are any.
 
 mod cache;
 mod names;
@@ -22,22 +22,22 @@ use pd_commands::session::{Session, env};
 use crate::Cli;
 use names::{Name, NameKind};
 
-/// Time limit of an answer; a longer one is noticeable.
+/// How long to wait for the server. A longer delay would be noticeable.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(150);
 
-/// Answers a shell's completion request; `None` if this is not one.
+/// Handles a shell's completion request. Returns `None` if this invocation is not a completion request.
 pub(crate) fn run_if_requested(args: &[OsString]) -> Option<ExitCode> {
     let shell = env("COMPLETE").filter(|shell| shell != "0")?;
-    let here = std::env::current_dir().ok();
+    let current_dir = std::env::current_dir().ok();
     let bash = shell.rsplit('/').next() == Some("bash");
-    let asked = CompletionRequest { is_bash: bash, is_option: is_option_typed(args) };
-    match CompleteEnv::with_factory(|| with_completers(Cli::command(), &[], asked))
-        .try_complete(args, here.as_deref())
+    let request = CompletionRequest { is_bash: bash, is_option: is_option_typed(args) };
+    match CompleteEnv::with_factory(|| with_completers(Cli::command(), &[], request))
+        .try_complete(args, current_dir.as_deref())
     {
         Ok(_) => Some(ExitCode::SUCCESS),
-        Err(problem) => {
-            // A closed pipe is no error.
-            let _ = problem.print();
+        Err(error) => {
+            // A closed pipe is not an error.
+            let _ = error.print();
             Some(ExitCode::from(Exit::Usage.code()))
         }
     }
@@ -46,59 +46,65 @@ pub(crate) fn run_if_requested(args: &[OsString]) -> Option<ExitCode> {
 #[derive(Clone, Copy)]
 struct CompletionRequest {
     is_bash: bool,
-    /// Whether the word starts like an option.
+    /// Whether the word being completed starts with `-`.
     is_option: bool,
 }
 
-/// Whether the completed word starts like an option. It is the last one if the shell does not send its index.
+/// Whether the word being completed starts with `-`. If the shell does not send the word's index, the last word is
+/// used.
 fn is_option_typed(args: &[OsString]) -> bool {
     let Some(begin) = args.iter().position(|arg| arg == "--") else { return false };
     let words = &args[begin + 1..];
-    let place = env("_CLAP_COMPLETE_INDEX").and_then(|place| place.parse().ok());
-    let word = words.get(place.unwrap_or(words.len().saturating_sub(1)));
+    let index = env("_CLAP_COMPLETE_INDEX").and_then(|index| index.parse().ok());
+    let word = words.get(index.unwrap_or(words.len().saturating_sub(1)));
     word.is_some_and(|word| word.as_encoded_bytes().starts_with(b"-"))
 }
 
-/// Adds name completion to every argument that takes names. Options are offered for a word that starts like one, and
-/// where there is nothing else.
-fn with_completers(command: clap::Command, above: &[String], asked: CompletionRequest) -> clap::Command {
-    let mut path = above.to_vec();
+/// Adds name completion to every argument that accepts names. Options are offered only if the word starts with `-`
+/// or there are no other candidates.
+fn with_completers(
+    command: clap::Command,
+    parent_path: &[String],
+    request: CompletionRequest,
+) -> clap::Command {
+    let mut path = parent_path.to_vec();
     path.push(command.get_name().to_owned());
     let words: Vec<&str> = path.iter().skip(1).map(String::as_str).collect();
-    // The parser's own options cannot be hidden, only disabled.
+    // clap's built-in options cannot be hidden, only disabled.
     let command =
-        if asked.is_option { command } else { command.disable_help_flag(true).disable_version_flag(true) };
+        if request.is_option { command } else { command.disable_help_flag(true).disable_version_flag(true) };
     let command = command.mut_args(|arg| {
-        let arg = if asked.is_option || arg.is_positional() { arg } else { arg.hide(true) };
+        let arg = if request.is_option || arg.is_positional() { arg } else { arg.hide(true) };
         let id = arg.get_id().as_str().to_owned();
         let value =
             arg.get_value_names().and_then(|names| names.first()).map(|name| name.as_str().to_owned());
         let placeholders = value.as_deref().unwrap_or_default().split('|');
-        let kinds: Vec<_> = placeholders.filter_map(|it| NameKind::for_argument(&words, &id, it)).collect();
+        let kinds: Vec<_> =
+            placeholders.filter_map(|placeholder| NameKind::for_argument(&words, &id, placeholder)).collect();
         if kinds.is_empty() {
             return arg;
         }
-        arg.add(ArgValueCompleter::new(move |typed: &OsStr| complete(&kinds, typed, asked.is_bash)))
+        arg.add(ArgValueCompleter::new(move |typed: &OsStr| complete(&kinds, typed, request.is_bash)))
     });
-    command.mut_subcommands(|sub| with_completers(sub, &path, asked))
+    command.mut_subcommands(|sub| with_completers(sub, &path, request))
 }
 
-/// Names of these kinds that start with `typed`.
+/// Returns the names of the given kinds that start with `typed`.
 fn complete(kinds: &[NameKind], typed: &OsStr, bash: bool) -> Vec<CompletionCandidate> {
     let Some(typed) = typed.to_str() else { return Vec::new() };
-    let begun = if bash { typed.replace('\\', "") } else { typed.to_owned() };
+    let prefix = if bash { typed.replace('\\', "") } else { typed.to_owned() };
     let known: Vec<_> = kinds.iter().copied().flat_map(known_names).collect();
-    let fitting = known.iter().filter_map(|name| name.matching_word(&begun).map(|word| (word, &name.help)));
+    let matching = known.iter().filter_map(|name| name.matching_word(&prefix).map(|word| (word, &name.help)));
     let candidate = |(n, (word, help)): (usize, (&str, &String))| {
         // Bash inserts words without quoting them.
         let word = if bash { quote_for_bash(word)? } else { word.to_owned() };
         let help = (!help.is_empty()).then(|| StyledStr::from(help.clone()));
         Some(CompletionCandidate::new(word).help(help).display_order(Some(n)))
     };
-    fitting.enumerate().filter_map(candidate).collect()
+    matching.enumerate().filter_map(candidate).collect()
 }
 
-/// Quotes a word for bash; `None` if bash itself would split it (at `:` and `=`) and garble it.
+/// Quotes a word for bash. Returns `None` if bash would garble the word, for example by splitting it at `:` or `=`.
 fn quote_for_bash(word: &str) -> Option<String> {
     let plain = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.' | '/' | '@' | '+' | ',' | '%');
     if word.contains([':', '=', '\'', '"', '\\', '\n']) {
@@ -113,19 +119,21 @@ fn quote_for_bash(word: &str) -> Option<String> {
     }))
 }
 
-/// Names of this kind, from the server or the cache. The request's thread is abandoned if it takes too long.
+/// Returns the names of the given kind, from the server or the cache. The request runs on a separate thread, which
+/// is abandoned if it takes too long.
 fn known_names(kind: NameKind) -> Vec<Name> {
-    // Tests choose the limit, since an unoptimised build on a busy machine misses the real one.
-    let chosen = env("PD_TEST_COMPLETION_MS").filter(|_| cfg!(debug_assertions));
-    let timeout =
-        chosen.and_then(|millis| millis.parse().ok()).map_or(RESPONSE_TIMEOUT, Duration::from_millis);
-    let (tell, told) = channel();
+    // Tests can override the timeout, because an unoptimized build on a busy machine would exceed it.
+    let timeout_override = env("PD_TEST_COMPLETION_MS").filter(|_| cfg!(debug_assertions));
+    let timeout = timeout_override
+        .and_then(|millis| millis.parse().ok())
+        .map_or(RESPONSE_TIMEOUT, Duration::from_millis);
+    let (tx, rx) = channel();
     std::thread::spawn(move || {
         // The receiver may have timed out.
-        let _ = tell.send(names::fetch_names(&session(), kind, timeout));
+        let _ = tx.send(names::fetch_names(&session(), kind, timeout));
     });
     let session = session();
-    match told.recv_timeout(timeout) {
+    match rx.recv_timeout(timeout) {
         Ok(names::Lookup::Names(names)) => {
             cache::store(&session, kind, &names);
             names
@@ -135,7 +143,7 @@ fn known_names(kind: NameKind) -> Vec<Name> {
     }
 }
 
-/// Uses the options that are already typed: another context has other names.
+/// Builds a session from the options typed so far, because the available names depend on the selected context.
 fn session() -> Session {
     let words: Vec<OsString> = std::env::args_os().skip_while(|word| word != "--").skip(1).collect();
     let matches = Cli::command().ignore_errors(true).try_get_matches_from(words);
@@ -148,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_are_quoted_for_bash_or_left_out() {
+    fn words_are_quoted_for_bash_or_omitted() {
         for (word, expected) in [
             ("12", Some("12")),
             ("disk-db-1", Some("disk-db-1")),

@@ -1,4 +1,4 @@
-//! `pd completions`: prints the line by which a shell calls `pd` for completions.
+//! `pd completions`: prints the line that makes a shell call `pd` for completions.
 
 use std::path::PathBuf;
 
@@ -40,7 +40,7 @@ enum Shell {
 }
 
 impl Shell {
-    /// Name under which the shell finds a package's file.
+    /// Returns the file name under which the shell looks for a package's completions.
     fn file(self) -> &'static str {
         match self {
             Self::Bash => "pd.bash",
@@ -49,7 +49,8 @@ impl Shell {
         }
     }
 
-    /// The line to run. What it loads may change with `pd`, so every new shell loads it again.
+    /// Returns the line that loads the completion script. The script may change between versions of `pd`, so every
+    /// new shell loads it again.
     fn line(self) -> &'static str {
         match self {
             Self::Bash => "source <(COMPLETE=bash pd)\n",
@@ -58,10 +59,10 @@ impl Shell {
         }
     }
 
-    /// The same as a file, which the shell reads at the first completion.
+    /// Returns the contents of the completion file, which the shell reads on the first completion.
     fn content(self) -> String {
         match self {
-            // Zsh calls the file itself first, as a function.
+            // On the first completion, zsh runs the file itself as the completion function.
             Self::Zsh => format!("#compdef pd\n{}_clap_dynamic_completer_pd \"$@\"\n", self.line()),
             Self::Bash | Self::Fish => self.line().to_owned(),
         }

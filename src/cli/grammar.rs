@@ -14,10 +14,12 @@ const VERB_SYNONYMS: [&[&str]; 4] =
 const TIME_SYNONYMS: [&[&str]; 2] = [&["start", "from", "since"], &["end", "until"]];
 const FLAG_SYNONYMS: [&[&str]; 1] = [&["watch", "follow"]];
 
-/// Placeholders of options whose values are keywords, which never contain a comma. Names can, so `lookup` splits those.
+/// Value placeholders of the options that accept keywords. A keyword never contains a comma, so clap can split
+/// these lists. Names may contain commas, so lists of names are split by `lookup` instead.
 const KEYWORDS: [&str; 4] = ["STATUS", "CHANNEL", "KIND", "ACTION"];
 
-/// Adds the synonyms to a command and its subcommands. They are hidden, so that help shows one way to do a thing.
+/// Adds the synonyms to a command and its subcommands as aliases. They are hidden, so that the help shows only one
+/// spelling.
 pub(crate) fn apply(command: Command) -> Command {
     let verbs: Vec<String> = command.get_subcommands().map(|verb| verb.get_name().to_owned()).collect();
     command.mut_args(apply_to_option).mut_subcommands(|verb| {
@@ -29,7 +31,8 @@ pub(crate) fn apply(command: Command) -> Command {
 fn apply_to_option(option: Arg) -> Arg {
     let Some(long) = option.get_long() else { return option };
     let placeholder = option.get_value_names().and_then(<[_]>::first).map_or("", |name| name.as_str());
-    // `--from` is also a URL in `pd import`, and an email address in `pd context add`.
+    // Check the placeholder, because `--from` is not always a time: it is a URL in `pd import` and an email address
+    // in `pd context add`.
     let table: &[&[&str]] = if placeholder == "TIME" { &TIME_SYNONYMS } else { &FLAG_SYNONYMS };
     let aliases = synonyms(table, long);
     let is_list = KEYWORDS.contains(&placeholder) && matches!(option.get_action(), ArgAction::Append);
@@ -42,15 +45,17 @@ fn synonyms(table: &[&[&'static str]], word: &str) -> Vec<&'static str> {
     row.iter().copied().filter(|synonym| *synonym != word).collect()
 }
 
-/// The command line that a shortcut stands for, such as `pd user invite` for `pd invite`.
-pub(crate) fn expand_shortcut(problem: &clap::Error, args: &[OsString]) -> Option<Vec<OsString>> {
-    if problem.kind() != ErrorKind::InvalidSubcommand {
+/// Expands a shortcut such as `pd invite` to the full command line, `pd user invite`. Returns `None` if the error
+/// was not caused by a shortcut.
+pub(crate) fn expand_shortcut(error: &clap::Error, args: &[OsString]) -> Option<Vec<OsString>> {
+    if error.kind() != ErrorKind::InvalidSubcommand {
         return None;
     }
-    let Some(ContextValue::String(word)) = problem.get(ContextKind::InvalidSubcommand) else { return None };
+    let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return None };
     let root = crate::Cli::command();
     let position = args.iter().position(|arg| arg == word.as_str())?;
-    let (before, after) = (&args[..position], &args[position + 1..]);
+    let before = &args[..position];
+    let after = &args[position + 1..];
     if before.iter().skip(1).any(|arg| root.find_subcommand(arg).is_some()) {
         return None;
     }

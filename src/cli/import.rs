@@ -1,4 +1,5 @@
-//! `pd import`: imports an account from PagerDuty, Opsgenie, Grafana OnCall or another `pd`, and spreadsheets.
+//! `pd import`: imports a spreadsheet, or an account from PagerDuty, Opsgenie, Grafana OnCall or another `pd`
+//! server.
 
 mod files;
 mod id_table;
@@ -26,7 +27,7 @@ use pd_import::rehearsal::Rehearsal;
 use pd_import::{TranslatedAccount, grafana_oncall, opsgenie, pagerduty};
 use url::Url;
 
-/// `total` bounds how long the source's rate limit is waited out.
+/// Timeouts for requests to the source account. `total` limits how long a request waits for a rate limit to reset.
 const TIMEOUTS: Timeouts = Timeouts { attempt: Duration::from_secs(30), total: Duration::from_secs(330) };
 
 /// Import from PagerDuty, Opsgenie, Grafana OnCall or a spreadsheet
@@ -170,8 +171,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::Opsgenie(Opsgenie { from, keys, options }) => {
             let keys =
                 opsgenie::Keys::parse(&keys.as_deref().map(file_or_stdin).transpose()?.unwrap_or_default());
-            let keys = keys.map_err(|why| {
-                CliError::usage(format!("--keys: {why}"), "use one NAME = KEY pair per line")
+            let keys = keys.map_err(|reason| {
+                CliError::usage(format!("--keys: {reason}"), "use one NAME = KEY pair per line")
             })?;
             import(
                 session,
@@ -213,7 +214,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 }
 
 impl Options {
-    /// The account to import, and what to check if it rejects the key.
+    /// Returns the connection details of the source account, and the hint to show if it rejects the API key.
     fn source(
         &self,
         url: Url,
@@ -223,7 +224,7 @@ impl Options {
         let token = self.from_token_file.as_deref().map(file_or_stdin).transpose()?.or_else(|| env(variable));
         let hint = format!("pass it with --from-token-file FILE, or set {variable}");
         let token = token.ok_or_else(|| CliError::usage("missing API key for the source account", hint))?;
-        let place = if self.from_token_file.is_some() { "--from-token-file" } else { variable };
+        let token_origin = if self.from_token_file.is_some() { "--from-token-file" } else { variable };
         let target = Target {
             context: None,
             urls: vec![url],
@@ -232,7 +233,7 @@ impl Options {
             from: None,
             server,
         };
-        Ok((target, format!("check the key in {place}, its permissions, and the URL in --from")))
+        Ok((target, format!("check the key in {token_origin}, its permissions, and the URL in --from")))
     }
 }
 
@@ -247,35 +248,33 @@ async fn import(
     ) -> Result<TranslatedAccount, pd_client::Error>,
 ) -> anyhow::Result<Exit> {
     options.to.as_deref().map(files::check_empty).transpose()?;
-    // Without a directory for them the import works all the same, but cannot be continued.
+    // Responses are saved so that an interrupted import can be resumed. If they cannot be saved, the import still
+    // works.
     let saved = session
         .directories()
         .ok()
         .and_then(|dirs| SavedResponses::open(&dirs.state.join("import"), &from, session.now()).ok())
         .map(Arc::new);
     let urls = from.display_urls();
-    let (mut source, mut began) = (
-        session.client_with(
-            from,
-            Timeouts { total: session.global.retry.unwrap_or(TIMEOUTS.total), ..TIMEOUTS },
-        )?,
-        session.now().whole_second(),
-    );
+    let mut source = session
+        .client_with(from, Timeouts { total: session.global.retry.unwrap_or(TIMEOUTS.total), ..TIMEOUTS })?;
+    let mut started_at = session.now().whole_second();
     if let Some(saved) = &saved {
-        (source, began) = (source.with_saved(Arc::clone(saved)), saved.began);
+        source = source.with_saved(Arc::clone(saved));
+        started_at = saved.began;
         if saved.found > 0 {
             session.out.note(&format!(
                 "resuming the import started at {} ({} already fetched)",
-                began.to_iso(),
+                started_at.to_iso(),
                 count_of(saved.found, "response")
             ));
         }
     }
     let bar = session.out.progress();
-    let account = read(&source, began, &|what, done, total| bar.show(what, done, total)).await;
+    let account = read(&source, started_at, &|what, done, total| bar.show(what, done, total)).await;
     drop(bar);
     let result = match account {
-        Ok(account) => import_and_verify(session, account, &options, began).await,
+        Ok(account) => import_and_verify(session, account, &options, started_at).await,
         Err(pd_client::Error::Auth { message, .. }) => {
             Err(CliError::auth(format!("{urls} rejected the API key: {message}"), auth_hint).into())
         }
@@ -292,7 +291,7 @@ async fn import(
     result
 }
 
-/// Saves or applies the account, and proves it.
+/// Saves or applies the account, then verifies its shifts and routing against the source.
 async fn import_and_verify(
     session: &mut Session,
     mut account: TranslatedAccount,
@@ -323,7 +322,7 @@ async fn import_and_verify(
         (None, Some(rehearsal)) => verify::print_shifts(session, &account, &rehearsal.shifts(&account)),
         (None, None) => false,
     };
-    let same_routes = rehearsal.is_some_and(|it| verify::routes(session, &it, &account));
+    let same_routes = rehearsal.is_some_and(|rehearsal| verify::routes(session, &rehearsal, &account));
     Ok(if same_shifts && same_routes && account.skipped.is_empty() { Exit::Ok } else { Exit::PartlyDone })
 }
 
@@ -356,25 +355,26 @@ async fn apply(
     if !options.finish {
         let mut configuration = std::mem::take(&mut account.configuration);
         if let Some(imported) = &mut configuration.event_rules {
-            // A list of rules is replaced as a whole, and those that were made here must stay.
+            // Applying replaces the whole list of rules, so include the rules that were created on this server.
             let mut rules =
                 pd_commands::configuration::export::current(client).await?.event_rules.unwrap_or_default();
-            rules.retain(|own| imported.iter().all(|it| it.name != own.name));
+            rules.retain(|existing| imported.iter().all(|rule| rule.name != existing.name));
             imported.splice(..0, rules);
         }
-        let wish = ApplyOptions { dry_run: options.dry_run, prune: false, yes: false };
-        apply::plan_and_apply(session, client, &Files::from_configuration(configuration), wish).await?;
+        let apply_options = ApplyOptions { dry_run: options.dry_run, prune: false, yes: false };
+        apply::plan_and_apply(session, client, &Files::from_configuration(configuration), apply_options)
+            .await?;
     }
     if !options.dry_run {
-        let (made, there) = overrides::import_overrides(
+        let (created, existing) = overrides::import_overrides(
             client,
             &account.overrides,
             &mut account.skipped,
             &session.out.progress(),
         )
         .await?;
-        if made + there > 0 {
-            session.out.note(&format!("{made} overrides created, {there} already existed"));
+        if created + existing > 0 {
+            session.out.note(&format!("{created} overrides created, {existing} already existed"));
         }
     }
     Ok(())

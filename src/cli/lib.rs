@@ -1,7 +1,7 @@
 //! The command line: parses the arguments and runs a command.
 //!
-//! The client commands are in `pd-commands`. This crate has what needs the definition of every command (`help`,
-//! `complete`, `pick`), and the commands that need the server's code (`admin`, `import`).
+//! The client commands are in `pd-commands`. This crate contains the modules that need the definitions of all
+//! commands (`help`, `complete`, `pick`), and the commands that depend on server code (`admin`, `import`).
 
 mod admin;
 mod complete;
@@ -182,7 +182,8 @@ enum Command {
     Help(help::Args),
 }
 
-/// The definition with all help laid out, which takes time that other command lines need not spend.
+/// Returns the command definition with fully formatted help. Formatting is slow, so it is only done when help is
+/// needed.
 fn definition() -> clap::Command {
     let command = Cli::command();
     let help = overview::template(&command);
@@ -191,68 +192,67 @@ fn definition() -> clap::Command {
 
 fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
     use clap::error::ErrorKind::{DisplayHelp, DisplayHelpOnMissingArgumentOrSubcommand};
-    let matches = Cli::command().try_get_matches_from(args).or_else(|problem| match problem.kind() {
+    let matches = Cli::command().try_get_matches_from(args).or_else(|error| match error.kind() {
         DisplayHelp | DisplayHelpOnMissingArgumentOrSubcommand => definition().try_get_matches_from(args),
-        _ => Err(problem),
+        _ => Err(error),
     })?;
     let mut cli = Cli::from_arg_matches(&matches)?;
     cli.global.sources = global::sources(&matches);
     Ok(cli)
 }
 
-/// Parses arguments of `pd`, or else of PagerDuty's community CLI. `Err`: the error is already printed.
+/// Parses the arguments as `pd` syntax, falling back to the syntax of PagerDuty's community CLI. If this returns
+/// `Err`, the error or help text has already been printed.
 fn parse_or_translate(args: &[OsString]) -> Result<Cli, ExitCode> {
-    let problem = match parse(args) {
+    let error = match parse(args) {
         Ok(cli) => return Ok(cli),
-        Err(problem) if !problem.use_stderr() => return Err(print_clap_error(&problem, args)),
-        Err(mut problem) => {
-            suggestions::suggest(&mut problem, Cli::command(), args);
-            problem
+        Err(error) if !error.use_stderr() => return Err(print_clap_error(&error, args)),
+        Err(mut error) => {
+            suggestions::suggest(&mut error, Cli::command(), args);
+            error
         }
     };
-    if let Some(incomplete) = pick::detect_incomplete(&problem, args) {
+    if let Some(incomplete) = pick::detect_incomplete(&error, args) {
         return prompt_for_missing(incomplete);
     }
     let words: Option<Vec<String>> = args.iter().skip(1).map(|arg| arg.to_str().map(str::to_owned)).collect();
     let translation = words.map_or(Translation::NotApplicable, |words| pagerduty_cli::translate(&words));
-    if let Some(expanded) = grammar::expand_shortcut(&problem, args) {
-        let is_ours = match &translation {
+    if let Some(expanded) = grammar::expand_shortcut(&error, args) {
+        let is_native = match &translation {
             Translation::Translated(_) => false,
             Translation::NotApplicable => true,
-            // Options of the community CLI are better explained by its own error.
-            Translation::Unsupported(_) => parse(&expanded).err().is_none_or(|problem| {
-                !problem.use_stderr() || problem.kind() == clap::error::ErrorKind::MissingRequiredArgument
+            // If the community CLI's options were used, the translator's error is more helpful than ours.
+            Translation::Unsupported(_) => parse(&expanded).err().is_none_or(|error| {
+                !error.use_stderr() || error.kind() == clap::error::ErrorKind::MissingRequiredArgument
             }),
         };
-        if is_ours {
+        if is_native {
             return parse_or_translate(&expanded);
         }
     }
     match translation {
-        Translation::NotApplicable => Err(print_clap_error(&problem, args)),
-        Translation::Unsupported(complaint) => {
+        Translation::NotApplicable => Err(print_clap_error(&error, args)),
+        Translation::Unsupported(error) => {
             let mut out = Output::new(Global::for_errors(global::wants_json(args)).output_options());
-            Err(ExitCode::from(complaint.print(&mut out).code()))
+            Err(ExitCode::from(error.print(&mut out).code()))
         }
-        Translation::Translated(said) => {
+        Translation::Translated(translated) => {
             let program = args.first().cloned().unwrap_or_else(|| "pd".into());
-            let ours: Vec<OsString> =
-                std::iter::once(program).chain(said.args.into_iter().map(Into::into)).collect();
-            let mut cli = parse(&ours).map_err(|problem| print_clap_error(&problem, &ours))?;
-            cli.global.token = said.token.as_deref().map(Secret::new);
-            cli.global.from = said.from;
+            let native_args: Vec<OsString> =
+                std::iter::once(program).chain(translated.args.into_iter().map(Into::into)).collect();
+            let mut cli = parse(&native_args).map_err(|error| print_clap_error(&error, &native_args))?;
+            cli.global.token = translated.token.as_deref().map(Secret::new);
+            cli.global.from = translated.from;
             Ok(cli)
         }
     }
 }
 
-/// Prompts for the incidents that the command line lacks.
+/// Prompts for the incidents that are missing from the command line.
 fn prompt_for_missing(incomplete: pick::IncompleteCommand) -> Result<Cli, ExitCode> {
     let mut session = Session::new(incomplete.global());
     match incomplete.prompt(&mut session) {
-        Ok(pick::PromptResult::Args(args)) => {
-            parse(&args).map_err(|problem| print_clap_error(&problem, &args))
-        }
+        Ok(pick::PromptResult::Args(args)) => parse(&args).map_err(|error| print_clap_error(&error, &args)),
         Ok(pick::PromptResult::Cancelled(exit)) => Err(ExitCode::from(exit.code())),
         Err(error) => Err(ExitCode::from(session.report_error(&error).code())),
     }
@@ -271,22 +271,22 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     if let [_, flag] = args.as_slice()
         && (flag == "--version" || flag == "-V")
     {
-        // Scripts call this often: skip building the definition of 100 commands.
+        // Scripts call this often, so avoid building the definitions of 100 commands.
         let mut out = Output::new(Global::for_errors(false).output_options());
         let _ = out.text(concat!("pd ", env!("CARGO_PKG_VERSION")));
         return ExitCode::SUCCESS;
     }
     match parse_or_translate(&args) {
         Ok(cli) => execute(cli),
-        Err(ended) => ended,
+        Err(exit_code) => exit_code,
     }
 }
 
 fn execute(mut cli: Cli) -> ExitCode {
-    let settled = cli.global.resolve_format();
+    let format_result = cli.global.resolve_format();
     let mut session = Session::new(cli.global).with_classifier(admin::classify_error);
-    if let Err(complaint) = settled {
-        return ExitCode::from(session.report_error(&complaint.into()).code());
+    if let Err(error) = format_result {
+        return ExitCode::from(session.report_error(&error.into()).code());
     }
     let result = match cli.command {
         Some(command) => command.run(&mut session),
@@ -361,7 +361,7 @@ impl Command {
             Self::Forward(args) => session.run_command(forward::run, args),
             Self::BusinessService(args) => session.run_command(services::business_service::run, args),
             Self::Report(args) => session.run_command(report::run, args),
-            // Without a handler, Ctrl-C also ends it while it waits for an answer.
+            // No signal handler is installed, so that Ctrl-C also exits while a prompt is waiting for input.
             Self::Setup(args) => session.run_async(async |session| setup::run(session, args).await),
             Self::Apply(args) => session.run_command(apply::run, args),
             Self::Export(args) => session.run_command(export::run, args),
@@ -394,23 +394,24 @@ impl Command {
 }
 
 /// Prints help and version to standard output, and usage errors to standard error, as JSON if requested.
-fn print_clap_error(problem: &clap::Error, args: &[OsString]) -> ExitCode {
-    if !problem.use_stderr() {
-        // Long help goes through the pager. A closed pipe is no error.
+fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitCode {
+    if !error.use_stderr() {
+        // Long help goes through the pager. A closed pipe is not an error.
         let mut out = Output::new(Global::for_errors(false).output_options());
         out.allow_pager();
-        let _ = out.text(&problem.render().ansi().to_string());
+        let _ = out.text(&error.render().ansi().to_string());
         return ExitCode::SUCCESS;
     }
-    let original = problem.render().to_string();
+    let original = error.render().to_string();
     let text = hide_passwords(&original);
     if !global::wants_json(args) {
-        // clap quotes the rejected value, and prints in color only its own text.
-        let _ = if text == original { problem.print() } else { std::io::stderr().write_all(text.as_bytes()) };
-        return ExitCode::from(u8::try_from(problem.exit_code()).unwrap_or(Exit::Usage.code()));
+        // clap's message quotes the rejected value, which may contain a password. Only clap can print in color, so
+        // let it print if nothing had to be redacted.
+        let _ = if text == original { error.print() } else { std::io::stderr().write_all(text.as_bytes()) };
+        return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(Exit::Usage.code()));
     }
     let message = text.lines().next().unwrap_or_default().trim_start_matches("error: ");
     let mut out = Output::new(Global::for_errors(true).output_options());
-    out.error(Exit::Usage.name(), Exit::Usage.code(), message, suggestions::hint(problem).as_deref());
+    out.error(Exit::Usage.name(), Exit::Usage.code(), message, suggestions::hint(error).as_deref());
     ExitCode::from(Exit::Usage.code())
 }

@@ -1,4 +1,5 @@
-//! Prompts for incidents on a terminal, if a command line lacks nothing else.
+//! Interactive incident picker, shown on a terminal if incidents are the only arguments missing from a command
+//! line.
 
 mod model;
 mod screen;
@@ -21,15 +22,15 @@ use model::{Model, Outcome, Row};
 /// Maximum number of incidents to choose from.
 const INCIDENTS_MAX: usize = 500;
 
-/// A missing argument that takes incidents.
+/// A missing argument that expects one or more incidents.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct MissingArg {
-    /// Such as `--into`; `None`: a positional argument.
+    /// The option's name, such as `--into`, or `None` for a positional argument.
     option: Option<String>,
     multiple: bool,
 }
 
-/// A command line that lacks nothing but incidents.
+/// A command line that is complete except for its incident arguments.
 #[derive(Debug)]
 pub(crate) struct IncompleteCommand {
     args: Vec<OsString>,
@@ -41,39 +42,39 @@ pub(crate) struct IncompleteCommand {
 pub(crate) enum PromptResult {
     /// The complete command line.
     Args(Vec<OsString>),
-    /// Cancelled or failed, with the exit code.
+    /// The prompt was canceled or failed. Holds the exit code.
     Cancelled(Exit),
 }
 
-/// The command line, if only incidents are missing and a prompt is possible.
-pub(crate) fn detect_incomplete(problem: &clap::Error, args: &[OsString]) -> Option<IncompleteCommand> {
-    // The list is drawn on standard error: standard output may go elsewhere.
+/// Returns the incomplete command if only incident arguments are missing and the user can be prompted for them.
+pub(crate) fn detect_incomplete(error: &clap::Error, args: &[OsString]) -> Option<IncompleteCommand> {
+    // The picker is drawn on standard error, because standard output may be redirected.
     if !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
         return None;
     }
-    // Without prompts, this is an ordinary usage error.
+    // If prompts are disabled or unsupported, report an ordinary usage error.
     if args.iter().any(|arg| arg == "--no-input")
         || std::env::var_os("TERM").is_some_and(|term| term == "dumb")
     {
         return None;
     }
-    let lacks = missing_args(problem)?;
+    let missing = missing_args(error)?;
     let matches = crate::Cli::command().ignore_errors(true).try_get_matches_from(args).ok()?;
     let global = Global::from_arg_matches(&matches).ok()?;
     let command = matches.subcommand_name()?.to_owned();
-    Some(IncompleteCommand { args: args.to_vec(), global, command, missing: lacks })
+    Some(IncompleteCommand { args: args.to_vec(), global, command, missing })
 }
 
-/// The missing arguments, if all of them take incidents.
-fn missing_args(problem: &clap::Error) -> Option<Vec<MissingArg>> {
-    if problem.kind() != ErrorKind::MissingRequiredArgument {
+/// Returns the missing arguments, or `None` unless all of them are incident arguments.
+fn missing_args(error: &clap::Error) -> Option<Vec<MissingArg>> {
+    if error.kind() != ErrorKind::MissingRequiredArgument {
         return None;
     }
-    let Some(ContextValue::Strings(missing)) = problem.get(ContextKind::InvalidArg) else { return None };
+    let Some(ContextValue::Strings(missing)) = error.get(ContextKind::InvalidArg) else { return None };
     missing.iter().map(|missing| parse_missing_arg(missing)).collect()
 }
 
-/// `<INCIDENT>...`, `<INCIDENT>` or `--into <INCIDENT>`.
+/// Parses clap's description of a missing argument: `<INCIDENT>...`, `<INCIDENT>` or `--into <INCIDENT>`.
 fn parse_missing_arg(missing: &str) -> Option<MissingArg> {
     let (before, rest) = missing.split_once("<INCIDENT>")?;
     let option = Some(before.trim()).filter(|option| !option.is_empty());
@@ -104,25 +105,26 @@ impl IncompleteCommand {
             return Err(CliError::not_found(message, "run `pd list --all` to list all incidents").into());
         }
         let mut args = self.args;
-        for lack in self.missing {
-            let title = match &lack.option {
+        for missing_arg in self.missing {
+            let title = match &missing_arg.option {
                 Some(option) => format!("{} {option} which?", self.command),
                 None => format!("{} which?", self.command),
             };
-            let model = Model::new(title, rows.clone(), lack.multiple);
+            let model = Model::new(title, rows.clone(), missing_arg.multiple);
             let Outcome::Picked(ids) = screen::run(model, session.out.has_color())? else {
                 return Ok(PromptResult::Cancelled(Exit::Interrupted));
             };
-            // Each incident is offered for one argument only.
+            // An incident that was picked for one argument is not offered for the next.
             rows.retain(|(_, row)| !ids.contains(&row.id));
-            args.extend(lack.option.map(OsString::from));
+            args.extend(missing_arg.option.map(OsString::from));
             args.extend(ids.into_iter().map(OsString::from));
         }
         Ok(PromptResult::Args(args))
     }
 }
 
-/// The incidents in a status that the command can act on, with the texts that are searched.
+/// Fetches the incidents that the command can act on, given their status. Each row is paired with its searchable
+/// text.
 async fn candidates(client: &Client, command: &str) -> anyhow::Result<Vec<(String, Row)>> {
     let statuses: &[&str] = match command {
         "ack" => &["triggered"],
@@ -134,7 +136,7 @@ async fn candidates(client: &Client, command: &str) -> anyhow::Result<Vec<(Strin
     for status in statuses {
         request = request.with(param::STATUSES, *status);
     }
-    // The server applies the limit, so it must not cut off an old P1.
+    // Sort on the server, so that the limit does not cut off an old P1 incident.
     let request = request.with(param::ORDER, "importance");
     let mut found = client.list::<Incident>(&request, INCIDENTS_MAX).await?.items;
     found.sort_by_key(|incident| incident.rank());
@@ -147,16 +149,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_lacks_nothing_but_incidents_is_asked_for() {
+    fn prompts_only_when_all_missing_arguments_are_incidents() {
         let check = |line: &str, expected: Option<&[(Option<&str>, bool)]>| {
-            let problem = crate::Cli::command().try_get_matches_from(line.split(' ')).unwrap_err();
-            let found = missing_args(&problem);
-            let expected = expected.map(|lacks| {
-                let lack = |(option, many): &(Option<&str>, bool)| MissingArg {
+            let error = crate::Cli::command().try_get_matches_from(line.split(' ')).unwrap_err();
+            let found = missing_args(&error);
+            let expected = expected.map(|args| {
+                let to_missing_arg = |(option, many): &(Option<&str>, bool)| MissingArg {
                     option: option.map(str::to_owned),
                     multiple: *many,
                 };
-                lacks.iter().map(lack).collect::<Vec<_>>()
+                args.iter().map(to_missing_arg).collect::<Vec<_>>()
             });
             assert_eq!(found, expected, "{line}");
         };

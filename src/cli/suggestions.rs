@@ -1,4 +1,4 @@
-//! Suggests the nearest command or option for a mistyped one, instead of clap's own guess.
+//! Replaces clap's suggestion for a mistyped command or option with the closest match.
 
 use std::ffi::OsString;
 
@@ -6,51 +6,50 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Command, Error};
 use pd_base::config::nearest;
 
-/// The nearest name or alias among the subcommands of `above`.
-pub(super) fn nearest_command<'c>(above: &'c Command, typed: &str) -> Option<&'c str> {
-    let names = above.get_subcommands().filter(|sub| !sub.is_hide_set());
+/// Returns the subcommand name or alias that is closest to `typed`.
+pub(super) fn nearest_command<'c>(parent: &'c Command, typed: &str) -> Option<&'c str> {
+    let names = parent.get_subcommands().filter(|sub| !sub.is_hide_set());
     nearest(typed, names.flat_map(|sub| std::iter::once(sub.get_name()).chain(sub.get_visible_aliases())))
 }
 
-/// Replaces clap's suggestion by the nearest command or option, or by none.
-pub(super) fn suggest(problem: &mut Error, mut root: Command, args: &[OsString]) {
-    let (wrong, suggested) = match problem.kind() {
+/// Replaces clap's suggestion with the closest command or option, or removes it if nothing is close.
+pub(super) fn suggest(error: &mut Error, mut root: Command, args: &[OsString]) {
+    let (invalid, suggested) = match error.kind() {
         ErrorKind::InvalidSubcommand => (ContextKind::InvalidSubcommand, ContextKind::SuggestedSubcommand),
         ErrorKind::UnknownArgument => (ContextKind::InvalidArg, ContextKind::SuggestedArg),
         _ => return,
     };
-    let Some(ContextValue::String(typed)) = problem.get(wrong).cloned() else { return };
+    let Some(ContextValue::String(typed)) = error.get(invalid).cloned() else { return };
     root.build();
-    let mut within = &root;
+    let mut command = &root;
     for arg in args.iter().skip(1).take_while(|arg| **arg != *typed) {
-        within = within.find_subcommand(arg).unwrap_or(within);
+        command = command.find_subcommand(arg).unwrap_or(command);
     }
-    if wrong == ContextKind::InvalidSubcommand {
-        problem.remove(suggested);
-        if let Some(near) = nearest_command(within, &typed) {
-            problem.insert(suggested, ContextValue::Strings(vec![near.to_owned()]));
+    if invalid == ContextKind::InvalidSubcommand {
+        error.remove(suggested);
+        if let Some(near) = nearest_command(command, &typed) {
+            error.insert(suggested, ContextValue::Strings(vec![near.to_owned()]));
         }
         return;
     }
-    // A short option is one letter, so all others are equally near.
+    // A short option is a single letter, so every other short option is equally close.
     let Some(typed) = typed.strip_prefix("--") else { return };
-    let options = || within.get_arguments().filter(|arg| !arg.is_hide_set()).filter_map(clap::Arg::get_long);
+    let options = || command.get_arguments().filter(|arg| !arg.is_hide_set()).filter_map(clap::Arg::get_long);
     let near = nearest(typed, options()).map(|near| format!("--{near}"));
-    let same =
-        matches!((problem.get(suggested), &near), (Some(ContextValue::String(it)), Some(near)) if it == near);
+    let same = matches!((error.get(suggested), &near), (Some(ContextValue::String(current)), Some(near)) if current == near);
     if !same {
-        problem.remove(suggested);
-        // Clap's usage line contains the option that it suggested.
-        problem.insert(ContextKind::Usage, ContextValue::StyledStr(within.clone().render_usage()));
+        error.remove(suggested);
+        // Regenerate the usage line, because clap includes its suggested option in it.
+        error.insert(ContextKind::Usage, ContextValue::StyledStr(command.clone().render_usage()));
         if let Some(near) = near {
-            problem.insert(suggested, ContextValue::String(near));
+            error.insert(suggested, ContextValue::String(near));
         }
     }
 }
 
-/// The suggestion as a hint, for errors in JSON.
-pub(super) fn hint(problem: &Error) -> Option<String> {
-    let near = match (problem.get(ContextKind::SuggestedSubcommand), problem.get(ContextKind::SuggestedArg)) {
+/// Returns the suggestion as a hint for JSON error output.
+pub(super) fn hint(error: &Error) -> Option<String> {
+    let near = match (error.get(ContextKind::SuggestedSubcommand), error.get(ContextKind::SuggestedArg)) {
         (Some(ContextValue::Strings(near)), _) => near.first()?,
         (_, Some(ContextValue::String(near))) => near,
         _ => return None,
@@ -67,15 +66,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_nearest_is_suggested() {
+    fn closest_command_or_option_is_suggested() {
         let check = |line: &str, expected: Option<&str>| {
             let args: Vec<OsString> = line.split(' ').map(OsString::from).collect();
-            let mut problem = Cli::command().try_get_matches_from(&args).unwrap_err();
-            suggest(&mut problem, Cli::command(), &args);
-            let hint = hint(&problem);
+            let mut error = Cli::command().try_get_matches_from(&args).unwrap_err();
+            suggest(&mut error, Cli::command(), &args);
+            let hint = hint(&error);
             assert_eq!(hint, expected.map(|near| format!("did you mean `{near}`?")), "{line}");
-            // The text has the same suggestion.
-            let shown = problem.to_string();
+            // The plain-text error makes the same suggestion.
+            let shown = error.to_string();
             assert_eq!(shown.contains("similar"), expected.is_some(), "{shown}");
             assert!(expected.is_none_or(|near| shown.contains(&format!("'{near}'"))), "{shown}");
         };

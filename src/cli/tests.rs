@@ -6,11 +6,12 @@ mod grammar;
 mod released;
 
 #[test]
-fn the_definition_is_sound() {
+fn clap_definition_is_valid() {
     Cli::command().debug_assert();
 }
 
-/// Splits a line as a shell would, quotes included; returns the last command of a pipe, up to `>`.
+/// Splits a line into words as a shell would, honoring quotes. Returns only the last command of a pipeline, without
+/// any `>` redirection.
 fn shell_words(line: &str) -> Vec<String> {
     let mut words = vec![String::new()];
     let mut quote = None;
@@ -53,7 +54,7 @@ fn every_command_has_examples_that_parse() {
 }
 
 #[test]
-fn what_the_first_help_names_exists() {
+fn quick_start_lists_only_existing_commands() {
     let command = Cli::command();
     for line in QUICK_START.lines().filter(|line| line.starts_with("  ")) {
         let name = line.split_whitespace().next().unwrap();
@@ -62,9 +63,9 @@ fn what_the_first_help_names_exists() {
 }
 
 #[test]
-fn understands_or_refuses() {
-    let check = |line: &str, understood: bool| {
-        assert_eq!(Cli::try_parse_from(shell_words(line)).is_ok(), understood, "{line}");
+fn valid_command_lines_parse_and_invalid_ones_fail() {
+    let check = |line: &str, is_valid: bool| {
+        assert_eq!(Cli::try_parse_from(shell_words(line)).is_ok(), is_valid, "{line}");
     };
     check("pd", true);
     check("pd trigger", false);

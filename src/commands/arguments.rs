@@ -10,23 +10,24 @@ use crate::session::read_stdin;
 /// The names that PagerDuty's web app uses for roles, and their names in the API.
 const ROLE_SYNONYMS: [(&str, &str); 2] = [("responder", "limited_user"), ("manager", "user")];
 
-/// Text that was typed with or without quotes; a single `-` reads standard input.
+/// Joins the words of a text argument, so that quoting it is optional. A single `-` reads the text from standard
+/// input.
 pub(crate) fn text(words: &[String]) -> anyhow::Result<String> {
     if words == ["-"] { read_stdin() } else { Ok(words.join(" ")) }
 }
 
-/// A role's name in the API.
-pub(crate) fn role_name(typed: String) -> String {
-    let synonym = ROLE_SYNONYMS.iter().find(|(synonym, _)| *synonym == typed);
-    synonym.map_or(typed, |(_, role)| (*role).to_owned())
+/// Translates a role synonym to its API name. Other names are returned unchanged.
+pub(crate) fn role_name(input: String) -> String {
+    let synonym = ROLE_SYNONYMS.iter().find(|(synonym, _)| *synonym == input);
+    synonym.map_or(input, |(_, role)| (*role).to_owned())
 }
 
-/// Any role; the server checks it.
+/// A parser that accepts any role and leaves validation to the server.
 pub(crate) fn any_role() -> impl TypedValueParser<Value = String> {
     clap::builder::StringValueParser::new().map(role_name)
 }
 
-/// One of these roles.
+/// A parser that accepts only the given roles and their synonyms.
 pub(crate) fn role(roles: &'static [&'static str]) -> impl TypedValueParser<Value = String> {
     let with_synonyms = |role: &&'static str| {
         let synonyms = ROLE_SYNONYMS.iter().filter(|(_, name)| name == role).map(|(synonym, _)| *synonym);
@@ -35,7 +36,8 @@ pub(crate) fn role(roles: &'static [&'static str]) -> impl TypedValueParser<Valu
     PossibleValuesParser::new(roles.iter().map(with_synonyms)).map(role_name)
 }
 
-/// Offers these values in help and completion, but accepts any: for an argument that may also come last.
+/// A parser that suggests these values in help and completion but accepts any value. Use it for a positional
+/// argument that may be given either before or after the other arguments.
 #[derive(Clone)]
 pub(crate) struct Suggested(pub(crate) &'static [&'static str]);
 

@@ -1,4 +1,4 @@
-//! `--yes`: the prompt before something is deleted.
+//! The confirmation prompt shown before a deletion, and the `--yes` flag that skips it.
 
 use crate::error::CliError;
 use crate::session::Session;
@@ -11,9 +11,10 @@ pub(crate) struct Confirmation {
 }
 
 impl Confirmation {
-    /// Asks on a terminal whether to do `what`, such as `delete the feed P1A2B3C`. Scripts are never asked.
-    pub(crate) fn ask(self, session: &mut Session, what: &str) -> anyhow::Result<()> {
-        if self.yes || !session.out.can_prompt() || session.out.confirm(&format!("{what}?"))? {
+    /// Asks the user to confirm an action, such as `delete the feed P1A2B3C`. Non-interactive sessions proceed
+    /// without a prompt.
+    pub(crate) fn ask(self, session: &mut Session, action: &str) -> anyhow::Result<()> {
+        if self.yes || !session.out.can_prompt() || session.out.confirm(&format!("{action}?"))? {
             Ok(())
         } else {
             Err(CliError::failed("canceled; no changes were made").into())

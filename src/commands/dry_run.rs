@@ -1,4 +1,4 @@
-//! `--dry-run`: looks up the named objects and shows changes without making them.
+//! The `--dry-run` flag, which looks up the named objects and shows changes without making them.
 
 use serde::Serialize;
 
@@ -17,21 +17,22 @@ impl DryRun {
         self.dry_run
     }
 
-    /// In a dry run, prints what would be done and returns the exit status; otherwise `None`.
+    /// In a dry run, prints what would be done and returns the exit status. Otherwise returns `None`.
     ///
-    /// `thing` is printed in formats for programs: the body that would be sent, or the affected object.
+    /// Machine-readable formats print `payload`, which is the request body that would be sent or the affected
+    /// object.
     pub fn report(
         self,
         session: &mut Session,
         kind: &str,
-        thing: &impl Serialize,
-        what: &str,
+        payload: &impl Serialize,
+        action: &str,
     ) -> anyhow::Result<Option<Exit>> {
         if !self.dry_run {
             return Ok(None);
         }
         let now = session.now();
-        session.out.object(kind, thing, |_| format!("would {what}"), now)?;
+        session.out.object(kind, payload, |_| format!("would {action}"), now)?;
         Ok(Some(Exit::Ok))
     }
 }

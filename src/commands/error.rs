@@ -1,4 +1,4 @@
-//! Errors of the command line: message, hint and exit code.
+//! CLI errors, each with a message, a hint and an exit code.
 
 use std::io;
 
@@ -12,26 +12,26 @@ use super::output::Output;
 pub enum Exit {
     Ok,
     Failed,
-    /// Wrong arguments or setup.
+    /// The arguments or the setup are invalid.
     Usage,
-    /// Nothing to do, with `--error-unchanged`.
+    /// There was nothing to do, and `--error-unchanged` was set.
     Unchanged,
     /// The server does not accept the token.
     Auth,
     NotFound,
     /// The server is unreachable or too slow.
     Unreachable,
-    /// Some changes were made, others failed.
+    /// Some changes succeeded and others failed.
     PartlyDone,
-    /// Queued on this machine; the server has not accepted it yet.
+    /// The event is queued on this machine and has not been accepted by the server yet.
     Spooled,
     /// A check found problems.
     ProblemsFound,
-    /// For a mail server: return the mail to its sender.
+    /// Tells the calling mail server to bounce the email.
     EmailRejected,
-    /// For a mail server: try again later.
+    /// Tells the calling mail server to retry delivery later.
     EmailDeferred,
-    /// Ctrl-C.
+    /// The user pressed Ctrl-C.
     Interrupted,
     /// Exit code of the command that was run.
     Child(u8),
@@ -57,7 +57,7 @@ impl Exit {
         }
     }
 
-    /// Name in JSON errors.
+    /// Returns the name used for this status in JSON errors.
     pub fn name(self) -> &'static str {
         match self {
             Self::Ok => "ok",
@@ -84,7 +84,7 @@ pub const TOKEN_HINT: &str =
 const ROUTING_KEY_HINT: &str = "run `pd integration list SERVICE` to find the current key, then update \
      --routing-key, PD_ROUTING_KEY or the context's `routing_key`";
 
-/// An error that the command line itself detects.
+/// An error detected by the CLI itself.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct CliError {
@@ -94,7 +94,7 @@ pub struct CliError {
 }
 
 impl CliError {
-    /// Something that the user typed or set up is wrong.
+    /// The user's input or setup is invalid.
     pub fn usage(message: impl Into<String>, hint: impl Into<String>) -> Self {
         Self { message: message.into(), hint: Some(hint.into()), exit: Exit::Usage }
     }
@@ -103,12 +103,12 @@ impl CliError {
         Self { message: message.into(), hint: Some(hint.into()), exit: Exit::NotFound }
     }
 
-    /// A key other than the server's token was refused.
+    /// A credential other than the API token was rejected.
     pub fn auth(message: impl Into<String>, hint: impl Into<String>) -> Self {
         Self { message: message.into(), hint: Some(hint.into()), exit: Exit::Auth }
     }
 
-    /// Something else must be done first.
+    /// A precondition is not met, so the user must do something else first.
     pub fn rejected(message: impl Into<String>, hint: impl Into<String>) -> Self {
         Self { message: message.into(), hint: Some(hint.into()), exit: Exit::Failed }
     }
@@ -117,18 +117,18 @@ impl CliError {
         Self { message: message.into(), hint: None, exit: Exit::Failed }
     }
 
-    /// A wait timed out.
+    /// The command timed out while waiting.
     pub(super) fn timed_out(message: impl Into<String>) -> Self {
         Self { message: message.into(), hint: None, exit: Exit::Unreachable }
     }
 
-    /// Prints the error; returns the exit status.
+    /// Prints the error and returns its exit status.
     pub fn print(&self, out: &mut Output) -> Exit {
         out.error(self.exit.name(), self.exit.code(), &self.message, self.hint.as_deref());
         self.exit
     }
 
-    /// Message and hint, for tests.
+    /// Returns the message and the hint as one string, for tests.
     pub fn full_text(&self) -> String {
         let hint = self.hint.as_ref().map(|hint| format!(": {hint}"));
         format!("{}{}", self.message, hint.unwrap_or_default())
@@ -144,16 +144,16 @@ impl CliError {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ErrorReport {
     pub(super) exit: Exit,
-    /// What went wrong; a line for each problem.
+    /// What went wrong, with one line per problem.
     pub(super) message: String,
-    /// What to do.
+    /// How to fix the problem.
     pub hint: Option<String>,
 }
 
 /// Finds the exit code and hint for errors that are defined outside this crate and its dependencies.
 pub type Classifier = fn(&anyhow::Error) -> Option<(Exit, Option<String>)>;
 
-/// How to show `error`, or `None` if it only means that the output pipe was closed.
+/// Builds the report for `error`, or returns `None` if the output pipe was merely closed.
 pub fn report(error: &anyhow::Error) -> Option<ErrorReport> {
     report_with(error, |_| None)
 }
@@ -196,7 +196,7 @@ fn client_error(error: &pd_client::Error) -> (Exit, Option<String>) {
                     .to_owned(),
             ),
         ),
-        Error::Untrusted { remedy: cure, .. } => (Exit::Unreachable, Some(cure.clone())),
+        Error::Untrusted { remedy, .. } => (Exit::Unreachable, Some(remedy.clone())),
         Error::Unavailable { status: 429, .. } => {
             (Exit::Unreachable, Some("the server is busy; try again in a moment".to_owned()))
         }
@@ -232,9 +232,9 @@ fn client_error(error: &pd_client::Error) -> (Exit, Option<String>) {
     }
 }
 
-/// Whether the request lacks a valid `From` header, which names the user who makes it.
+/// Whether the request failed for lack of a valid `From` header, which identifies the acting user.
 fn requires_from(code: Option<u64>, message: &str) -> bool {
-    // An unknown user has its own code. A missing header may come with the generic code for invalid input.
+    // An unknown user has a dedicated error code, but a missing header may be reported as generic invalid input.
     code == Some(pd_wire::rest::error::NO_REQUESTER.into()) || message.contains("From header")
 }
 
@@ -247,10 +247,10 @@ fn contexts_error(error: &contexts::Error) -> (Exit, Option<String>) {
         Error::Unwritable { .. } => (Exit::Failed, None),
         Error::Unknown { name, known } => {
             let near = config::nearest(name, known.iter().map(String::as_str));
-            let meant = near.map(|name| format!("did you mean `{name}`? "));
+            let suggestion = near.map(|name| format!("did you mean `{name}`? "));
             (
                 Exit::Usage,
-                Some(format!("{}run `pd context list` to list contexts", meant.unwrap_or_default())),
+                Some(format!("{}run `pd context list` to list contexts", suggestion.unwrap_or_default())),
             )
         }
         Error::Exists(name) => {
@@ -307,8 +307,8 @@ mod tests {
         };
         check(not_found("/incidents/12").into(), 5, "pd list --all");
         check(not_found("/schedules/P1A2B3C/overrides/Q1").into(), 5, "pd override list");
-        let several = pd_client::Error::Ambiguous { name: "Q1A2".into(), candidates: vec!["Q1A2B".into()] };
-        check(several.into(), 2, "longer ID prefix");
+        let ambiguous = pd_client::Error::Ambiguous { name: "Q1A2".into(), candidates: vec!["Q1A2B".into()] };
+        check(ambiguous.into(), 2, "longer ID prefix");
         check(pd_client::Error::PdOnly { path: "/undo".into() }.into(), 1, "pd help pagerduty");
         check(
             pd_client::Error::Rejected { status: 400, code: None, message: "m".into(), errors: Vec::new() }
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn a_closed_pipe_is_no_error() {
+    fn broken_pipe_is_not_reported() {
         let broken = io::Error::from(io::ErrorKind::BrokenPipe);
         assert_eq!(report(&anyhow::Error::from(broken).context("cannot write")), None);
         assert!(report(&io::Error::from(io::ErrorKind::PermissionDenied).into()).is_some());

@@ -20,7 +20,7 @@ const HEADING: &str = "Global options";
 #[derive(Clone, Debug, Default, Args)]
 pub struct Global {
     /// Use this context [env: PD_CONTEXT]
-    // Not read by clap: an option must override both variables, also that of the other option.
+    // clap does not read PD_CONTEXT or PD_URL, because either option must override both variables.
     #[arg(long, global = true, value_name = "NAME")]
     #[arg(help_heading = HEADING)]
     pub(super) context: Option<String>,
@@ -100,10 +100,10 @@ pub struct Global {
     pub sources: Sources,
 }
 
-/// Where the values of options come from, by the options' names.
+/// The source of each option's value, keyed by option name.
 pub(super) type Sources = BTreeMap<&'static str, ValueSource>;
 
-/// Options that can also be set in the environment, so that their source matters.
+/// Options whose source matters because they can also be set in the environment.
 const ENVIRONMENT_OPTIONS: [&str; 4] = ["output", "color", "timeout", "retry"];
 
 pub fn sources(matches: &ArgMatches) -> Sources {
@@ -111,7 +111,7 @@ pub fn sources(matches: &ArgMatches) -> Sources {
 }
 
 impl Global {
-    /// How a suggested command begins, so that it goes to the same server as this one.
+    /// Returns the prefix for suggested commands, so that they target the same server as this command.
     pub(super) fn program(&self) -> String {
         let urls: Vec<_> = self.url.iter().map(Url::as_str).collect();
         match &self.context {
@@ -144,15 +144,16 @@ impl Global {
         filter.or_else(|| self.template.clone().map(Transformation::Template))
     }
 
-    /// Resolves conflicts of the output format: one from the environment yields to other options.
+    /// Resolves conflicts between the output format and other options. A conflicting format from the environment is
+    /// ignored.
     ///
     /// # Errors
-    /// A typed format conflicts with other options.
+    /// Returns an error if the conflicting format was given on the command line.
     pub fn resolve_format(&mut self) -> Result<(), CliError> {
         let Some(format) = self.output else { return Ok(()) };
         let json = matches!(format, Format::Json | Format::Jsonl);
         let has_columns = matches!(format, Format::Table | Format::Wide | Format::Csv);
-        let clash = match () {
+        let conflict = match () {
             () if self.jq.is_some() && !json => "--jq",
             () if self.template.is_some() && !json => "--template",
             () if !self.columns.is_empty() && !has_columns => "--columns",
@@ -160,7 +161,7 @@ impl Global {
         };
         if self.sources.get("output") == Some(&ValueSource::CommandLine) {
             return Err(CliError::usage(
-                format!("{clash} cannot be used with this output format"),
+                format!("{conflict} cannot be used with this output format"),
                 "remove -o",
             ));
         }
@@ -168,7 +169,8 @@ impl Global {
         Ok(())
     }
 
-    /// For arguments that could not be parsed: only whether errors are JSON matters.
+    /// Returns the options for reporting an argument parsing error, where all that matters is whether to print
+    /// JSON.
     pub fn for_errors(json: bool) -> Self {
         Self {
             output: json.then_some(Format::Json),
@@ -180,7 +182,7 @@ impl Global {
     }
 }
 
-/// The help of the global options alone.
+/// Renders the help for the global options only.
 pub fn help() -> String {
     let options = Global::augment_args(Command::new("pd").disable_help_flag(true));
     options.help_template("{options}").render_long_help().ansi().to_string()
@@ -200,17 +202,17 @@ fn parse_timeout(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// Whether arguments that could not be parsed request JSON.
+/// Whether the raw arguments request JSON output. Used when they could not be parsed.
 pub fn wants_json(args: &[OsString]) -> bool {
     let json = |text: &str| matches!(text, "json" | "jsonl");
     let args: Vec<_> = args.iter().map(|arg| arg.to_string_lossy()).collect();
-    let asked = args.iter().enumerate().rev().find_map(|(n, arg)| {
+    let requested = args.iter().enumerate().rev().find_map(|(n, arg)| {
         if matches!(&**arg, "-o" | "--output") {
             return args.get(n + 1).map(|value| json(value));
         }
         arg.strip_prefix("--output=").or_else(|| arg.strip_prefix("-o")).map(json)
     });
-    asked.unwrap_or_else(|| std::env::var("PD_OUTPUT").is_ok_and(|value| json(&value)))
+    requested.unwrap_or_else(|| std::env::var("PD_OUTPUT").is_ok_and(|value| json(&value)))
 }
 
 #[cfg(test)]
@@ -218,7 +220,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sees_json_in_what_cannot_be_parsed() {
+    fn detects_json_output_in_unparsable_arguments() {
         let check = |line: &str, expected: bool| {
             let args: Vec<_> = line.split(' ').map(OsString::from).collect();
             assert_eq!(wants_json(&args), expected, "{line}");

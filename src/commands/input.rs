@@ -1,4 +1,4 @@
-//! Reads input of commands: files, and the output of other programs.
+//! Reads command input from files and from the output of other programs.
 
 use std::io::{ErrorKind, Read as _};
 use std::path::Path;
@@ -8,12 +8,13 @@ use pd_base::encoding::{self, HeadAndTail, truncate_middle};
 
 use super::session::read_stdin;
 
-/// Bytes that are kept of the beginning, and of the end, of a program's output.
+/// Number of bytes kept from each end of a program's output.
 const BYTES_KEPT: usize = 128 << 10;
-/// Maximum length of an output in an event, in characters: the event then fits its size limit in any encoding.
+/// Maximum number of characters of output to put in an event. This keeps the event within its size limit in any
+/// encoding.
 const OUTPUT_CHARS_MAX: usize = 100_000;
 
-/// Reads a file that the user names, or standard input for `-`.
+/// Reads the given file, or standard input if the path is `-`.
 pub fn file_or_stdin(path: &Path) -> anyhow::Result<String> {
     if path.as_os_str() == "-" {
         return read_stdin();
@@ -21,20 +22,23 @@ pub fn file_or_stdin(path: &Path) -> anyhow::Result<String> {
     encoding::read_file(path).with_context(|| format!("cannot read {}", path.display()))
 }
 
-/// Reads standard input as a program's output: in any encoding, without terminal colours, and shortened in the middle
-/// if it is long. A read error ends the text early instead of failing: an alarm depends on it.
+/// Reads a program's output from standard input. The text is decoded from any encoding, stripped of terminal
+/// colors, and truncated in the middle if it is too long.
+///
+/// A read error returns the text read so far instead of failing, because the alert must still be sent.
 pub(super) fn read_program_output() -> String {
-    let (mut ends, mut buffer) = (HeadAndTail::new(BYTES_KEPT), vec![0; 64 << 10]);
+    let mut output = HeadAndTail::new(BYTES_KEPT);
+    let mut buffer = vec![0; 64 << 10];
     let mut input = std::io::stdin().lock();
     loop {
         match input.read(&mut buffer) {
             Ok(0) => break,
-            Ok(count) => ends.push(&buffer[..count]),
+            Ok(count) => output.push(&buffer[..count]),
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
             Err(_) => break,
         }
     }
-    clean_output(&ends.into_bytes())
+    clean_output(&output.into_bytes())
 }
 
 fn clean_output(bytes: &[u8]) -> String {
@@ -48,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_command_printed_is_readable() {
+    fn program_output_is_decoded_stripped_and_truncated() {
         assert_eq!(clean_output(b"\x1b[1;31mERROR\x1b[0m disk full\n"), "ERROR disk full\n");
         assert_eq!(
             clean_output(b"Datentr\xe4ger voll: Kein Speicherplatz verf\xfcgbar"),

@@ -1,4 +1,4 @@
-//! Finds configuration objects for all commands: by id, name, e-mail address or a part of the name.
+//! Looks up configuration objects by ID, name, partial name or email address.
 
 use std::borrow::Borrow;
 
@@ -18,7 +18,7 @@ use super::session::Session;
 
 pub(super) const NAME_SCHEDULE: &str = "specify a schedule, as an argument or with --schedule; see --help";
 
-/// The command that lists the objects of a kind.
+/// Returns the command that lists objects of this kind.
 fn list_command(kind: Kind) -> String {
     let names = kind.names();
     match names.command {
@@ -27,7 +27,7 @@ fn list_command(kind: Kind) -> String {
     }
 }
 
-/// The hint for a path that the API does not find: the command that lists such objects.
+/// Returns the hint for an API path that was not found, usually the command that lists such objects.
 pub(super) fn list_hint(path: &str, is_unknown_path: bool) -> Option<String> {
     const OTHERS: [(&str, &str); 7] = [
         ("cover_requests", "run `pd cover list` to list cover requests"),
@@ -41,7 +41,7 @@ pub(super) fn list_hint(path: &str, is_unknown_path: bool) -> Option<String> {
             "you can undo an action for 10 minutes, unless someone else has acted on the incident since",
         ),
     ];
-    let known = |part: &str| {
+    let hint_for = |part: &str| {
         let other = OTHERS.iter().find(|(collection, _)| *collection == part);
         let kind = || {
             Kind::from_plural(part)
@@ -51,11 +51,11 @@ pub(super) fn list_hint(path: &str, is_unknown_path: bool) -> Option<String> {
     };
     // The last collection in the path is the one that was not found.
     path.rsplit('/')
-        .find_map(known)
+        .find_map(hint_for)
         .or_else(|| is_unknown_path.then(|| "the server does not recognize this API path".to_owned()))
 }
 
-/// The token's own user.
+/// Fetches the user who owns the token.
 async fn current_user(client: &Client) -> anyhow::Result<Typed<AnyObject>> {
     match client.one_at(&Request::from(&endpoints::GET_CURRENT_USER.call()), "user").await {
         Err(pd_client::Error::Rejected { .. }) => {
@@ -70,15 +70,15 @@ pub(super) async fn current_user_id(client: &Client) -> anyhow::Result<String> {
     Ok(current_user(client).await?.into_inner().head.id)
 }
 
-/// Finds one object. The user `me` is the token's own.
+/// Finds one object. The user name `me` refers to the token's owner.
 ///
 /// # Errors
-/// None or several match.
+/// Returns an error unless exactly one object matches.
 pub(super) async fn find(client: &Client, kind: Kind, name: &str) -> anyhow::Result<Typed<AnyObject>> {
     find_cached(client, kind, name, &mut None).await
 }
 
-/// As [`find`], with the fields of its kind.
+/// Like [`find`], but deserializes the object as `T`.
 pub(crate) async fn find_as<T: DeserializeOwned>(
     client: &Client,
     kind: Kind,
@@ -87,17 +87,17 @@ pub(crate) async fn find_as<T: DeserializeOwned>(
     read_as(find(client, kind, name).await?)
 }
 
-/// A found object with the fields of its kind.
+/// Deserializes an untyped object as `T`.
 pub(crate) fn read_as<T: DeserializeOwned>(found: Typed<AnyObject>) -> anyhow::Result<Typed<T>> {
     Ok(Typed::read(found.into_json())?)
 }
 
-/// The id and the names of an object of any kind.
+/// Extracts the ID and names from an object of any kind.
 pub(crate) fn any_object(object: &impl Borrow<Value>) -> AnyObject {
     tolerant::read(object.borrow()).unwrap_or_default()
 }
 
-/// As [`find`]; `fetched` keeps the list for the next name.
+/// Like [`find`], but caches the object list in `fetched` for later lookups.
 async fn find_cached(
     client: &Client,
     kind: Kind,
@@ -110,7 +110,7 @@ async fn find_cached(
     }
     if let Some(call) = endpoints::get(kind, name).filter(|_| is_id(name)) {
         match client.one_at(&Request::from(&call), kind.names().singular).await {
-            // A name may look like an id: `PRIMARY` does.
+            // A name such as `PRIMARY` looks like an ID, so fall back to a search by name.
             Err(pd_client::Error::NotFound { .. }) => {}
             result => return Ok(result?),
         }
@@ -126,13 +126,15 @@ pub async fn id(client: &Client, kind: Kind, name: &str) -> anyhow::Result<Strin
     Ok(find(client, kind, name).await?.into_inner().head.id)
 }
 
-/// Finds several objects. A name with commas is a list, unless it matches an object as it is.
+/// Finds several objects. A name that contains commas is split into a list, unless the whole string matches an
+/// object.
 pub(super) async fn find_all(
     client: &Client,
     kind: Kind,
     names: &[String],
 ) -> anyhow::Result<Vec<Typed<AnyObject>>> {
-    let (mut found, mut fetched) = (Vec::with_capacity(names.len()), None);
+    let mut found = Vec::with_capacity(names.len());
+    let mut fetched = None;
     for name in names {
         match find_cached(client, kind, name, &mut fetched).await {
             Err(error)
@@ -144,7 +146,7 @@ pub(super) async fn find_all(
                     found.push(find_cached(client, kind, part, &mut fetched).await?);
                 }
             }
-            whole => found.push(whole?),
+            result => found.push(result?),
         }
     }
     Ok(found)
@@ -154,12 +156,12 @@ pub(super) fn is_not_found(error: &anyhow::Error) -> bool {
     report(error).is_some_and(|report| report.exit == Exit::NotFound)
 }
 
-/// Ids of the named objects, each once.
+/// Returns the IDs of the named objects, without duplicates.
 pub(super) async fn ids(client: &Client, kind: Kind, names: &[String]) -> anyhow::Result<Vec<String>> {
     Ok(references(client, kind, names).await?.into_iter().map(|reference| reference.id).collect())
 }
 
-/// The IDs and full names of the named objects, each once.
+/// Returns the IDs and full names of the named objects, without duplicates.
 pub(super) async fn references(
     client: &Client,
     kind: Kind,
@@ -167,7 +169,7 @@ pub(super) async fn references(
 ) -> anyhow::Result<Vec<Reference>> {
     let mut references: Vec<Reference> = Vec::with_capacity(names.len());
     for found in find_all(client, kind, names).await? {
-        // `me` and a name may be the same user.
+        // `me` and a name may refer to the same user.
         if !references.iter().any(|known| known.id == found.head.id) {
             let summary = found.display_name().map(str::to_owned);
             references.push(Reference { summary, ..found.into_inner().head });
@@ -176,11 +178,11 @@ pub(super) async fn references(
     Ok(references)
 }
 
-/// Finds an object to delete or end. A part of a name needs confirmation: a repeated command must not remove the next
-/// object that matches.
+/// Finds an object to delete or end. A partial name requires confirmation, because repeating the command would
+/// otherwise remove the next object that matches.
 ///
 /// # Errors
-/// As [`find`]; a part of a name where no prompt is possible.
+/// Returns an error if [`find`] would, or if the name is a partial match that the user does not or cannot confirm.
 pub(super) async fn find_for_removal(
     session: &mut Session,
     client: &Client,
@@ -194,7 +196,7 @@ pub(super) async fn find_for_removal(
     Ok(pick_for_removal(session, kind, &found, name)?.clone())
 }
 
-/// As [`find_for_removal`], among `found`.
+/// Like [`find_for_removal`], but searches only `found`.
 pub(super) fn pick_for_removal<'v, I: Borrow<Value>>(
     session: &mut Session,
     kind: Kind,
@@ -202,17 +204,17 @@ pub(super) fn pick_for_removal<'v, I: Borrow<Value>>(
     name: &str,
 ) -> anyhow::Result<&'v I> {
     let name = strip_kind(kind, name);
-    let it = match_name(kind, found, name)?;
+    let object = match_name(kind, found, name)?;
     if matches!(names::find(found, name), NameMatch::Partial(_)) {
-        let whole = escape(any_object(it).display_name().unwrap_or_default());
-        let sure = session.out.can_prompt()
-            && session.out.confirm(&format!("Did you mean {} {whole}?", kind.names().label))?;
-        if !sure {
-            let message = format!("`{}` only partially matches `{whole}`", escape(name));
+        let full_name = escape(any_object(object).display_name().unwrap_or_default());
+        let is_confirmed = session.out.can_prompt()
+            && session.out.confirm(&format!("Did you mean {} {full_name}?", kind.names().label))?;
+        if !is_confirmed {
+            let message = format!("`{}` only partially matches `{full_name}`", escape(name));
             return Err(CliError::usage(message, "use the full name; no changes were made").into());
         }
     }
-    Ok(it)
+    Ok(object)
 }
 
 pub async fn fetch_all(client: &Client, kind: Kind) -> Result<Vec<Typed<AnyObject>>, pd_client::Error> {
@@ -224,7 +226,7 @@ pub async fn fetch_all(client: &Client, kind: Kind) -> Result<Vec<Typed<AnyObjec
     client.all_at(&Request::from(&request), kind.names().plural).await
 }
 
-/// Removes the prefix that `-o name` prints: `user/P1A2B3C`.
+/// Strips the kind prefix that `-o name` prints, as in `user/P1A2B3C`.
 fn strip_kind(kind: Kind, name: &str) -> &str {
     let name = name.trim();
     name.strip_prefix(kind.names().singular).and_then(|rest| rest.strip_prefix('/')).unwrap_or(name)
@@ -242,13 +244,13 @@ pub(super) fn match_name<'v, I: Borrow<Value>>(
 ) -> Result<&'v I, CliError> {
     let list = list_command(kind);
     match names::find(found, name) {
-        NameMatch::Exact(it) | NameMatch::Partial(it) => Ok(it),
-        NameMatch::Ambiguous(several) => {
+        NameMatch::Exact(object) | NameMatch::Partial(object) => Ok(object),
+        NameMatch::Ambiguous(matches) => {
             let candidate = |object: AnyObject| {
                 let email = object.email.as_ref().map(|email| format!(", {email}")).unwrap_or_default();
                 escape(&format!("{} {}{email}", object.head.id, object.display_name().unwrap_or_default()))
             };
-            let objects: Vec<_> = several.into_iter().map(any_object).collect();
+            let objects: Vec<_> = matches.into_iter().map(any_object).collect();
             let share_name = objects.windows(2).all(|pair| pair[0].display_name() == pair[1].display_name());
             let remedy = if share_name { "use the ID" } else { "use the full name or the ID" };
             let candidates = objects.into_iter().map(candidate).collect();
@@ -259,16 +261,16 @@ pub(super) fn match_name<'v, I: Borrow<Value>>(
         NameMatch::NoMatch => {
             let objects: Vec<_> = found.iter().map(any_object).collect();
             let known = objects.iter().filter_map(AnyObject::display_name);
-            let meant =
-                names::suggest(name, known).map(|meant| format!("did you mean `{}`? ", escape(meant)));
-            let hint = format!("{}run `{list}` to see what is available", meant.unwrap_or_default());
+            let suggestion =
+                names::suggest(name, known).map(|closest| format!("did you mean `{}`? ", escape(closest)));
+            let hint = format!("{}run `{list}` to see what is available", suggestion.unwrap_or_default());
             let label = kind.names().label;
             Err(CliError::not_found(format!("{label} `{}` not found", escape(name)), hint))
         }
     }
 }
 
-/// Refuses to create what exists: applying it would replace it.
+/// Fails if an object with this name already exists, because applying the new one would replace it.
 pub(super) async fn check_new(client: &Client, kind: Kind, name: &str) -> anyhow::Result<()> {
     if exists(client, kind, name).await? {
         let message = format!("{} `{}` already exists", kind.names().label, escape(name));
@@ -286,21 +288,27 @@ pub(super) async fn check_new(client: &Client, kind: Kind, name: &str) -> anyhow
 
 pub(super) async fn exists(client: &Client, kind: Kind, name: &str) -> anyhow::Result<bool> {
     let name = name.trim().to_lowercase();
-    Ok(fetch_all(client, kind).await?.iter().any(|it| file_name(kind, it).to_lowercase() == name))
+    Ok(fetch_all(client, kind).await?.iter().any(|object| file_name(kind, object).to_lowercase() == name))
 }
 
-/// What files call these objects.
+/// Returns the names by which configuration files refer to these objects.
 pub(super) async fn file_names(client: &Client, kind: Kind, names: &[String]) -> anyhow::Result<Vec<String>> {
     let names: Vec<_> = names.iter().filter(|name| !name.trim().is_empty()).cloned().collect();
-    Ok(find_all(client, kind, &names).await?.iter().map(|it| file_name(kind, it).to_owned()).collect())
+    Ok(find_all(client, kind, &names)
+        .await?
+        .iter()
+        .map(|object| file_name(kind, object).to_owned())
+        .collect())
 }
 
 pub fn file_name(kind: Kind, object: &AnyObject) -> &str {
     if kind == Kind::User { &object.email } else { &object.name }.as_deref().unwrap_or_default()
 }
 
-/// Finds a schedule, user or team. A prefix such as `team/` says which; otherwise a full name wins over part of one. A team
-/// often shares its name with a schedule, so it needs the prefix unless nothing else matches.
+/// Finds a schedule, user or team. A prefix such as `team/` selects the kind. Without one, an exact match wins over
+/// a partial one.
+///
+/// A team often shares its name with a schedule, so it needs the prefix unless nothing else matches.
 pub(super) async fn find_target(client: &Client, name: &str) -> anyhow::Result<(Kind, Typed<AnyObject>)> {
     let prefixed = [Kind::Schedule, Kind::User, Kind::Team]
         .into_iter()
@@ -321,11 +329,12 @@ pub(super) async fn find_target(client: &Client, name: &str) -> anyhow::Result<(
         }
         return Ok((Kind::Team, match_name(Kind::Team, &teams, name)?.clone()));
     }
-    let it = match_name(Kind::Schedule, &found, name)?;
-    Ok((if it.email.is_some() { Kind::User } else { Kind::Schedule }, it.clone()))
+    let object = match_name(Kind::Schedule, &found, name)?;
+    Ok((if object.email.is_some() { Kind::User } else { Kind::Schedule }, object.clone()))
 }
 
-/// Finds who `pd page` pages. A prefix such as `team/` says which kind; otherwise a full name wins over part of one.
+/// Finds the target of `pd page`. A prefix such as `team/` selects the kind. Without one, an exact match wins over
+/// a partial one.
 pub(super) async fn find_page_target(
     client: &Client,
     name: &str,
@@ -344,30 +353,31 @@ pub(super) async fn find_page_target(
         match names::find(&all, name) {
             NameMatch::Exact(found) => exact.push((kind, found.clone())),
             NameMatch::Partial(found) => partial.push((kind, found.clone())),
-            NameMatch::Ambiguous(several) => {
-                partial.extend(several.into_iter().map(|found| (kind, found.clone())))
+            NameMatch::Ambiguous(matches) => {
+                partial.extend(matches.into_iter().map(|found| (kind, found.clone())))
             }
             NameMatch::NoMatch => known_names.extend(all.iter().map(|object| object.head.name().to_owned())),
         }
     }
     let mut found = if exact.is_empty() { partial } else { exact };
-    // A policy is often named after its service or team, which then pages the same people.
+    // A policy is often named after its service or team, which pages the same people, so do not treat that as
+    // ambiguous.
     if found.iter().any(|(kind, _)| *kind != Kind::Policy) {
         found.retain(|(kind, _)| *kind != Kind::Policy);
     }
     match found.as_slice() {
         [only] => Ok(only.clone()),
         [] => {
-            let meant = names::suggest(name, known_names.iter().map(String::as_str));
-            let hint = meant.map_or_else(
+            let suggestion = names::suggest(name, known_names.iter().map(String::as_str));
+            let hint = suggestion.map_or_else(
                 || "run `pd oncall` to see who can be paged".to_owned(),
-                |meant| format!("did you mean `{}`?", escape(meant)),
+                |closest| format!("did you mean `{}`?", escape(closest)),
             );
             Err(CliError::not_found(format!("no user, team or service matches `{}`", escape(name)), hint)
                 .into())
         }
-        several => {
-            let choices: Vec<_> = several
+        matches => {
+            let choices: Vec<_> = matches
                 .iter()
                 .map(|(kind, object)| format!("`{}/{}`", kind.names().singular, escape(object.head.name())))
                 .collect();
@@ -380,7 +390,7 @@ pub(super) async fn find_page_target(
     }
 }
 
-/// The named schedule, or else the only one that has this user.
+/// Returns the named schedule or, if no name is given, the only schedule that includes this user.
 pub(super) async fn schedule_or_own(
     client: &Client,
     name: Option<&str>,
@@ -390,17 +400,18 @@ pub(super) async fn schedule_or_own(
         return find_as(client, Kind::Schedule, name).await;
     }
     let user = find(client, Kind::User, user).await?;
-    let who = escape(user.head.name());
+    let user_name = escape(user.head.name());
     let mut own = client.all(&endpoints::LIST_SCHEDULES.call()).await?;
-    own.retain(|schedule| schedule.users.iter().any(|it| it.id == user.head.id));
+    own.retain(|schedule| schedule.users.iter().any(|member| member.id == user.head.id));
     let names = own.iter().map(|schedule| escape(&schedule.name)).collect::<Vec<_>>().join(", ");
     match own.pop() {
         Some(only) if own.is_empty() => Ok(only),
         Some(_) => {
-            Err(CliError::usage(format!("{who} is on multiple schedules: {names}"), NAME_SCHEDULE).into())
+            Err(CliError::usage(format!("{user_name} is on multiple schedules: {names}"), NAME_SCHEDULE)
+                .into())
         }
         None => Err(CliError::not_found(
-            format!("{who} is not on any schedule"),
+            format!("{user_name} is not on any schedule"),
             "specify a schedule; run `pd schedule list` to list them",
         )
         .into()),
@@ -415,15 +426,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_is_misunderstood_gets_candidates() {
+    fn ambiguous_or_misspelled_name_suggests_candidates() {
         let found = [
             json!({"id": "P000001", "name": "database", "email": null}),
             json!({"id": "P000002", "name": "Database backup"}),
         ];
         let check = |name: &str, expected: Result<&str, &str>| {
-            let came = match_name(Kind::Service, &found, name);
-            let came = came.map(|it| any_object(it).head.id).map_err(|error| error.full_text());
-            assert_eq!(came, expected.map(str::to_owned).map_err(str::to_owned), "{name}");
+            let result = match_name(Kind::Service, &found, name);
+            let result = result.map(|object| any_object(object).head.id).map_err(|error| error.full_text());
+            assert_eq!(result, expected.map(str::to_owned).map_err(str::to_owned), "{name}");
         };
         check("DATABASE", Ok("P000001"));
         check("backup", Ok("P000002"));
@@ -441,7 +452,7 @@ mod tests {
     }
 
     #[test]
-    fn only_some_candidates_are_told() {
+    fn long_candidate_list_is_truncated() {
         let many: Vec<Value> =
             (0..13).map(|n| json!({"id": format!("P{n:06}"), "name": format!("x{n}")})).collect();
         let error = match_name(Kind::User, &many, "x").unwrap_err().full_text();

@@ -1,4 +1,5 @@
-//! `list`, `show` and `delete` of configuration objects. Each command describes its kind in an [`Object`].
+//! Shared `list`, `show` and `delete` commands for configuration objects. Each command describes its kind of object
+//! with an [`Object`].
 
 use anyhow::Context as _;
 use clap::Arg;
@@ -21,15 +22,15 @@ use super::references::{self, UsedBy};
 use super::session::Session;
 use pd_base::encoding::shell_quote;
 
-/// How the objects of a kind are shown and deleted.
+/// Describes how objects of one kind are shown and deleted.
 pub(super) struct Object<T: 'static> {
     pub(super) kind: Kind,
     pub(super) columns: &'static [Column<T>],
-    /// Parts that `show` requests in addition.
+    /// Values of the `include` parameter that `show` sends.
     pub(super) include: &'static [&'static str],
-    /// The text of `show`; [`head`] is its beginning.
+    /// Renders the text output of `show`, which begins with [`head`].
     pub(super) describe: fn(&T, &TimeFormat) -> String,
-    /// What prevents a deletion.
+    /// The kind of object that can block deletion by referring to this one.
     pub(super) used_by: Option<UsedBy>,
 }
 
@@ -69,7 +70,7 @@ impl Deletion {
         client: &Client,
         kind: Kind,
     ) -> anyhow::Result<Typed<AnyObject>> {
-        // If the name is not typed again, part of it must not be enough.
+        // Unless `--confirm` repeats the name, `--yes` must not delete on a partial match alone.
         if self.confirmation.yes && self.confirm.is_none() {
             lookup::find_for_removal(session, client, kind, &self.name).await
         } else {
@@ -96,18 +97,18 @@ pub(super) struct Removal {
     confirmation: Confirmation,
 }
 
-/// Sets the kind that an argument names. Completion finds it by the placeholder.
+/// Sets the kind of object that an argument names. Shell completion infers the kind from the placeholder.
 pub(super) fn takes(kind: Kind) -> impl FnOnce(Arg) -> Arg {
     move |name| name.value_name(kind.names().placeholder)
 }
 
 impl<T: DeserializeOwned> Object<T> {
-    /// Without a description of its own; see [`Self::show_columns`].
+    /// Creates an `Object` with no `describe` function. Show it with [`Self::show_columns`].
     pub(super) const fn new(kind: Kind, columns: &'static [Column<T>]) -> Self {
         Self { kind, columns, include: &[], describe: |_, _| String::new(), used_by: None }
     }
 
-    /// Lists the objects with this part in their name.
+    /// Lists the objects, optionally only those whose name contains the given text.
     pub(super) async fn list(&self, session: &mut Session, args: NamePart) -> anyhow::Result<Exit> {
         let client = session.client().await?;
         let request = endpoints::list(self.kind);
@@ -118,7 +119,7 @@ impl<T: DeserializeOwned> Object<T> {
         self.print_list(session, &client, &request).await
     }
 
-    /// Prints the objects that the request gets.
+    /// Prints the objects that `request` returns.
     pub(super) async fn print_list<R>(
         &self,
         session: &mut Session,
@@ -145,36 +146,37 @@ impl<T: DeserializeOwned> Object<T> {
         self.print(session, &found, |format| (self.describe)(&found, format))
     }
 
-    /// `show` for a kind whose columns say all that there is to know.
+    /// Implements `show` for a kind that is fully described by its columns.
     pub(super) async fn show_columns(&self, session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
         let client = session.client().await?;
         let found = lookup::find_as::<T>(&client, self.kind, &args.name).await?;
         self.print(session, &found, |format| describe_row(&*found, self.columns, format))
     }
 
-    /// Prints the object, or its description for people.
+    /// Prints the object in a machine-readable format, or its description in text output.
     pub(super) fn print(
         &self,
         session: &mut Session,
-        it: &impl Serialize,
+        object: &impl Serialize,
         describe: impl FnOnce(&TimeFormat) -> String,
     ) -> anyhow::Result<Exit> {
         let now = session.now();
-        session.out.object(self.kind.names().singular, it, describe, now)?;
+        session.out.object(self.kind.names().singular, object, describe, now)?;
         Ok(Exit::Ok)
     }
 
-    /// Deletes an object after its name was confirmed.
+    /// Deletes an object once the user has confirmed its name.
     pub(super) async fn delete(&self, session: &mut Session, args: &Deletion) -> anyhow::Result<Exit> {
         delete(session, self.kind, self.used_by, args).await
     }
 
-    /// Deletes an object after a prompt on a terminal, and returns it. `None`: a dry run, which has printed `what`.
+    /// Deletes an object and returns it, prompting first if the session is interactive. A dry run prints the action
+    /// and returns `None`.
     pub(super) async fn remove(
         &self,
         session: &mut Session,
         args: &Removal,
-        what: impl FnOnce(&T) -> String,
+        describe_action: impl FnOnce(&T) -> String,
     ) -> anyhow::Result<Option<Typed<T>>> {
         let client = session.client().await?;
         let object = lookup::find_for_removal(session, &client, self.kind, &args.object.name).await?;
@@ -182,26 +184,27 @@ impl<T: DeserializeOwned> Object<T> {
             check_deletion(&client, self.kind, self.used_by, &object).await?;
         }
         let found = lookup::read_as::<T>(object.clone())?;
-        let what = what(&found);
-        if args.object.dry.report(session, self.kind.names().singular, &found, &what)?.is_some() {
+        let action = describe_action(&found);
+        if args.object.dry.report(session, self.kind.names().singular, &found, &action)?.is_some() {
             return Ok(None);
         }
-        args.confirmation.ask(session, &what)?;
+        args.confirmation.ask(session, &action)?;
         request_deletion(&client, self.kind, self.used_by, &object).await?;
         Ok(Some(found))
     }
 
-    /// Finds an object to end. `None`: a dry run, which has printed `what`.
+    /// Finds an object to end. A dry run prints the action and returns `None`.
     pub(super) async fn find_to_end(
         &self,
         session: &mut Session,
         client: &Client,
         args: &Ending,
-        what: impl FnOnce(&T) -> String,
+        describe_action: impl FnOnce(&T) -> String,
     ) -> anyhow::Result<Option<Typed<T>>> {
         let found = lookup::find_for_removal(session, client, self.kind, &args.name).await?;
         let found = lookup::read_as::<T>(found)?;
-        let dry_run = args.dry.report(session, self.kind.names().singular, &found, &what(&found))?;
+        let dry_run =
+            args.dry.report(session, self.kind.names().singular, &found, &describe_action(&found))?;
         Ok(Some(found).filter(|_| dry_run.is_none()))
     }
 }
@@ -213,15 +216,15 @@ async fn delete(
     args: &Deletion,
 ) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let it = args.find(session, &client, kind).await?;
-    let name = it.display_name().unwrap_or_default();
+    let object = args.find(session, &client, kind).await?;
+    let name = object.display_name().unwrap_or_default();
     let label = kind.names().label;
     let shown = escape(name);
     if args.dry.is_set() {
-        check_deletion(&client, kind, used_by, &it).await?;
+        check_deletion(&client, kind, used_by, &object).await?;
     }
-    let what = format!("delete {label} {shown}");
-    if let Some(exit) = args.dry.report(session, kind.names().singular, &it, &what)? {
+    let action = format!("delete {label} {shown}");
+    if let Some(exit) = args.dry.report(session, kind.names().singular, &object, &action)? {
         return Ok(exit);
     }
     let typed = match &args.confirm {
@@ -238,12 +241,17 @@ async fn delete(
             );
         }
     };
-    if typed != name && typed != it.head.id {
+    if typed != name && typed != object.head.id {
         let message = format!("`{}` does not match the name of {label} {shown}", escape(&typed));
         return Err(CliError::usage(message, "nothing was deleted").into());
     }
-    request_deletion(&client, kind, used_by, &it).await?;
-    session.out.object(kind.names().singular, &it, |_| format!("deleted {label} {shown}"), session.now())?;
+    request_deletion(&client, kind, used_by, &object).await?;
+    session.out.object(
+        kind.names().singular,
+        &object,
+        |_| format!("deleted {label} {shown}"),
+        session.now(),
+    )?;
     Ok(Exit::Ok)
 }
 
@@ -259,7 +267,7 @@ async fn check_deletion(
     }
     let check = endpoints::CHECK_DELETION.call_at((&kind.names().plural, &object.head.id));
     match client.call(&check).await {
-        // PagerDuty and earlier releases cannot check.
+        // PagerDuty and older pd releases do not support this check.
         Ok(_) | Err(pd_client::Error::PdOnly { .. } | pd_client::Error::NotFound { .. }) => Ok(()),
         Err(error) => Err(error.into()),
     }
@@ -269,21 +277,22 @@ async fn request_deletion(
     client: &Client,
     kind: Kind,
     used_by: Option<UsedBy>,
-    it: &AnyObject,
+    object: &AnyObject,
 ) -> anyhow::Result<()> {
-    let call = endpoints::delete(kind, &it.head.id).context("objects of this kind cannot be deleted")?;
+    let call = endpoints::delete(kind, &object.head.id).context("objects of this kind cannot be deleted")?;
     match client.execute(call).await {
         Ok(_) => Ok(()),
-        // The server's text does not name the users of the object: PagerDuty's clients compare it.
+        // The server's message does not say what uses the object, because PagerDuty clients match on its exact
+        // text.
         Err(error @ pd_client::Error::Rejected { .. }) => {
-            let in_use = references::in_use_error(client, kind, used_by, it, &error.to_string()).await;
+            let in_use = references::in_use_error(client, kind, used_by, object, &error.to_string()).await;
             Err(in_use.map_or_else(|| error.into(), Into::into))
         }
         Err(error) => Err(error.into()),
     }
 }
 
-/// The beginning of a description: the name, lines about the object without the empty ones, and the id.
+/// Renders the header of a description: the name, the non-empty `lines`, and the ID.
 pub(super) fn head(
     id: &str,
     name: &str,
@@ -291,14 +300,14 @@ pub(super) fn head(
     lines: impl IntoIterator<Item = String>,
 ) -> String {
     let email = email.map(|email| format!(" <{}>", escape(email))).unwrap_or_default();
-    let mut told = format!("{}{email}\n", title(&escape(name)));
+    let mut text = format!("{}{email}\n", title(&escape(name)));
     for line in lines.into_iter().filter(|line| !line.is_empty()) {
-        told += &format!("{line}\n");
+        text += &format!("{line}\n");
     }
-    told + &format!("{}\n\n", Tone::Faint.paint(&format!("id {}", escape(id))))
+    text + &format!("{}\n\n", Tone::Faint.paint(&format!("id {}", escape(id))))
 }
 
-/// A line for each column that has a value.
+/// Renders an item with one line for each non-empty column.
 pub(super) fn describe_row<T>(item: &T, columns: &[Column<T>], format: &TimeFormat) -> String {
     let width = columns.iter().map(|column| column.title.len()).max().unwrap_or_default();
     let mut text = String::new();
@@ -311,14 +320,14 @@ pub(super) fn describe_row<T>(item: &T, columns: &[Column<T>], format: &TimeForm
     text
 }
 
-/// The JSON of an object, with one more field.
+/// Serializes an object to JSON and adds one field.
 pub(crate) fn with_field(object: &impl Serialize, name: &str, value: &impl Serialize) -> Value {
     let mut json = json!(object);
     json[name] = json!(value);
     json
 }
 
-/// A name or heading in bold.
+/// Formats a name or heading in bold.
 pub(super) fn title(text: &str) -> String {
     let bold = anstyle::Style::new().bold();
     format!("{bold}{text}{bold:#}")

@@ -1,4 +1,4 @@
-//! Names what still uses an object that cannot be deleted, where the server only says that something does.
+//! Finds the references that block an object's deletion, for cases where the server reports only that it is in use.
 
 use pd_base::kind::Kind;
 use pd_client::Client;
@@ -12,7 +12,7 @@ use super::output::escape;
 
 const LISTED_MAX: usize = 10;
 
-/// The objects that may use those of another kind.
+/// A kind of object that can refer to other objects.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum UsedBy {
     Policies,
@@ -20,7 +20,7 @@ pub(super) enum UsedBy {
 }
 
 impl UsedBy {
-    /// How such objects use the one with this id.
+    /// Finds the objects of this kind that refer to `id`. Returns `None` if they cannot be listed.
     async fn usages(self, client: &Client, id: &str) -> Option<Vec<Usage>> {
         Some(match self {
             Self::Policies => {
@@ -35,7 +35,7 @@ impl UsedBy {
         })
     }
 
-    /// What to do first.
+    /// Returns a hint on how to remove the reference.
     fn hint(self) -> &'static str {
         match self {
             Self::Policies => "remove it from the escalation policy first",
@@ -47,35 +47,36 @@ impl UsedBy {
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Usage {
     name: String,
-    /// Such as "the escalation policy `shop`, level 2".
+    /// For example, "escalation policy `shop`, level 2".
     description: String,
 }
 
-/// An error that names what uses `it`. `None`: nothing was found, or `said`, the server's text, names all of it.
+/// Builds an error that lists the references to an object. Returns `None` if none were found, or if the server's
+/// message already names all of them.
 pub(super) async fn in_use_error(
     client: &Client,
     kind: Kind,
-    by: Option<UsedBy>,
-    it: &AnyObject,
-    said: &str,
+    used_by: Option<UsedBy>,
+    object: &AnyObject,
+    server_message: &str,
 ) -> Option<CliError> {
-    let by = by?;
-    let usages = by.usages(client, &it.head.id).await?;
-    if usages.iter().all(|usage| said.contains(&usage.name)) {
+    let used_by = used_by?;
+    let usages = used_by.usages(client, &object.head.id).await?;
+    if usages.iter().all(|usage| server_message.contains(&usage.name)) {
         return None;
     }
-    Some(describe_usages(kind, it.display_name().unwrap_or_default(), &usages, by.hint()))
+    Some(describe_usages(kind, object.display_name().unwrap_or_default(), &usages, used_by.hint()))
 }
 
-/// The levels of a policy that have the target `id`.
+/// Returns the levels of `policy` that target `id`.
 fn levels_with_target(policy: &EscalationPolicy, id: &str) -> Vec<Usage> {
-    let pages = |rule: &EscalationRule| rule.targets.iter().any(|target| target.id == id);
-    let levels = policy.escalation_rules.iter().enumerate().filter(|(_, rule)| pages(rule));
-    let at = |(n, _)| {
+    let has_target = |rule: &EscalationRule| rule.targets.iter().any(|target| target.id == id);
+    let levels = policy.escalation_rules.iter().enumerate().filter(|(_, rule)| has_target(rule));
+    let level_usage = |(n, _)| {
         let usage = usage(Kind::Policy, &policy.name);
         Usage { description: format!("{}, level {}", usage.description, n + 1), ..usage }
     };
-    levels.map(at).collect()
+    levels.map(level_usage).collect()
 }
 
 fn usage(kind: Kind, name: &str) -> Usage {
@@ -103,13 +104,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_level_is_told_and_a_long_list_is_cut() {
+    fn usages_name_each_level_and_long_lists_are_truncated() {
         let policy = json!({"id": "P1", "name": "shop", "escalation_rules": [
             {"targets": [{"id": "PU"}, {"id": "PS"}]}, {"targets": [{"id": "PU"}]}, {"targets": [{"id": "PS"}]},
         ]});
         let levels = levels_with_target(&tolerant::read(&policy).unwrap(), "PS");
-        let said: Vec<_> = levels.iter().map(|it| it.description.as_str()).collect();
-        assert_eq!(said, ["escalation policy `shop`, level 1", "escalation policy `shop`, level 3"]);
+        let descriptions: Vec<_> = levels.iter().map(|level| level.description.as_str()).collect();
+        assert_eq!(descriptions, ["escalation policy `shop`, level 1", "escalation policy `shop`, level 3"]);
         assert_eq!(
             describe_usages(Kind::Schedule, "primary", &levels[1..], UsedBy::Policies.hint()).full_text(),
             "schedule `primary` is used by escalation policy `shop`, level 3: remove it from the \

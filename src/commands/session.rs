@@ -1,4 +1,4 @@
-//! What commands run with: global options, output, clock and clients.
+//! The environment that a command runs in: global options, output, clock and API clients.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,10 +29,10 @@ use super::output::{Column, Item, Output};
 
 /// How long to retry an unreachable server.
 const RETRY: Duration = Duration::from_secs(2);
-/// Longer for events, which nobody repeats by hand.
+/// Events are retried for longer, because no one is there to resend them by hand.
 const EVENT_RETRY: Duration = Duration::from_secs(5);
 
-/// One run of one command.
+/// The state of a single command invocation.
 #[derive(Debug)]
 pub struct Session {
     pub global: Global,
@@ -67,7 +67,7 @@ impl Session {
         self.warnings.saw_stale.load(Ordering::Relaxed)
     }
 
-    /// For a command that has already explained the outage.
+    /// Suppresses the stale data warning, for a command that has already explained the outage.
     pub(super) fn forget_stale(&self) {
         self.warnings.saw_stale.store(false, Ordering::Relaxed);
     }
@@ -86,7 +86,7 @@ impl Session {
         }
     }
 
-    /// Runs an async command; Ctrl-C ends it.
+    /// Runs an async command until it finishes or the user presses Ctrl-C.
     pub fn run_interruptible(
         &mut self,
         work: impl AsyncFnOnce(&mut Self) -> anyhow::Result<Exit>,
@@ -94,7 +94,7 @@ impl Session {
         block_on(Box::pin(until_ctrl_c(Box::pin(work(self)))))
     }
 
-    /// Runs a command's function; Ctrl-C ends it.
+    /// Calls `run` with `args`, and cancels it if the user presses Ctrl-C.
     pub fn run_command<A>(
         &mut self,
         run: impl AsyncFnOnce(&mut Self, A) -> anyhow::Result<Exit>,
@@ -103,9 +103,10 @@ impl Session {
         self.run_interruptible(async |session| run(session, args).await)
     }
 
-    /// For a command that creates stores, keys or files with contact data: only its user may read these.
+    /// Makes new files accessible only to the current user. Use this for commands that create stores, keys or files
+    /// with contact details.
     pub fn with_private_files(&mut self) -> &mut Self {
-        // Covers the files that SQLite creates, too.
+        // A umask also covers the files that SQLite creates.
         rustix::process::umask(Mode::RWXG | Mode::RWXO);
         self
     }
@@ -131,7 +132,8 @@ impl Session {
         }
         match report_with(error, self.classifier) {
             Some(report) => {
-                let (code, exit) = (report.exit.name(), report.exit.code());
+                let code = report.exit.name();
+                let exit = report.exit.code();
                 self.out.error(code, exit, &report.message, report.hint.as_deref());
                 report.exit
             }
@@ -139,23 +141,23 @@ impl Session {
         }
     }
 
-    /// Prints a list; in text output, `none` if it is empty.
+    /// Prints a list. If the list is empty, text output shows a message instead.
     pub(super) fn list<T>(
         &mut self,
         kind: &str,
         items: &[impl Item<T>],
         columns: &[Column<T>],
-        none: &str,
+        empty_message: &str,
     ) -> anyhow::Result<Exit> {
         let now = self.now();
         self.out.list(kind, items, columns, now)?;
         if items.is_empty() && self.out.is_text() {
-            self.out.note(none);
+            self.out.note(empty_message);
         }
         Ok(Exit::Ok)
     }
 
-    /// Prints one row of a list: in text output, a line for each column.
+    /// Prints a single list item. Text output has one line per column.
     pub(super) fn show_row<T>(
         &mut self,
         kind: &str,
@@ -179,7 +181,7 @@ impl Session {
         &self.ids
     }
 
-    /// A new idempotency key or event id: 32 hexadecimal digits.
+    /// Generates an idempotency key or event ID of 32 hexadecimal digits.
     pub fn fresh_key(&self) -> String {
         self.ids.uuid(self.clock.now()).simple().to_string()
     }
@@ -197,7 +199,7 @@ impl Session {
         }
     }
 
-    /// The user's contexts; warns if others can read the tokens.
+    /// Loads the user's contexts, and warns if other users can read the tokens in the file.
     pub fn contexts(&mut self) -> anyhow::Result<Contexts> {
         let contexts = Contexts::load(&self.contexts_file()?)?;
         if contexts.is_exposed() {
@@ -209,7 +211,8 @@ impl Session {
         Ok(contexts)
     }
 
-    /// The server, from options, the environment or the contexts, in this order; warns if others can read a token.
+    /// Resolves the server from the options, the environment or the contexts, in that order. Warns if other users
+    /// can read a token.
     pub fn target(&mut self) -> anyhow::Result<Target> {
         if let Some(path) = self.global.token_file.clone().filter(|path| readable_by_others(path)) {
             self.warn_exposed(&path);
@@ -230,7 +233,7 @@ impl Session {
         self.out.warn(&format!("token file {path} is readable by other users; run `chmod 600 {path}`"));
     }
 
-    /// The context that options or the environment name, or else the current one.
+    /// Returns the context selected by an option or the environment, falling back to the current context.
     fn selected_context<'a>(&self, contexts: &'a Contexts) -> anyhow::Result<&'a Context> {
         let (context, _) = self.explicit_target()?;
         let name = context.as_deref().or(contexts.current()).ok_or_else(|| {
@@ -246,20 +249,20 @@ impl Session {
         Ok(contexts.get(name)?)
     }
 
-    /// As [`Self::target`], without warnings.
-    pub fn target_for(&self, waits: Prompting) -> anyhow::Result<Target> {
+    /// Like [`Self::target`], but prints no warnings.
+    pub fn target_for(&self, prompting: Prompting) -> anyhow::Result<Target> {
         let (_, urls) = self.explicit_target()?;
         let mut target = if urls.is_empty() {
             let contexts = Contexts::load(&self.contexts_file()?)?;
             let context = self.selected_context(&contexts)?;
-            // Do not run a token command whose token is not used.
+            // Skip the context's token command if another token overrides it.
             if self.token()?.is_some() {
                 Context { token: None, ..context.clone() }.resolve()?
             } else {
-                context.resolve_for(waits)?
+                context.resolve_for(prompting)?
             }
         } else {
-            // No token of a context: it must not go to another server.
+            // Do not use a context's token, which must never be sent to a different server.
             Target { context: None, urls, token: None, routing_key: None, from: None, server: None }
         };
         if let Some(token) = self.token()? {
@@ -281,7 +284,7 @@ impl Session {
         Ok(target)
     }
 
-    /// Whether a server is configured, even if wrongly.
+    /// Whether a server is configured, even if the configuration is invalid.
     pub fn has_target(&self) -> bool {
         let Ok((context, urls)) = self.explicit_target() else { return true };
         if context.is_some() || !urls.is_empty() {
@@ -291,7 +294,7 @@ impl Session {
         contexts.map_or(true, |contexts| contexts.current().is_some())
     }
 
-    /// The context or the URLs from options, or else from the environment.
+    /// Returns the context or URLs given as options, falling back to the environment.
     pub fn explicit_target(&self) -> anyhow::Result<(Option<String>, Vec<Url>)> {
         let by_option = (self.global.context.clone(), self.global.url.clone());
         if by_option.0.is_some() || !by_option.1.is_empty() {
@@ -305,7 +308,8 @@ impl Session {
         Ok((context, urls))
     }
 
-    /// What selects the server: an option, a variable, or `config`, the contexts file.
+    /// Returns the name of the option or environment variable that selects the server, or `config` if the contexts
+    /// file does.
     pub fn target_origin(&self) -> anyhow::Result<&'static str> {
         let (context, urls) = self.explicit_target()?;
         Ok(match (&self.global.context, context) {
@@ -317,7 +321,7 @@ impl Session {
         })
     }
 
-    /// The token from options or the environment.
+    /// Returns the token given as an option or in the environment.
     pub(super) fn token(&self) -> anyhow::Result<Option<Secret>> {
         if let Some(token) = &self.global.token {
             return Ok(Some(token.clone()));
@@ -329,33 +333,33 @@ impl Session {
         Ok(Some(Secret::new(&text)))
     }
 
-    /// A client for requests. Sends spooled events first.
+    /// Creates an API client, and first sends any spooled events.
     pub async fn client(&mut self) -> anyhow::Result<Client> {
         let target = self.target()?;
         self.is_signed_out = target.token.is_none() && !target.is_pagerduty();
         let client = self.new_client(target, RETRY)?;
         if !self.flush(&client).await {
-            // After a reboot, no background process sends the rest.
+            // Start a background process to send the rest, since none is running after a reboot.
             crate::client::spool::retry::start(self);
         }
         Ok(client)
     }
 
-    /// A client for events. The caller sends spooled ones.
+    /// Creates a client for sending events. The caller is responsible for flushing the spool.
     pub(super) fn client_for_events(&mut self) -> anyhow::Result<Client> {
         let target = self.target()?;
         self.new_client(target, EVENT_RETRY)
     }
 
-    /// A client for another server; ignores the spool.
-    pub fn client_with(&self, target: Target, patience: Timeouts) -> anyhow::Result<Client> {
-        Ok(Client::new(target, patience, self.clock.clone(), self.ids.clone())?
+    /// Creates a client for the given server without flushing the spool.
+    pub fn client_with(&self, target: Target, timeouts: Timeouts) -> anyhow::Result<Client> {
+        Ok(Client::new(target, timeouts, self.clock.clone(), self.ids.clone())?
             .reporting_to(Arc::clone(&self.warnings)))
     }
 
     fn new_client(&self, target: Target, retry: Duration) -> anyhow::Result<Client> {
-        let patience = Timeouts { attempt: self.global.timeout, total: self.global.retry.unwrap_or(retry) };
-        Ok(Client::new(target, patience, self.clock.clone(), self.ids.clone())?
+        let timeouts = Timeouts { attempt: self.global.timeout, total: self.global.retry.unwrap_or(retry) };
+        Ok(Client::new(target, timeouts, self.clock.clone(), self.ids.clone())?
             .reporting_to(Arc::clone(&self.warnings)))
     }
 
@@ -363,12 +367,12 @@ impl Session {
         Ok(Spool::at(self.directories()?.state.join("spool")))
     }
 
-    /// The lock for changing the spool; `None`: another process holds it.
+    /// Acquires the lock for modifying the spool, or returns `None` if another process holds it.
     pub(super) async fn lock_spool(&self, spool: &Spool) -> anyhow::Result<Option<spool::Lock>> {
         Ok(spool.lock_sending(Duration::from_secs(5), &*self.clock).await?)
     }
 
-    /// Spools an event under the id that it was sent with.
+    /// Spools an event under the same ID that was used for the failed attempt.
     pub(super) async fn spool_event(&self, client: &Client, event: Value, id: &str) -> anyhow::Result<()> {
         let entry = Entry {
             format: Entry::FORMAT,
@@ -382,12 +386,14 @@ impl Session {
         Ok(())
     }
 
-    /// Sends the events that are spooled for this server, and reports the result. Returns whether a new event can be sent
-    /// without overtaking them. A broken spool only causes a warning: the command must still work.
+    /// Sends the events that are spooled for this server and reports the result. Returns whether a new event can be
+    /// sent without overtaking them.
+    ///
+    /// A broken spool only causes a warning, because the command must still work.
     pub(super) async fn flush(&mut self, client: &Client) -> bool {
-        let patience = Duration::from_millis(500);
+        let lock_timeout = Duration::from_millis(500);
         let flushed = match self.spool() {
-            Ok(spool) => spool::flush(&spool, client, false, patience).await,
+            Ok(spool) => spool::flush(&spool, client, false, lock_timeout).await,
             Err(_) => return true,
         };
         match flushed {
@@ -421,7 +427,7 @@ impl Session {
     }
 }
 
-/// An environment variable; an empty one counts as unset.
+/// Reads an environment variable, treating an empty value as unset.
 pub fn env(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
@@ -438,18 +444,20 @@ pub fn read_stdin() -> anyhow::Result<String> {
     encoding::decode_strict(bytes, None).context("cannot read standard input")
 }
 
-/// Finds the incident that an argument names; `-` reads its name from the first line of standard input.
-pub(super) async fn find_incident(client: &Client, given: String) -> anyhow::Result<Typed<Incident>> {
-    let name = incident_names(vec![given])?.remove(0);
+/// Finds the incident that an argument names. If the argument is `-`, the name is read from the first line of
+/// standard input.
+pub(super) async fn find_incident(client: &Client, input: String) -> anyhow::Result<Typed<Incident>> {
+    let name = incident_names(vec![input])?.remove(0);
     Ok(client.find_incident(&name).await?)
 }
 
-/// Names of incidents: `-` is replaced by the lines of standard input, and `incident/ID` by `ID_PREFIX`.
-pub(super) fn incident_names(given: Vec<String>) -> anyhow::Result<Vec<String>> {
+/// Expands incident arguments into names. `-` is replaced by the lines of standard input, and `incident/ID` by
+/// `ID_PREFIX`.
+pub(super) fn incident_names(input: Vec<String>) -> anyhow::Result<Vec<String>> {
     let mut names: Vec<String> = Vec::new();
-    for name in given {
+    for name in input {
         let found = if name == "-" { read_stdin()? } else { name.clone() };
-        // Dedup keys may have spaces; a line of standard input is one name.
+        // Split on lines only, because dedup keys may contain spaces.
         for line in found.lines().map(str::trim).filter(|line| !line.is_empty()) {
             let line = line.strip_prefix("incident/").unwrap_or(line).to_owned();
             if !names.contains(&line) {
@@ -463,7 +471,8 @@ pub(super) fn incident_names(given: Vec<String>) -> anyhow::Result<Vec<String>> 
     Ok(names)
 }
 
-/// A command at work. Boxed, so that the program has the runtime's code once and not for each command.
+/// A running command. It is boxed so that the runtime code is compiled into the binary once instead of once per
+/// command.
 type Work<'s> = LocalBoxFuture<'s, anyhow::Result<Exit>>;
 
 fn block_on(work: Work<'_>) -> anyhow::Result<Exit> {
@@ -478,7 +487,7 @@ async fn until_ctrl_c(work: Work<'_>) -> anyhow::Result<Exit> {
     tokio::select! {
         biased;
         _ = tokio::signal::ctrl_c() => Ok(Exit::Interrupted),
-        done = work => done,
+        result = work => result,
     }
 }
 

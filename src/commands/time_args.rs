@@ -1,4 +1,4 @@
-//! Times in arguments and messages: which time zone applies. `pd_base::time` parses and formats them.
+//! Chooses the time zone for times in arguments and messages. Parsing and formatting are done by `pd_base::time`.
 
 mod prompts;
 
@@ -19,12 +19,12 @@ pub fn local_zone() -> TimeZone {
     TimeZone::system()
 }
 
-/// Local time, with the date if it is not today's.
+/// Formats a time in the local zone, including the date unless it is today.
 pub(super) fn local_time(at: Timestamp, now: Timestamp) -> String {
     Zone::from(local_zone()).format_near_exact(at, now)
 }
 
-/// `local`, or an IANA time zone.
+/// Parses an IANA time zone name or `local`.
 pub(super) fn parse_zone(name: &str) -> anyhow::Result<TimeZone> {
     if name.eq_ignore_ascii_case("local") {
         return Ok(local_zone());
@@ -62,7 +62,8 @@ pub struct WallClock {
 }
 
 impl WallClock {
-    /// In the zone of `--zone`, or else that of the schedule if there is one, or else the local one.
+    /// Creates a clock in the zone given by `--zone`, falling back to the schedule's zone and then to the local
+    /// zone.
     pub fn new(named: Option<&str>, schedule: Option<&str>, now: Timestamp) -> anyhow::Result<Self> {
         let named = named.filter(|name| !name.eq_ignore_ascii_case("schedule") || schedule.is_none());
         let zone = match named.or(schedule) {
@@ -83,31 +84,31 @@ impl WallClock {
         self.zone.iana_name().ok_or_else(unnamed)
     }
 
-    /// A start time.
-    pub(super) fn parse_start(&self, typed: &str) -> anyhow::Result<Timestamp> {
-        self.parser().start(typed).map_err(usage_error)
+    /// Parses a start time.
+    pub(super) fn parse_start(&self, input: &str) -> anyhow::Result<Timestamp> {
+        self.parser().start(input).map_err(usage_error)
     }
 
-    /// An end time, which is after `start`.
-    pub(super) fn parse_end(&self, typed: &str, start: Timestamp) -> anyhow::Result<Timestamp> {
-        self.parser().end(typed, start).map_err(usage_error)
+    /// Parses an end time, which must be after `start`.
+    pub(super) fn parse_end(&self, input: &str, start: Timestamp) -> anyhow::Result<Timestamp> {
+        self.parser().end(input, start).map_err(usage_error)
     }
 
-    pub(super) fn parse(&self, typed: &str, toward: Direction) -> anyhow::Result<Timestamp> {
-        self.parser().parse(typed, toward).map_err(usage_error)
+    pub(super) fn parse(&self, input: &str, toward: Direction) -> anyhow::Result<Timestamp> {
+        self.parser().parse(input, toward).map_err(usage_error)
     }
 
-    /// A range, or one day. A last day without a time of day counts whole.
-    pub(super) fn parse_days(&self, typed: &str) -> anyhow::Result<(Timestamp, Timestamp)> {
-        self.parser().range(typed).map_err(usage_error)
+    /// Parses a date range or a single day. If the end has no time of day, the whole last day is included.
+    pub(super) fn parse_days(&self, input: &str) -> anyhow::Result<(Timestamp, Timestamp)> {
+        self.parser().range(input).map_err(usage_error)
     }
 
-    /// `from Sat 19 Dec 2026 22:00 to Sun 20 Dec 2026 02:00 Europe/Berlin`
+    /// Formats a range as `from Sat 19 Dec 2026 22:00 to Sun 20 Dec 2026 02:00 Europe/Berlin`.
     pub(super) fn format_span(&self, start: Timestamp, end: Timestamp) -> String {
         self.formatter().format_span(start, end)
     }
 
-    /// `Sat 19 Dec 2026 22:00 Europe/Berlin`
+    /// Formats a time as `Sat 19 Dec 2026 22:00 Europe/Berlin`.
     pub(super) fn format(&self, at: Timestamp) -> String {
         self.formatter().format_with_zone(at)
     }
@@ -125,28 +126,29 @@ fn usage_error(error: TimeError) -> anyhow::Error {
     CliError::usage(error.message, error.hint).into()
 }
 
-/// A local time within a sentence: `Sat 19 Dec 2026 22:00`; where local time is UTC, in the API's format.
+/// Formats a local time for use in a sentence, such as `Sat 19 Dec 2026 22:00`. If local time is UTC, uses the
+/// API's ISO format instead.
 pub(super) fn sentence_time(at: Timestamp) -> String {
     let zone = Zone::from(local_zone());
     if zone.offset(at) == 0 { at.to_iso() } else { zone.format(at) }
 }
 
-/// A time of the API as local time: `Sat 19 Dec 2026 22:00 Europe/Berlin`.
+/// Converts an API timestamp to local time, such as `Sat 19 Dec 2026 22:00 Europe/Berlin`.
 pub(super) fn zoned_time(iso: &str) -> String {
     Timestamp::parse(iso).map_or_else(|| escape(iso), |at| Zone::from(local_zone()).format_with_zone(at))
 }
 
-/// A time of the day as the API takes it: `22:00`.
-pub(super) fn time_of_day(typed: &str) -> anyhow::Result<String> {
-    let time = parse::time_of_day(typed).map_err(usage_error)?;
+/// Converts a time of day to the API's format, such as `22:00`.
+pub(super) fn time_of_day(input: &str) -> anyhow::Result<String> {
+    let time = parse::time_of_day(input).map_err(usage_error)?;
     Ok(time.strftime("%H:%M").to_string())
 }
 
-/// A part of the day, such as `9-17` or `22:00-06:00`.
-pub(super) fn hours(typed: &str) -> anyhow::Result<[String; 2]> {
-    let both = typed.split_once(['-', '–']).or_else(|| typed.split_once(" to "));
-    let (start, end) = both.ok_or_else(|| {
-        CliError::usage(format!("invalid time range `{}`", escape(typed)), "use a range such as 09:00-17:00")
+/// Parses a range of hours, such as `9-17` or `22:00-06:00`.
+pub(super) fn hours(input: &str) -> anyhow::Result<[String; 2]> {
+    let bounds = input.split_once(['-', '–']).or_else(|| input.split_once(" to "));
+    let (start, end) = bounds.ok_or_else(|| {
+        CliError::usage(format!("invalid time range `{}`", escape(input)), "use a range such as 09:00-17:00")
     })?;
     let time = |text: &str| match text.trim().trim_end_matches(":00").parse::<u8>() {
         Ok(hour @ 0..=24) => Ok(format!("{:02}:00", hour % 24)),
@@ -155,7 +157,7 @@ pub(super) fn hours(typed: &str) -> anyhow::Result<[String; 2]> {
     Ok([time(start)?, time(end)?])
 }
 
-/// The local time zone. An invalid `TZ` is an error, as it would silently mean UTC.
+/// Detects the local time zone. An invalid `TZ` is an error, because it would otherwise silently fall back to UTC.
 fn detect_zone() -> anyhow::Result<TimeZone> {
     match (TimeZone::try_system(), session::env("TZ")) {
         (Err(_), Some(tz)) => Err(CliError::usage(
@@ -168,7 +170,7 @@ fn detect_zone() -> anyhow::Result<TimeZone> {
     }
 }
 
-/// `Mon 5 Jan 09:00`
+/// Formats a time as `Mon 5 Jan 09:00`.
 pub(super) fn short_time(at: Timestamp, zone: &TimeZone) -> String {
     Zone::from(zone.clone()).format_short(at)
 }

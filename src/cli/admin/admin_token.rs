@@ -1,4 +1,4 @@
-//! `pd admin`: commands that work only on the server's own machine.
+//! `pd admin`: commands that must be run on the server host.
 
 use pd_base::ids::SystemIds;
 use pd_commands::error::Exit;
@@ -46,16 +46,16 @@ struct Token {
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let Command::Token(args) = args.command;
     let installation = args.place.installation(session)?;
-    let (token, granted) = offline::create_token(&installation, &args.label, &SystemIds)?;
+    let (token, token_state) = offline::create_token(&installation, &args.label, &SystemIds)?;
     if session.out.is_quiet() {
         session.out.text(&token)?;
         return Ok(Exit::Ok);
     }
-    let works = granted == TokenState::Active;
-    let object = json!({"type": "token", "label": args.label, "token": token, "works": works});
+    let is_active = token_state == TokenState::Active;
+    let object = json!({"type": "token", "label": args.label, "token": token, "works": is_active});
     let now = session.now();
     session.out.object("token", &object, |_| token.clone(), now)?;
-    if !works {
+    if !is_active {
         session
             .out
             .note("no server is running with this data directory; the token will work once one starts");

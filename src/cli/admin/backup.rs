@@ -44,15 +44,16 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         offline::write_stream(&installation, &mut std::io::BufWriter::new(std::io::stdout().lock()))?;
         return Ok(Exit::Ok);
     }
-    let look = || offline::backup_progress(&installation, &args.to);
+    let read_progress = || offline::backup_progress(&installation, &args.to);
     let bar = session.out.progress();
-    let summary = bar.poll("copying", look, || offline::backup_atomically(&installation, &args.to))?;
+    let summary =
+        bar.poll("copying", read_progress, || offline::backup_atomically(&installation, &args.to))?;
     drop(bar);
     let now = session.now();
     session.out.object("backup", &summary, |_| self::backup_summary("wrote", &summary), now)?;
     Ok(Exit::Ok)
 }
 
-pub(crate) fn backup_summary(did: &str, summary: &Summary) -> String {
-    format!("{did} {}: {} files, {} bytes", summary.path.display(), summary.files, summary.bytes)
+pub(crate) fn backup_summary(verb: &str, summary: &Summary) -> String {
+    format!("{verb} {}: {} files, {} bytes", summary.path.display(), summary.files, summary.bytes)
 }

@@ -45,31 +45,32 @@ Examples:
 
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
-        Command::Check(place) => check(session, &place),
+        Command::Check(args) => check(session, &args),
         Command::View(args) => view(session, args.origin),
     }
 }
 
-fn check(session: &mut Session, place: &InstallationArgs) -> anyhow::Result<Exit> {
-    let installation = place.installation(session)?;
+fn check(session: &mut Session, args: &InstallationArgs) -> anyhow::Result<Exit> {
+    let installation = args.installation(session)?;
     let config = &installation.config;
     pd_server::preflight::check(&installation)?;
     let name =
-        place.config_file().map_or_else(|| "built-in defaults".to_owned(), |path| path.display().to_string());
-    let secure = if config.is_https() { "https" } else { "http" };
+        args.config_file().map_or_else(|| "built-in defaults".to_owned(), |path| path.display().to_string());
+    let scheme = if config.is_https() { "https" } else { "http" };
     let email = match &config.deliver.email {
         Some(email) => email.relays.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
         None => "none".to_owned(),
     };
-    let listen = format!("{secure}://{}", config.listen);
-    let (data, incidents) = (installation.data.display().to_string(), config.store.incidents.to_string());
+    let listen = format!("{scheme}://{}", config.listen);
+    let data = installation.data.display().to_string();
+    let incidents = config.store.incidents.to_string();
     let text = format!("{name}: ok\nlisten\t{listen}\ndata\t{data}\nincidents\t{incidents}\nemail\t{email}");
     let object = json!({"file": name, "ok": true, "listen": listen, "data": data, "incidents": incidents, "email": email});
     session.out.object("configuration", &object, |_| text, session.now())?;
     Ok(Exit::Ok)
 }
 
-/// A setting in the list.
+/// One row of the settings table.
 #[derive(Serialize)]
 struct Row {
     id: &'static str,
@@ -94,7 +95,7 @@ fn view(session: &mut Session, origin: bool) -> anyhow::Result<Exit> {
 
 type Setting = (&'static str, String, String);
 
-/// The contexts file, the server and the credentials in use.
+/// Returns the connection settings in use: the contexts file, the server and the credentials.
 fn connection_settings(session: &mut Session) -> anyhow::Result<Vec<Setting>> {
     let path = session.contexts_file()?;
     let from = if env("PD_CONFIG").is_some() { "PD_CONFIG" } else { "default" };
@@ -103,55 +104,57 @@ fn connection_settings(session: &mut Session) -> anyhow::Result<Vec<Setting>> {
     let (name, urls) = session.explicit_target()?;
     let from = session.target_origin()?;
     let name = name.or_else(|| contexts.current().map(str::to_owned)).filter(|_| urls.is_empty());
-    let (context, place) = match &name {
+    let (context, context_origin) = match &name {
         Some(name) => {
             rows.push(("context", name.clone(), from.to_owned()));
             (Some(contexts.get(name)?), format!("context {name}"))
         }
         None => (None, String::new()),
     };
-    let shown = |urls: &[url::Url]| {
+    let format_urls = |urls: &[url::Url]| {
         urls.iter().map(|url| url.as_str().trim_end_matches('/')).collect::<Vec<_>>().join(", ")
     };
     if !urls.is_empty() {
-        rows.push(("url", shown(&urls), from.to_owned()));
+        rows.push(("url", format_urls(&urls), from.to_owned()));
     } else if let Some(context) = context {
-        rows.push(("url", shown(&context.urls), place.clone()));
+        rows.push(("url", format_urls(&context.urls), context_origin.clone()));
     }
     let token = context.and_then(|context| context.token.as_ref());
     rows.push(match (&session.global.token_file, env("PD_TOKEN"), token) {
         (Some(file), ..) => ("token", format!("in {}", file.display()), "--token-file".to_owned()),
         (None, Some(_), _) => ("token", "set".to_owned(), "PD_TOKEN".to_owned()),
-        (None, None, Some(TokenSource::Inline(_))) => ("token", "set".to_owned(), place.clone()),
+        (None, None, Some(TokenSource::Inline(_))) => ("token", "set".to_owned(), context_origin.clone()),
         (None, None, Some(TokenSource::File(file))) => {
-            ("token", format!("in {}", file.display()), place.clone())
+            ("token", format!("in {}", file.display()), context_origin.clone())
         }
         (None, None, Some(TokenSource::Command(command))) => {
-            ("token", format!("printed by `{command}`"), place.clone())
+            ("token", format!("printed by `{command}`"), context_origin.clone())
         }
         (None, None, None) => ("token", "none".to_owned(), "default".to_owned()),
     });
     rows.push(if env("PD_ROUTING_KEY").is_some() {
         ("routing_key", "set".to_owned(), "PD_ROUTING_KEY".to_owned())
     } else if context.is_some_and(|context| context.routing_key.is_some()) {
-        ("routing_key", "set".to_owned(), place)
+        ("routing_key", "set".to_owned(), context_origin)
     } else {
         ("routing_key", "none".to_owned(), "default".to_owned())
     });
     Ok(rows)
 }
 
-/// Options that can also be set in the environment.
+/// Returns the global options that can also be set through environment variables.
 fn options(session: &Session) -> Vec<Setting> {
     let global = &session.global;
-    let named = |value: &dyn std::fmt::Debug| format!("{value:?}").to_lowercase();
+    let lowercase_name = |value: &dyn std::fmt::Debug| format!("{value:?}").to_lowercase();
     let settings = [
-        ("output", named(&session.out.format())),
-        ("color", named(&global.color)),
+        ("output", lowercase_name(&session.out.format())),
+        ("color", lowercase_name(&global.color)),
         ("timeout", format!("{:?}", global.timeout)),
         (
             "retry",
-            global.retry.map_or_else(|| "5s for events, 2s otherwise".to_owned(), |it| format!("{it:?}")),
+            global
+                .retry
+                .map_or_else(|| "5s for events, 2s otherwise".to_owned(), |retry| format!("{retry:?}")),
         ),
     ];
     settings

@@ -1,4 +1,4 @@
-//! `pd demo`: runs a temporary server with a small team and a scripted story of incidents.
+//! `pd demo`: runs a temporary server with a small team and a scripted incident scenario.
 
 mod actors;
 mod server;
@@ -33,7 +33,7 @@ Examples:
 To connect from another terminal, use the PD_CONFIG path that the demo prints:
   PD_CONFIG=/tmp/pd-demo-…/config.toml pd list";
 
-/// Shown before the first step; the user may already do something.
+/// Shown before the first step, when the user can already interact with the TUI.
 const INTRO: &str = "you are ann, on call with bob and carol. This panel shows what is happening at your online shop. \
      Feel free to explore: press ? for keyboard shortcuts, or q to quit";
 /// Shown after the last step.
@@ -72,67 +72,68 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     runtime.block_on(run_demo(session, args))
 }
 
-/// Starts the server, runs the story, and stops the server.
+/// Starts the server, plays the scenario, and stops the server.
 async fn run_demo(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let clock = session.clock().clone();
-    let mut ends = ShutdownSignals::listen()?;
+    let mut signals = ShutdownSignals::listen()?;
     let name = format!("pd-demo-{}", &session.fresh_key()[20..]);
     let mut server = tokio::select! {
         biased;
-        () = ends.next() => return Ok(Exit::Interrupted),
+        () = signals.next() => return Ok(Exit::Interrupted),
         server = Server::start(&*clock, &name) => server?,
     };
-    let came = tokio::select! {
+    let result = tokio::select! {
         biased;
-        () = ends.next() => Ok(Exit::Ok),
-        came = run_story(session, &args, &mut server) => came,
+        () = signals.next() => Ok(Exit::Ok),
+        result = run_story(session, &args, &mut server) => result,
     };
     server.stop(&*clock).await;
-    came
+    result
 }
 
-/// Runs the story until it ends or the server exits.
+/// Plays the scenario until it ends or the server exits.
 async fn run_story(session: &mut Session, args: &Args, server: &mut Server) -> anyhow::Result<Exit> {
     let contexts = server.contexts();
-    let cast = actors::prepare(session, &contexts, args.speed).await?;
-    let view = !args.no_tui && std::io::stdout().is_terminal() && std::io::stdin().is_terminal();
+    let actors = actors::prepare(session, &contexts, args.speed).await?;
+    let use_tui = !args.no_tui && std::io::stdout().is_terminal() && std::io::stdin().is_terminal();
     if std::io::stdout().is_terminal() && !args.no_browser && !args.exit {
-        let url = sign_in_link(cast.owner(), "/app/").await?;
-        // Some browsers return only when they are closed.
+        let url = sign_in_link(actors.owner(), "/app/").await?;
+        // Use a thread, because some browsers block until they are closed.
         std::thread::spawn(move || open_browser(&url));
     }
-    let came = tokio::select! {
+    let result = tokio::select! {
         biased;
-        how = server.wait_for_exit() => Err(how),
-        came = async {
-            if view { show_in_tui(session, args, &cast, &contexts).await } else { print_story(session, args, &cast, &contexts).await }
-        } => Ok(came),
+        exit_reason = server.wait_for_exit() => Err(exit_reason),
+        result = async {
+            if use_tui { show_in_tui(session, args, &actors, &contexts).await } else { print_story(session, args, &actors, &contexts).await }
+        } => Ok(result),
     };
-    came.unwrap_or_else(|how| {
-        let message = format!("the demo server exited unexpectedly: {how}\n{}", server.last_log_lines());
+    result.unwrap_or_else(|exit_reason| {
+        let message =
+            format!("the demo server exited unexpectedly: {exit_reason}\n{}", server.last_log_lines());
         Err(CliError::failed(message).into())
     })
 }
 
-/// Prints the story line by line.
+/// Prints the scenario line by line.
 async fn print_story(
     session: &mut Session,
     args: &Args,
-    cast: &Actors,
+    actors: &Actors,
     contexts: &Path,
 ) -> anyhow::Result<Exit> {
-    let said = format!(
+    let banner = format!(
         "A demo server is running with users ann, bob and carol. Try it from another terminal:\n  \
          PD_CONFIG={0} pd list\n  PD_CONFIG={0} pd open\n",
         contexts.display()
     );
     if session.out.is_text() {
-        session.out.text(&said)?;
+        session.out.text(&banner)?;
     } else {
-        session.out.note(&said);
+        session.out.note(&banner);
     }
     let clock = session.clock().clone();
-    run_steps(&*clock, cast, args.speed, |at, says| print_line(session, at, says)).await?;
+    run_steps(&*clock, actors, args.speed, |at, text| print_line(session, at, text)).await?;
     if args.exit {
         return Ok(Exit::Ok);
     }
@@ -140,67 +141,67 @@ async fn print_story(
     std::future::pending().await
 }
 
-fn print_line(session: &mut Session, at: u64, says: &str) -> anyhow::Result<()> {
+fn print_line(session: &mut Session, at: u64, narration: &str) -> anyhow::Result<()> {
     let text = if session.out.is_text() {
-        format!("{}  {says}", Tone::Faint.paint(&format!("{:>2}:{:02}", at / 60, at % 60)))
+        format!("{}  {narration}", Tone::Faint.paint(&format!("{:>2}:{:02}", at / 60, at % 60)))
     } else {
-        escape_json(&serde_json::json!({"at_seconds": at, "says": says}).to_string())
+        escape_json(&serde_json::json!({"at_seconds": at, "says": narration}).to_string())
     };
     Ok(session.out.text(&text)?)
 }
 
-/// Runs each step at its time, and passes on its text when it is done.
+/// Runs each step at its scheduled time, and reports its text once the step has completed.
 async fn run_steps(
     clock: &dyn Clock,
-    cast: &Actors,
+    actors: &Actors,
     pace: Pace,
-    mut says: impl FnMut(u64, &str) -> anyhow::Result<()>,
+    mut on_step: impl FnMut(u64, &str) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let began = clock.monotonic();
+    let started_at = clock.monotonic();
     for step in STORY {
-        let due = began + pace.scale(Duration::from_secs(step.at));
+        let due = started_at + pace.scale(Duration::from_secs(step.at));
         clock.sleep(due.saturating_sub(clock.monotonic())).await;
-        cast.perform_action(step.action).await?;
-        says(step.at, step.text)?;
+        actors.perform_action(step.action).await?;
+        on_step(step.at, step.text)?;
     }
     Ok(())
 }
 
-/// Shows the story in the terminal UI, and ends with it.
+/// Plays the scenario in the terminal UI, and returns when the UI exits.
 async fn show_in_tui(
     session: &mut Session,
     args: &Args,
-    cast: &Actors,
+    actors: &Actors,
     contexts: &Path,
 ) -> anyhow::Result<Exit> {
     let path = contexts.with_file_name("story");
-    let mut told = std::fs::File::create(&path).context("cannot write the scenario file")?;
-    let mut tell =
-        |at: u64, says: &str| writeln!(told, "{at}\t{says}").context("cannot write the scenario file");
-    tell(0, INTRO)?;
-    let mut view = TuiProcess::open(contexts, &path)?;
+    let mut file = std::fs::File::create(&path).context("cannot write the scenario file")?;
+    let mut write_line =
+        |at: u64, text: &str| writeln!(file, "{at}\t{text}").context("cannot write the scenario file");
+    write_line(0, INTRO)?;
+    let mut tui = TuiProcess::open(contexts, &path)?;
     let clock = session.clock().clone();
-    let mut broken = None;
+    let mut failure = None;
     let story = async {
-        if let Err(error) = run_steps(&*clock, cast, args.speed, &mut tell).await {
-            broken = Some(error);
+        if let Err(error) = run_steps(&*clock, actors, args.speed, &mut write_line).await {
+            failure = Some(error);
         } else if args.exit {
             return;
-        } else if let Err(error) = tell(STORY.last().map_or(0, |step| step.at), OUTRO) {
-            broken = Some(error);
+        } else if let Err(error) = write_line(STORY.last().map_or(0, |step| step.at), OUTRO) {
+            failure = Some(error);
         }
         std::future::pending().await
     };
-    let ended = tokio::select! {
+    let exit_status = tokio::select! {
         biased;
-        ended = view.child.wait() => Some(ended.context("failed to wait for the TUI process")?),
+        exit_status = tui.child.wait() => Some(exit_status.context("failed to wait for the TUI process")?),
         () = story => None,
     };
-    view.stop(&*clock).await;
-    if let Some(error) = broken {
+    tui.stop(&*clock).await;
+    if let Some(error) = failure {
         return Err(error);
     }
-    match ended {
+    match exit_status {
         Some(status) if !status.success() => {
             Err(CliError::failed(format!("the TUI exited unexpectedly: {status}")).into())
         }
@@ -208,7 +209,8 @@ async fn show_in_tui(
     }
 }
 
-/// `pd tui` on the demo's server. Dropping it sends SIGTERM, so that it restores the terminal.
+/// A `pd tui` process connected to the demo server. Dropping it sends SIGTERM, which lets the process restore the
+/// terminal.
 struct TuiProcess {
     child: Child,
 }
@@ -218,7 +220,7 @@ impl TuiProcess {
         let program = std::env::current_exe().context("cannot locate the pd binary")?;
         let mut command = Command::new(program);
         command.args(["tui", "--story"]).arg(story).env("PD_CONFIG", contexts).env("PD_CONTEXT", "local");
-        // These would point it to another server.
+        // These variables would point the TUI at a different server.
         for name in ["PD_URL", "PD_TOKEN", "PD_ROUTING_KEY"] {
             command.env_remove(name);
         }
@@ -236,7 +238,7 @@ impl Drop for TuiProcess {
     }
 }
 
-/// The signals that end the demo.
+/// The signals that stop the demo.
 struct ShutdownSignals {
     interrupt: Signals,
     terminate: Signals,

@@ -50,25 +50,25 @@ impl State {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 struct Finding {
-    /// Subject, in a word or two.
+    /// The subject of the check, in one or two words.
     what: &'static str,
     state: State,
     says: String,
-    /// What to do, if anything.
+    /// The suggested fix, if any.
     todo: Option<String>,
 }
 
 impl Finding {
-    fn ok(what: &'static str, says: impl Into<String>) -> Self {
-        Self { what, state: State::Ok, says: says.into(), todo: None }
+    fn ok(what: &'static str, message: impl Into<String>) -> Self {
+        Self { what, state: State::Ok, says: message.into(), todo: None }
     }
 
-    fn warn(what: &'static str, says: impl Into<String>, todo: impl Into<String>) -> Self {
-        Self { what, state: State::Warn, says: says.into(), todo: Some(todo.into()) }
+    fn warn(what: &'static str, message: impl Into<String>, todo: impl Into<String>) -> Self {
+        Self { what, state: State::Warn, says: message.into(), todo: Some(todo.into()) }
     }
 
-    fn fail(what: &'static str, says: impl Into<String>, todo: impl Into<String>) -> Self {
-        Self { what, state: State::Fail, says: says.into(), todo: Some(todo.into()) }
+    fn fail(what: &'static str, message: impl Into<String>, todo: impl Into<String>) -> Self {
+        Self { what, state: State::Fail, says: message.into(), todo: Some(todo.into()) }
     }
 }
 
@@ -87,7 +87,7 @@ pub(crate) async fn run(session: &mut Session, _: Args) -> anyhow::Result<Exit> 
     Ok(if worst == State::Fail { Exit::Failed } else { Exit::Ok })
 }
 
-/// A line per finding, its fix below it, and a summary at the end.
+/// Formats the report with one line per finding, each followed by its suggested fix, and a summary at the end.
 fn describe(findings: &[Finding]) -> String {
     let width = findings.iter().map(|finding| finding.what.len()).max().unwrap_or(0);
     let mut lines = vec![format!("pd {} on {}", env!("CARGO_PKG_VERSION"), std::env::consts::OS)];
@@ -117,11 +117,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_report_reads_line_by_line() {
+    fn report_lists_findings_with_fixes_and_a_summary() {
         let findings =
             [Finding::ok("spool", "nothing waits"), Finding::fail("server", "cannot be reached", "start it")];
-        let told = anstream::adapter::strip_str(&describe(&findings)).to_string();
-        let lines: Vec<_> = told.lines().skip(1).collect();
+        let output = anstream::adapter::strip_str(&describe(&findings)).to_string();
+        let lines: Vec<_> = output.lines().skip(1).collect();
         assert_eq!(
             lines,
             [

@@ -36,14 +36,16 @@ pub(crate) struct Args {
     place: InstallationArgs,
 }
 
-/// Streams the entries, as JSON in every output format: a table would hide their content.
+/// Streams the entries. They are printed as JSON regardless of the output format, because a table would hide their
+/// content.
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let installation = args.place.installation(session)?;
     let query = JournalQuery { journal: args.log, from: args.from, limit: args.limit };
     let now = session.now();
     let out = &mut session.out;
     offline::journal(&installation, &query, &mut |entry| -> io::Result<()> {
-        // An invalid filter or column ends the stream like an I/O error.
+        // Convert other errors, such as an invalid filter or column, to I/O errors so that they also stop the
+        // stream.
         out.object("entry", &entry, |_| pretty(&entry), now).map_err(|error| {
             error.downcast::<io::Error>().unwrap_or_else(|error| io::Error::other(error.to_string()))
         })

@@ -1,4 +1,4 @@
-//! The commands that run, set up or repair a server, and therefore work on its files and stores directly.
+//! Commands that run, set up or repair a server. They access its files and stores directly.
 
 pub(crate) mod admin_token;
 pub(crate) mod backup;
@@ -15,7 +15,8 @@ pub(crate) mod store;
 use pd_commands::error::Exit;
 use pd_server::offline;
 
-/// The exit code and hint for an error of the server's code, which the client commands cannot name.
+/// Returns the exit code and hint for a server error. This lives here because the client commands do not depend on
+/// the server's error types.
 pub(crate) fn classify_error(error: &anyhow::Error) -> Option<(Exit, Option<String>)> {
     if let Some(error) = error.downcast_ref::<pd_server::Error>() {
         return Some((if error.is_config_error() { Exit::Usage } else { Exit::Failed }, error.hint()));

@@ -61,11 +61,12 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     };
     let from = staged.as_ref().map_or(&*args.from, offline::Staged::path);
     let tokens = offline::compare_tokens(&installation, from)?;
-    let ended = confirm_revocation(session, &tokens, &args)?;
-    offline::revoke_tokens(&installation, if ended { &tokens.restored } else { &[] })?;
-    let look = || offline::restore_progress(&installation, from);
+    let should_revoke = confirm_revocation(session, &tokens, &args)?;
+    offline::revoke_tokens(&installation, if should_revoke { &tokens.restored } else { &[] })?;
+    let read_progress = || offline::restore_progress(&installation, from);
     let bar = session.out.progress();
-    let summary = bar.poll("restoring", look, || offline::restore(&installation, from, args.replace))?;
+    let summary =
+        bar.poll("restoring", read_progress, || offline::restore(&installation, from, args.replace))?;
     drop(bar);
     let now = session.now();
     session.out.object(
@@ -90,7 +91,7 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// Reports what happens to tokens. Returns whether to revoke those that the backup brings back.
+/// Reports how the restore affects tokens. Returns whether to revoke the tokens that it would make valid again.
 fn confirm_revocation(session: &mut Session, tokens: &TokenChanges, args: &Args) -> anyhow::Result<bool> {
     let out = &mut session.out;
     if !tokens.removed.is_empty() {
@@ -122,17 +123,17 @@ fn confirm_revocation(session: &mut Session, tokens: &TokenChanges, args: &Args)
         }
         return Ok(false);
     }
-    let which = if tokens.compared {
+    let subject = if tokens.compared {
         "tokens that were revoked since the backup"
     } else {
         "tokens in the backup, some of which may have been revoked since,"
     };
-    let named = token_names(&tokens.restored);
+    let names = token_names(&tokens.restored);
     if args.revoke_tokens {
-        out.note(&format!("{which} will be revoked: {named}"));
+        out.note(&format!("{subject} will be revoked: {names}"));
         return Ok(true);
     }
-    out.warn(&format!("{which} will be valid again: {named}"));
+    out.warn(&format!("{subject} will be valid again: {names}"));
     if args.keep_tokens {
         return Ok(false);
     }

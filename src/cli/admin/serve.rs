@@ -65,7 +65,7 @@ impl InstallationArgs {
         self.config.is_some()
     }
 
-    /// `--config`, or else the default file if it exists.
+    /// Returns the file given by `--config`, or the default configuration file if it exists.
     pub(crate) fn config_file(&self) -> Option<PathBuf> {
         let system = || Some(PathBuf::from(SYSTEM_CONFIG)).filter(|path| path.exists());
         self.config.clone().or_else(system)
@@ -82,7 +82,7 @@ impl InstallationArgs {
     pub(crate) fn installation(&self, session: &Session) -> anyhow::Result<Installation> {
         let config = self.load_config()?;
         let data = match self.data.as_ref().or(config.data.as_ref()) {
-            Some(named) => named.clone(),
+            Some(dir) => dir.clone(),
             None => session.directories()?.data,
         };
         Ok(Installation { config, data })
@@ -96,7 +96,7 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if let Some(key_file) = &args.key_file {
         match offline::install_key(&installation, key_file) {
             Ok(()) => {}
-            // A mistake in a deployment's secret must not stop a server that can page.
+            // A misconfigured deployment secret must not stop a server that already has a key and can page.
             Err(error) if data.join("key").exists() => {
                 session.out.warn(&format!("ignoring --key-file: {error}"))
             }

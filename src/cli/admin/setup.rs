@@ -1,4 +1,4 @@
-//! `pd setup`: questions, a plan, and a test page.
+//! `pd setup`: asks a few questions, shows and applies the resulting plan, and sends a test page.
 
 mod ask;
 mod first_user;
@@ -35,7 +35,8 @@ use crate::admin::serve::InstallationArgs;
 
 const WARNINGS_RULE: &str = "page on warnings";
 
-/// Longer than the 5 minutes after which Alertmanager and Grafana send the next alerts of a group.
+/// Longer than Alertmanager's and Grafana's group interval of 5 minutes, after which they send a group's next
+/// alerts.
 const GROUPING_WINDOW: Duration = Duration::from_mins(10);
 
 /// How long to wait for the first certificate.
@@ -61,7 +62,7 @@ pub(crate) struct Args {
 
 struct Answers {
     plan: Configuration,
-    /// Who has given them.
+    /// The person who is running the setup.
     person: User,
     service: String,
 }
@@ -72,20 +73,20 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     }
     machine::sign_in(session, &args.place)?;
     let client = session.client().await?;
-    let known = export::current(&client).await?;
-    let Answers { plan: lines, person, service } = ask_questions(session, &known)?;
+    let existing = export::current(&client).await?;
+    let Answers { plan, person, service } = ask_questions(session, &existing)?;
     let file = machine::config_file(&args.place, &client).filter(|_| ask::has_more_answers());
     let settings = file.map(|file| ServerSettings::ask(session, file, &person)).transpose()?;
-    let first_user = FirstUser::find(&client, &known, &person).await?;
+    let first_user = FirstUser::find(&client, &existing, &person).await?;
     if args.dry.is_set() {
-        apply::apply_configuration(session, &client, lines.clone(), true).await?;
+        apply::apply_configuration(session, &client, plan.clone(), true).await?;
     } else {
-        apply::apply_quietly(&client, lines.clone(), true).await?;
+        apply::apply_quietly(&client, plan.clone(), true).await?;
     }
     if let Some(url) = client.target().urls.first() {
         session.out.note(&format!("server: {url}"));
     }
-    session.out.note(&summary::describe(&lines));
+    session.out.note(&summary::describe(&plan));
     session.out.note(
         "events with severity info (such as Opsgenie P5) are low urgency, and new users get those by email only; \
          all other events are high urgency",
@@ -94,20 +95,20 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         "to make warnings low urgency as well: pd rule remove '{WARNINGS_RULE}' --service {}",
         shell_quote(&service)
     )));
-    let is_known = known.users.iter().flatten().any(|user| user.email.eq_ignore_ascii_case(&person.email));
+    let is_known = existing.users.iter().flatten().any(|user| user.email.eq_ignore_ascii_case(&person.email));
     if first_user.is_none() && !is_known {
         session.out.note(&escape(&format!(
             "{} will be added as a separate user, because the initial user has already been set up or replaced",
             person.name
         )));
     }
-    let of_server = settings.as_ref().and_then(ServerSettings::describe);
+    let server_changes = settings.as_ref().and_then(ServerSettings::describe);
     first_user
         .iter()
-        .map(|it| it.describe(&person))
-        .chain(of_server.clone())
+        .map(|first_user| first_user.describe(&person))
+        .chain(server_changes.clone())
         .for_each(|text| session.out.note(&text));
-    if let Some(warning) = summary::unreachable(&lines, &provided_channels(&client, settings.as_ref()).await?)
+    if let Some(warning) = summary::unreachable(&plan, &provided_channels(&client, settings.as_ref()).await?)
     {
         session.out.warn(&warning);
     }
@@ -117,31 +118,32 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     if !session.out.confirm("Apply this plan?")? {
         return Err(CliError::failed("canceled; no changes were made").into());
     }
-    // First what is most likely to fail, and can be taken back.
+    // Configure the server first, because this step is the most likely to fail and can be rolled back.
     let mut needs_restart = false;
-    if let Some(settings) = settings.filter(|_| of_server.is_some()) {
+    if let Some(settings) = settings.filter(|_| server_changes.is_some()) {
         needs_restart = !machine::is_service(&settings.file);
         configure_server(session, &client, &settings).await?;
     }
     let client = session.client().await?;
     let is_new =
-        |email: &String| !known.users.iter().flatten().any(|user| user.email.eq_ignore_ascii_case(email));
-    let emails = lines.users.iter().flatten().map(|user| user.email.clone());
+        |email: &String| !existing.users.iter().flatten().any(|user| user.email.eq_ignore_ascii_case(email));
+    let emails = plan.users.iter().flatten().map(|user| user.email.clone());
     let teammates: Vec<_> = emails.filter(|email| *email != person.email && is_new(email)).collect();
-    create_team(session, &client, lines, first_user, &person).await?;
-    let (client, user) = (session.client().await?, person.email);
+    create_team(session, &client, plan, first_user, &person).await?;
+    let client = session.client().await?;
+    let user = person.email;
     remember_routing_key(session, &client, &service).await?;
     session.out.note(&escape(&format!(
         "to connect your monitoring: pd integration show {} monitoring",
         shell_quote(&service)
     )));
     session.out.note(&escape(&format!("sending a test page to {user}")));
-    let tested = contact::test(session, contact::Test { user: Some(user.clone()), wait: None }).await?;
+    let test_exit = contact::test(session, contact::Test { user: Some(user.clone()), wait: None }).await?;
     if needs_restart {
         session.out.warn(&escape(&format!(
             "the test page did not use the new configuration; restart the server, then run `pd user test {user}`"
         )));
-    } else if tested != Exit::Ok {
+    } else if test_exit != Exit::Ok {
         session.out.note(&escape(&format!(
             "setup is complete, but the test page was not sent; configure a notification provider, then \
              run `pd user test {user}`"
@@ -151,21 +153,22 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     session.out.note(
         "run `pd check` to see who cannot be reached yet, and `pd user contact add` to add contact methods",
     );
-    Ok(tested)
+    Ok(test_exit)
 }
 
-/// Reading the server's configuration takes a token, and a dry run must not create one.
+/// Shows the plan without contacting a server. Reading the server's configuration requires a token, and a dry run
+/// must not create one.
 fn plan_without_server(session: &mut Session) -> anyhow::Result<Exit> {
-    let Answers { plan: lines, .. } = ask_questions(session, &Configuration::default())?;
-    apply::print_configuration(session, &lines)?;
-    session.out.note(&summary::describe(&lines));
+    let Answers { plan, .. } = ask_questions(session, &Configuration::default())?;
+    apply::print_configuration(session, &plan)?;
+    session.out.note(&summary::describe(&plan));
     session
         .out
         .note("you are not signed in, so this plan was not checked against a server; no changes were made");
     Ok(Exit::Ok)
 }
 
-/// Teammates cannot sign in or add a phone until they are invited.
+/// Offers to invite the new teammates, who cannot sign in or add a phone number until they are invited.
 async fn offer_invitations(session: &mut Session, client: &Client, emails: &[String]) -> anyhow::Result<()> {
     if emails.is_empty() {
         return Ok(());
@@ -180,7 +183,7 @@ async fn offer_invitations(session: &mut Session, client: &Client, emails: &[Str
     Ok(())
 }
 
-/// The channels that have a provider, now or by the settings.
+/// Returns the channels that already have a provider, or will have one once `settings` are applied.
 async fn provided_channels(
     client: &Client,
     settings: Option<&ServerSettings>,
@@ -197,15 +200,15 @@ async fn provided_channels(
 async fn create_team(
     session: &mut Session,
     client: &Client,
-    lines: Configuration,
+    plan: Configuration,
     first_user: Option<FirstUser>,
     person: &User,
 ) -> anyhow::Result<()> {
     let Some(first_user) = first_user else {
-        return apply::apply_configuration(session, client, lines, false).await.map(drop);
+        return apply::apply_configuration(session, client, plan, false).await.map(drop);
     };
     first_user.rename(client, person).await?;
-    apply::apply_configuration(session, client, lines, false).await?;
+    apply::apply_configuration(session, client, plan, false).await?;
     first_user.finish(client, person).await?;
     if first_user.is_taken_over() {
         machine::become_owner(session, client, &person.email).await?;
@@ -213,7 +216,7 @@ async fn create_team(
     Ok(())
 }
 
-/// So that `pd trigger` works in a context that has no key yet.
+/// Saves the service's routing key in the current context if it has none, so that `pd trigger` works.
 async fn remember_routing_key(session: &mut Session, client: &Client, service: &str) -> anyhow::Result<()> {
     if client.target().routing_key.is_some() {
         return Ok(());
@@ -221,7 +224,7 @@ async fn remember_routing_key(session: &mut Session, client: &Client, service: &
     let id = pd_commands::lookup::id(client, pd_base::kind::Kind::Service, service).await?;
     let request = endpoints::LIST_INTEGRATIONS.call_at(&id);
     let integrations = client.many::<pd_wire::rest::integration::Integration>(&request).await?;
-    let key = integrations.first().map(|it| Secret::new(&it.integration_key));
+    let key = integrations.first().map(|integration| Secret::new(&integration.integration_key));
     machine::change_context(session, client, |context| context.routing_key = key)
 }
 
@@ -251,18 +254,19 @@ async fn configure_server(
     }
 }
 
-/// Pages go out without one, so this only reports.
+/// Waits for the first TLS certificate. Paging works without one, so a failure is only a warning.
 async fn wait_for_certificate(session: &mut Session, domain: &str) -> anyhow::Result<()> {
-    let (client, began) = (session.client().await?, session.clock().monotonic());
+    let client = session.client().await?;
+    let started_at = session.clock().monotonic();
     let problem = loop {
         let process = client.one(&endpoints::GET_STATUS.call()).await?.into_inner().process;
-        if process.safeguards.is_some_and(|it| it.certificate_until.is_some()) {
+        if process.safeguards.is_some_and(|safeguards| safeguards.certificate_until.is_some()) {
             session.out.note(&format!("obtained a TLS certificate for {domain}"));
             return Ok(());
         }
         match process.hints.into_iter().find(|hint| hint.contains(domain)) {
             Some(hint) => break escape(&hint),
-            None if session.clock().monotonic() - began > CERTIFICATE_TIMEOUT => {
+            None if session.clock().monotonic() - started_at > CERTIFICATE_TIMEOUT => {
                 break "no TLS certificate has been issued yet".to_owned();
             }
             None => session.clock().sleep(Duration::from_secs(1)).await,
@@ -275,67 +279,73 @@ async fn wait_for_certificate(session: &mut Session, domain: &str) -> anyhow::Re
     Ok(())
 }
 
-fn ask_questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Answers> {
+fn ask_questions(session: &mut Session, existing: &Configuration) -> anyhow::Result<Answers> {
     let now = session.now();
-    let taken = known
+    let taken = existing
         .teams
         .iter()
         .flatten()
-        .map(|it| &it.name)
-        .chain(known.schedules.iter().flatten().map(|it| &it.name));
-    let taken: Vec<_> = taken.chain(known.escalation_policies.iter().flatten().map(|it| &it.name)).collect();
-    let name = ask(session, "1. What is your team called?", "ops", |it| require_unused_name(it, &taken))?;
+        .map(|team| &team.name)
+        .chain(existing.schedules.iter().flatten().map(|schedule| &schedule.name));
+    let taken: Vec<_> =
+        taken.chain(existing.escalation_policies.iter().flatten().map(|policy| &policy.name)).collect();
+    let name =
+        ask(session, "1. What is your team called?", "ops", |input| require_unused_name(input, &taken))?;
     let clock = ask(
         session,
         "2. What time zone is the team in?",
         time_args::local_zone().iana_name().unwrap_or("UTC"),
-        |it| WallClock::new(Some(it), None, now),
+        |input| WallClock::new(Some(input), None, now),
     )?;
     let zone = clock.zone_name()?;
-    // Users who exist keep their rules, unless these reach only the console.
-    let user = |typed: &str| {
+    // Existing users keep their notification rules, unless their only contact method is the console.
+    let parse_user = |typed: &str| {
         new_user(typed.trim(), zone).map(|new| {
-            known
+            existing
                 .users
                 .iter()
                 .flatten()
-                .find(|it| it.email.eq_ignore_ascii_case(&new.email) && !first_user::has_console_only(it))
+                .find(|user| {
+                    user.email.eq_ignore_ascii_case(&new.email) && !first_user::has_console_only(user)
+                })
                 .cloned()
                 .unwrap_or(new)
         })
     };
-    let first = ask(session, "3. What is your name and email? (e.g. Ann <ann@example.org>)", "", user)?;
+    let first = ask(session, "3. What is your name and email? (e.g. Ann <ann@example.org>)", "", parse_user)?;
     let first =
-        ask(session, "4. How do you want to be paged? (ntfy topic URL or phone number)", "email", |it| {
-            with_paging_method(first.clone(), it)
+        ask(session, "4. How do you want to be paged? (ntfy topic URL or phone number)", "email", |input| {
+            with_paging_method(first.clone(), input)
         })?;
     let others: Vec<User> =
-        ask(session, "5. Who else is in the rotation? (comma-separated emails)", "", |it| {
-            it.split([',', ';']).filter(|it| !it.trim().is_empty()).map(user).collect()
+        ask(session, "5. Who else is in the rotation? (comma-separated emails)", "", |input| {
+            input.split([',', ';']).filter(|entry| !entry.trim().is_empty()).map(parse_user).collect()
         })?;
     let person = first.clone();
     let users: Vec<_> =
-        [first].into_iter().chain(others.into_iter().filter(|it| it.email != person.email)).collect();
-    let emails: Vec<_> = users.iter().map(|it| it.email.clone()).collect();
-    let (turn, working_days) = ask(
+        [first].into_iter().chain(others.into_iter().filter(|other| other.email != person.email)).collect();
+    let emails: Vec<_> = users.iter().map(|member| member.email.clone()).collect();
+    let (shift_seconds, working_days) = ask(
         session,
         "6. How long is a shift? (week, day, working day, or a duration such as 12h)",
         "week",
         parse_shift_length,
     )?;
-    let layer =
-        ask(session, "7. When is the handoff?", if turn == WEEK { "monday 09:00" } else { "09:00" }, |it| {
-            new_layer(emails.clone(), turn, it, &clock)
-        })?;
+    let layer = ask(
+        session,
+        "7. When is the handoff?",
+        if shift_seconds == WEEK { "monday 09:00" } else { "09:00" },
+        |input| new_layer(emails.clone(), shift_seconds, input, &clock),
+    )?;
     let wait = ask(
         session,
         "8. How long before an unacknowledged incident escalates to the whole team?",
         "15m",
         parse_seconds,
     )?;
-    let taken: Vec<_> = known.services.iter().flatten().map(|it| &it.name).collect();
-    let service = ask(session, "9. What is your first service called?", "production", |it| {
-        require_unused_name(it, &taken)
+    let taken: Vec<_> = existing.services.iter().flatten().map(|service| &service.name).collect();
+    let service = ask(session, "9. What is your first service called?", "production", |input| {
+        require_unused_name(input, &taken)
     })?;
     let source_kind = ask(
         session,
@@ -348,9 +358,10 @@ fn ask_questions(session: &mut Session, known: &Configuration) -> anyhow::Result
         .into_iter()
         .map(|targets| Level { delay: length(wait), targets, ..Level::default() })
         .collect();
-    let (teams, layers) = (Some(vec![name.clone()]), vec![Layer { working_days, ..layer }]);
-    let own_service = first_user::own_service(known, &name);
-    let mut lines = Configuration {
+    let teams = Some(vec![name.clone()]);
+    let layers = vec![Layer { working_days, ..layer }];
+    let own_service = first_user::own_service(existing, &name);
+    let mut plan = Configuration {
         users: Some(users),
         schedules: Some(vec![Schedule {
             name: name.clone(),
@@ -376,7 +387,8 @@ fn ask_questions(session: &mut Session, known: &Configuration) -> anyhow::Result
                 kind: Some(source_kind.name().to_owned()),
                 ..Integration::default()
             }]),
-            // By severity alone, warnings would be quiet, too. That is for the team to choose.
+            // Severity-based urgency would make warnings low urgency. This rule makes them page until the team opts
+            // out.
             event_rules: Some(vec![Rule {
                 name: WARNINGS_RULE.to_owned(),
                 when: Some("severity == 'warning'".to_owned()),
@@ -388,12 +400,12 @@ fn ask_questions(session: &mut Session, known: &Configuration) -> anyhow::Result
         teams: Some(vec![team::new_team(name, emails)]),
         ..Configuration::default()
     };
-    lines.services.get_or_insert_default().extend(own_service);
-    Ok(Answers { plan: lines, person, service })
+    plan.services.get_or_insert_default().extend(own_service);
+    Ok(Answers { plan, person, service })
 }
 
 fn require_unused_name(name: &str, taken: &[&String]) -> anyhow::Result<String> {
-    if taken.iter().any(|it| it.to_lowercase() == name.to_lowercase()) {
+    if taken.iter().any(|other| other.to_lowercase() == name.to_lowercase()) {
         return Err(
             CliError::usage(format!("`{}` already exists", escape(name)), "choose another name").into()
         );
@@ -418,7 +430,7 @@ fn with_paging_method(mut user: User, answer: &str) -> anyhow::Result<User> {
     Ok(user)
 }
 
-/// In seconds, and whether only working days count.
+/// Parses a shift length. Returns the length in seconds, and whether only working days count.
 fn parse_shift_length(answer: &str) -> anyhow::Result<(u64, bool)> {
     Ok(match answer.to_lowercase().trim_start_matches("a ") {
         "week" | "weekly" => (WEEK, false),
@@ -434,7 +446,8 @@ fn parse_seconds(answer: &str) -> anyhow::Result<u64> {
         .as_secs())
 }
 
-/// These senders have an alert for each host, whose class is the name of their rule. Of others, the class may mean anything.
+/// Returns the alert grouping for an alert source. Alertmanager and Grafana send one alert per host, with the
+/// alerting rule's name as its class. For other sources, the class could mean anything.
 fn grouping(kind: IntegrationKind) -> Option<Grouping> {
     matches!(kind, IntegrationKind::Alertmanager | IntegrationKind::Grafana).then(|| Grouping {
         fields: Some(vec!["class".to_owned()]),

@@ -41,9 +41,10 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
 }
 
-/// The store at `url`, or else the configured ones. How to reach databases comes from the configuration either way.
-fn stores(place: &InstallationArgs, url: Option<StoreUrl>) -> anyhow::Result<Stores> {
-    let configured = place.load_config()?.store;
+/// Returns the store at `url`, or the configured stores if there is no URL. Database connection settings come from
+/// the configuration in both cases.
+fn stores(args: &InstallationArgs, url: Option<StoreUrl>) -> anyhow::Result<Stores> {
+    let configured = args.load_config()?.store;
     Ok(match url {
         Some(url) => Stores {
             cassandra: configured.cassandra,
@@ -57,9 +58,9 @@ fn stores(place: &InstallationArgs, url: Option<StoreUrl>) -> anyhow::Result<Sto
 /// The source or the destination of a migration.
 #[derive(Clone, Debug)]
 enum StoreLocation {
-    /// One store for everything, as `[store] default` names it.
+    /// A single store for all data, in the same format as `[store] default`.
     Url(StoreUrl),
-    /// A configuration file, of which `[store]` is used.
+    /// A configuration file whose `[store]` section specifies the stores.
     File(PathBuf),
 }
 
@@ -76,9 +77,9 @@ impl std::str::FromStr for StoreLocation {
 }
 
 impl StoreLocation {
-    fn stores(self, place: &InstallationArgs) -> anyhow::Result<Stores> {
+    fn stores(self, args: &InstallationArgs) -> anyhow::Result<Stores> {
         match self {
-            Self::Url(url) => stores(place, Some(url)),
+            Self::Url(url) => stores(args, Some(url)),
             Self::File(path) if path.is_file() => Ok(Config::load(&path)?.store),
             Self::File(path) => {
                 let message = format!("file {} not found", path.display());

@@ -1,4 +1,4 @@
-//! Names for completion: which argument takes which kind, and how they are fetched.
+//! Names for shell completion: which kind of name each argument accepts, and how to fetch the names.
 
 use std::time::Duration;
 
@@ -19,14 +19,14 @@ const HELP_MAX: usize = 72;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum NameKind {
     OpenIncident,
-    /// Including closed incidents.
+    /// Any incident, open or closed.
     Incident,
     Context,
     Object(Kind),
 }
 
 impl NameKind {
-    /// The kind that an argument takes, by its command, its id and its placeholder.
+    /// Returns the kind of name that an argument accepts, based on its command, ID and placeholder.
     pub(super) fn for_argument(command: &[&str], id: &str, placeholder: &str) -> Option<Self> {
         match (command, id, placeholder) {
             (_, "context", "NAME") | (["context", "use" | "show" | "remove" | "rename"], "name", _) => {
@@ -41,7 +41,7 @@ impl NameKind {
         }
     }
 
-    /// Name in the cache.
+    /// Returns the name of this kind's cache file, without the extension.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::OpenIncident => "open",
@@ -52,10 +52,10 @@ impl NameKind {
     }
 }
 
-/// An object: the words that name it, and a description.
+/// An object to complete: the words that identify it, and a description.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Name {
-    /// The best first: only this one is offered before anything is typed.
+    /// The words in order of preference. Only the first is offered if nothing has been typed yet.
     pub(super) words: Vec<String>,
     #[serde(default)]
     pub(super) help: String,
@@ -77,34 +77,34 @@ impl Name {
     }
 
     fn new(words: &[&str], help: &str) -> Self {
-        // The shell shows it on one line, and does not escape control characters.
+        // The shell shows the description on one line, and does not escape control characters.
         let help: String =
             help.chars().map(|c| if c.is_control() { ' ' } else { c }).take(HELP_MAX).collect();
-        let sound = words.iter().filter(|word| !word.is_empty() && !word.chars().any(char::is_control));
-        Self { words: sound.map(|&word| word.to_owned()).collect(), help: help.trim().to_owned() }
+        let usable = words.iter().filter(|word| !word.is_empty() && !word.chars().any(char::is_control));
+        Self { words: usable.map(|&word| word.to_owned()).collect(), help: help.trim().to_owned() }
     }
 
-    pub(super) fn matching_word(&self, begun: &str) -> Option<&str> {
-        self.words.iter().find(|word| word.starts_with(begun)).map(String::as_str)
+    pub(super) fn matching_word(&self, prefix: &str) -> Option<&str> {
+        self.words.iter().find(|word| word.starts_with(prefix)).map(String::as_str)
     }
 }
 
 pub(super) enum Lookup {
     Names(Vec<Name>),
-    /// The server answered with an error.
+    /// The server responded with an error.
     Failed,
-    /// The server did not answer, or none is configured.
+    /// The server did not respond, or no server is configured.
     Unavailable,
 }
 
-pub(super) fn fetch_names(session: &Session, kind: NameKind, patience: Duration) -> Lookup {
+pub(super) fn fetch_names(session: &Session, kind: NameKind, timeout: Duration) -> Lookup {
     if matches!(kind, NameKind::Context) {
         return contexts(session).map_or(Lookup::Failed, Lookup::Names);
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let client = session.target_for(Prompting::Forbidden(patience)).and_then(|target| {
-        session.client_with(target, Timeouts { attempt: patience, total: Duration::ZERO })
-    });
+    let client = session
+        .target_for(Prompting::Forbidden(timeout))
+        .and_then(|target| session.client_with(target, Timeouts { attempt: timeout, total: Duration::ZERO }));
     let (Ok(runtime), Ok(client)) = (runtime, client) else { return Lookup::Unavailable };
     let fetched = if let NameKind::Object(kind) = kind {
         let request = Request::from(&endpoints::list(kind));
@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn arguments_take_names_of_their_kind() {
+    fn arguments_map_to_the_expected_name_kind() {
         for (command, id, value, expected) in [
             (&["ack"][..], "incidents", "INCIDENT", Some(NameKind::OpenIncident)),
             (&["show"], "incident", "INCIDENT", Some(NameKind::Incident)),
@@ -164,18 +164,18 @@ mod tests {
     }
 
     #[test]
-    fn an_incident_goes_by_its_number_until_something_else_is_typed() {
+    fn incident_completes_to_number_unless_id_or_key_is_typed() {
         let incident = json!({"incident_number": 12, "id": "Q1A2B3C4D5E6F7", "incident_key": "disk-db-1",
             "title": "disk\u{1b}[2J full", "status": "triggered", "service": {"summary": "database"}});
         let name = Name::from_incident(&tolerant::read(&incident).unwrap());
-        for (begun, expected) in [
+        for (prefix, expected) in [
             ("", Some("12")),
             ("1", Some("12")),
             ("Q1", Some("Q1A2B3C4D5E6F7")),
             ("disk", Some("disk-db-1")),
             ("x", None),
         ] {
-            assert_eq!(name.matching_word(begun), expected, "{begun}");
+            assert_eq!(name.matching_word(prefix), expected, "{prefix}");
         }
         assert_eq!(name.help, "disk [2J full (triggered, database)");
     }

@@ -1,6 +1,7 @@
-//! The layout of a command's help and manual page: examples before options, and a pointer to the global options.
+//! Lays out a command's help and manual page, with examples before options and a pointer to the global options.
 //!
-//! Commands declare their examples as `after_long_help`. Parsing, completion and suggestions use them as declared.
+//! Commands declare their examples as `after_long_help`. Parsing, completion and suggestions use the command
+//! definitions as declared, without this layout.
 
 use clap::Command;
 
@@ -8,11 +9,11 @@ const HEADING: &str = "Examples:";
 
 const TEMPLATE: &str = "{about-with-newline}\n{usage-heading} {usage}\n\n{before-help}{all-args}{after-help}";
 
-/// A command's `after_long_help`, in two parts.
+/// A command's `after_long_help`, split into examples and notes.
 pub(super) struct Texts {
-    /// The indented lines below the heading.
+    /// The indented lines below the "Examples:" heading.
     pub(super) examples: Option<String>,
-    /// The paragraphs before and after them.
+    /// The paragraphs before and after the examples.
     pub(super) notes: Vec<String>,
 }
 
@@ -20,7 +21,8 @@ impl Texts {
     pub(super) fn of(command: &Command) -> Self {
         let text = command.get_after_long_help().map(ToString::to_string).unwrap_or_default();
         let mut paragraphs = text.split("\n\n").filter(|paragraph| !paragraph.is_empty()).peekable();
-        let (mut examples, mut notes) = (None, Vec::new());
+        let mut examples = None;
+        let mut notes = Vec::new();
         while let Some(paragraph) = paragraphs.next() {
             let Some(first) = paragraph.strip_prefix(HEADING) else {
                 notes.push(paragraph.to_owned());
@@ -38,7 +40,7 @@ impl Texts {
 
 /// Lays out the help of all commands below `root`.
 pub(crate) fn apply(root: Command) -> Command {
-    // Not `hide`, which would also take `[OPTIONS]` out of the usage.
+    // Avoid `hide`, which would also remove `[OPTIONS]` from the usage line.
     root.mut_args(
         |arg| if arg.is_global_set() { arg.hide_short_help(true).hide_long_help(true) } else { arg },
     )
@@ -46,7 +48,8 @@ pub(crate) fn apply(root: Command) -> Command {
 }
 
 fn lay_out(command: Command) -> Command {
-    let (header, literal) = (*command.get_styles().get_header(), *command.get_styles().get_literal());
+    let header = *command.get_styles().get_header();
+    let literal = *command.get_styles().get_literal();
     let pointer =
         format!("Global options, such as -o json and --context: `{literal}pd help options{literal:#}`");
     let Texts { examples, mut notes } = Texts::of(&command);
@@ -75,9 +78,9 @@ mod tests {
     fn each_command_shows_examples_first_and_points_to_the_global_options() {
         fn check(command: &mut Command) {
             for help in [command.render_help().to_string(), command.render_long_help().to_string()] {
-                let place = |text| help.find(text).unwrap_or(usize::MAX);
-                let options = place("\nArguments:").min(place("\nOptions:"));
-                assert!(command.has_subcommands() || place("\nExamples:\n  ") < options, "{help}");
+                let position = |text| help.find(text).unwrap_or(usize::MAX);
+                let options = position("\nArguments:").min(position("\nOptions:"));
+                assert!(command.has_subcommands() || position("\nExamples:\n  ") < options, "{help}");
                 assert!(help.trim_end().ends_with("`pd help options`"), "{help}");
                 assert!(!help.contains("Disable prompts"), "{help}");
             }

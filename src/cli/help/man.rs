@@ -1,4 +1,4 @@
-//! `pd man`: manual pages, made from the same definition as `--help`.
+//! `pd man`: generates manual pages from the same definition as `--help`.
 
 use std::path::{Path, PathBuf};
 
@@ -22,7 +22,7 @@ Examples:
   Write all pages to a directory:
   $ pd man --dir man";
 
-/// Pages about topics instead of commands: name, file and text.
+/// The pages that cover a topic rather than a command, as (name, file name, text).
 const TOPIC_PAGES: [(&str, &str, &str); 2] = [
     ("pd.toml", "pd.toml.5", include_str!("man/pd.toml.5")),
     ("concepts", "pd-concepts.7", include_str!("man/pd-concepts.7")),
@@ -73,14 +73,15 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// Writes the pages of a command and of all below it.
+/// Writes the pages for a command and, recursively, its subcommands.
 fn write_pages(command: &clap::Command, name: &str, dir: &Path) -> std::io::Result<()> {
     std::fs::write(dir.join(format!("{name}.1")), page(command, name)?)?;
     let mut shown = command.get_subcommands().filter(|sub| !sub.is_hide_set());
     shown.try_for_each(|sub| write_pages(sub, &format!("{name}-{}", sub.get_name()), dir))
 }
 
-/// The page of a command. Only that of `pd` itself has the global options, and the groups of `pd --help`.
+/// Renders a command's page. Only the top-level `pd` page lists the global options and the command groups of
+/// `pd --help`.
 fn page(command: &clap::Command, name: &str) -> std::io::Result<String> {
     if name == "pd" {
         return Ok(overview::add_headings(command, &render(command.clone(), name)?));
@@ -109,7 +110,7 @@ fn render(command: clap::Command, name: &str) -> std::io::Result<String> {
     String::from_utf8(page).map_err(std::io::Error::other)
 }
 
-/// The lines of a section, without the definition of the apostrophe that a page begins with.
+/// Renders a section without the preamble that defines the apostrophe, which is only needed at the start of a page.
 fn section(roff: &Roff) -> String {
     roff.render().lines().skip_while(|line| !line.starts_with(".SH")).collect::<Vec<_>>().join("\n")
 }
@@ -119,18 +120,19 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
 
-    /// The keys in the table of `docs/reference/configuration.md`, each with its table in the file: `("[watch]", "late")`.
+    /// Returns the keys listed in `docs/reference/configuration.md`, each with its TOML table, such as
+    /// `("[watch]", "late")`.
     fn documented_keys() -> Vec<(String, String)> {
-        let readme = include_str!("../../../docs/reference/configuration.md");
-        let rows = readme.lines().skip_while(|line| *line != "| key | default | meaning |").skip(2);
+        let reference = include_str!("../../../docs/reference/configuration.md");
+        let rows = reference.lines().skip_while(|line| *line != "| key | default | meaning |").skip(2);
         let mut keys = Vec::new();
         for row in rows.take_while(|line| line.starts_with('|')) {
             let cell = row.split('|').nth(1).unwrap();
             let mut table = String::new();
             for name in cell.split('`').skip(1).step_by(2) {
                 let name = match name.split_once("] ") {
-                    Some((within, key)) => {
-                        table = format!("{within}]");
+                    Some((section, key)) => {
+                        table = format!("{section}]");
                         key
                     }
                     None => name,
@@ -142,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_of_the_configuration_has_every_key() {
+    fn configuration_page_documents_every_key() {
         let page = TOPIC_PAGES[0].2.replace("\\-", "-");
         let section = |title: &str| {
             let title = title.to_uppercase();
@@ -155,15 +157,15 @@ mod tests {
             let title = if table.is_empty() { "SERVER: TOP LEVEL" } else { &table };
             assert!(section(title).contains(&format!("\\fB{key}\\fR \\fI=")), "{table} {key}");
         }
-        let of_context = ["url", "token", "token_file", "token_command", "routing_key", "from", "server"];
-        let of_terminal = ["accent", "read_only", "theme", "mouse", "icons"];
-        for key in ["current"].iter().chain(&of_context).chain(&of_terminal) {
+        let context_keys = ["url", "token", "token_file", "token_command", "routing_key", "from", "server"];
+        let terminal_keys = ["accent", "read_only", "theme", "mouse", "icons"];
+        for key in ["current"].iter().chain(&context_keys).chain(&terminal_keys) {
             assert!(section("CONFIG.TOML").contains(&format!("\\fB{key}\\fR \\fI=")), "{key}");
         }
     }
 
     #[test]
-    fn a_page_has_examples_before_options_and_only_that_of_pd_has_the_global_ones() {
+    fn command_page_puts_examples_first_and_omits_global_options() {
         let mut root = crate::Cli::command();
         root.build();
         let ack = page(root.find_subcommand("ack").unwrap(), "pd-ack").unwrap();
@@ -177,12 +179,12 @@ mod tests {
     }
 
     #[test]
-    fn pages_name_commands_that_there_are() {
+    fn topic_pages_mention_only_existing_commands() {
         let command = crate::Cli::command();
         for (name, _, text) in TOPIC_PAGES {
             let text = text.replace("\\-", "-");
-            for named in text.split("\\fBpd ").skip(1) {
-                let word = named.split([' ', '\\']).next().unwrap();
+            for mention in text.split("\\fBpd ").skip(1) {
+                let word = mention.split([' ', '\\']).next().unwrap();
                 assert!(command.find_subcommand(word).is_some(), "{name} names `pd {word}`");
             }
         }

@@ -27,7 +27,7 @@ pub(crate) struct Args {
     topic: Vec<String>,
 }
 
-/// Environment variables; the manual page has them, too.
+/// Help text for environment variables. It is also included in the manual page.
 pub(crate) const ENVIRONMENT: &str = "\
 Environment:
   PD_CONTEXT, PD_URL, PD_OUTPUT, PD_COLOR, PD_TIMEOUT, PD_RETRY   same as the corresponding options
@@ -43,7 +43,7 @@ Environment:
   BROWSER                   browser for `pd open`
   HTTPS_PROXY, SSL_CERT_FILE  standard proxy and CA certificate settings";
 
-/// Exit codes; the manual page has them, too.
+/// Help text for exit codes. It is also included in the manual page.
 pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
   0 ok   1 failed   2 usage   3 unchanged (only with --error-unchanged)   4 authentication failed   5 not found
@@ -218,7 +218,7 @@ mod tests {
     use super::TOPICS;
 
     #[test]
-    fn each_topic_has_a_text_that_fits() {
+    fn every_topic_has_text_within_the_line_limit() {
         for (name, text) in TOPICS {
             let text = anstream::adapter::strip_str(&text()).to_string();
             assert!(text.lines().count() > 3, "{name}");

@@ -1,11 +1,11 @@
-//! The commands in groups, for `pd --help`, `pd help commands` and the manual page.
+//! Groups the commands for `pd --help`, `pd help commands` and the manual page.
 
 use clap::Command;
 
 use crate::help;
 
-/// The groups: a heading, and the commands for daily use, which have a line each in `pd --help`. A group begins with
-/// the first of them, and has all commands up to the next group, in the order of the definition.
+/// Each group's heading and its everyday commands, which get their own line in `pd --help`. In definition order, a
+/// group starts at its first everyday command and includes all commands up to the start of the next group.
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Get started", &["demo", "setup", "login", "import"]),
     (INCIDENTS, &["trigger", "list", "show", "ack", "resolve", "snooze", "note", "page", "me", "tui"]),
@@ -26,20 +26,20 @@ struct Group<'c> {
 
 fn groups(root: &Command) -> Vec<Group<'_>> {
     let mut groups: Vec<Group<'_>> = Vec::new();
-    let mut known: &[&str] = &[];
+    let mut daily_names: &[&str] = &[];
     for command in root.get_subcommands().filter(|command| !command.is_hide_set()) {
         let name = command.get_name();
         if let Some((heading, daily)) = GROUPS.iter().find(|(_, daily)| daily.first() == Some(&name)) {
-            known = *daily;
+            daily_names = *daily;
             groups.push(Group { heading, daily: Vec::new(), others: Vec::new() });
         }
         let Some(group) = groups.last_mut() else { continue };
-        if known.contains(&name) { group.daily.push(command) } else { group.others.push(command) }
+        if daily_names.contains(&name) { group.daily.push(command) } else { group.others.push(command) }
     }
     groups
 }
 
-/// Whether `pd NAME` is a command about incidents.
+/// Whether `pd NAME` is in the "Incidents" group.
 pub(crate) fn is_incident_command(root: &Command, name: &std::ffi::OsStr) -> bool {
     let Some(command) = root.find_subcommand(name) else { return false };
     let incidents = groups(root).into_iter().filter(|group| group.heading == INCIDENTS);
@@ -48,9 +48,10 @@ pub(crate) fn is_incident_command(root: &Command, name: &std::ffi::OsStr) -> boo
         .any(|known| known.get_name() == command.get_name())
 }
 
-/// The template of `pd --help`: it fits a screen.
+/// Returns the template for `pd --help`, which is designed to fit on one screen.
 pub(crate) fn template(root: &Command) -> String {
-    let (header, literal) = (root.get_styles().get_header(), root.get_styles().get_literal());
+    let header = root.get_styles().get_header();
+    let literal = root.get_styles().get_literal();
     let mut text = "{about}\n\n{usage-heading} {usage}\n".to_owned();
     for group in groups(root) {
         text += &format!("\n{header}{}:{header:#}\n{}", group.heading, lines(root, &group.daily));
@@ -65,7 +66,7 @@ pub(crate) fn template(root: &Command) -> String {
     )
 }
 
-/// All commands with their help.
+/// Lists all commands by group, each with its one-line description.
 pub(crate) fn commands(root: &Command) -> String {
     let header = root.get_styles().get_header();
     let group = |group: &Group<'_>| {
@@ -75,7 +76,7 @@ pub(crate) fn commands(root: &Command) -> String {
     groups(root).iter().map(group).collect::<Vec<_>>().join("\n")
 }
 
-/// Puts the headings of the groups into the manual page of `pd`.
+/// Inserts the group headings into the top-level manual page.
 pub(crate) fn add_headings(root: &Command, page: &str) -> String {
     groups(root).iter().fold(page.to_owned(), |page, group| {
         let Some(first) = group.daily.first() else { return page };
@@ -97,9 +98,10 @@ fn names<'c>(commands: &[&'c Command]) -> Vec<&'c str> {
     commands.iter().map(|command| command.get_name()).collect()
 }
 
-/// The text in indented lines.
+/// Wraps the text into indented lines.
 fn wrap(text: &str) -> String {
-    let (mut lines, mut width) = (" ".to_owned(), 1);
+    let mut lines = " ".to_owned();
+    let mut width = 1;
     for word in text.split(' ') {
         if width + 1 + word.len() > WIDTH {
             lines += "\n ";
@@ -123,12 +125,12 @@ mod tests {
         let daily: Vec<_> = groups.iter().map(|group| (group.heading, names(&group.daily))).collect();
         assert_eq!(daily, GROUPS.map(|(heading, daily)| (heading, daily.to_vec())));
         let all: Vec<_> =
-            groups.iter().flat_map(|it| [names(&it.daily), names(&it.others)].concat()).collect();
+            groups.iter().flat_map(|group| [names(&group.daily), names(&group.others)].concat()).collect();
         assert_eq!(all, root.get_subcommands().map(Command::get_name).collect::<Vec<_>>());
     }
 
     #[test]
-    fn the_help_fits_a_screen() {
+    fn top_level_help_fits_on_one_screen() {
         let help = definition().term_width(WIDTH).render_long_help().ansi().to_string();
         let help = anstream::adapter::strip_str(&help).to_string();
         assert!(help.lines().count() <= 50, "{help}");

@@ -1,4 +1,4 @@
-//! Writes an import into files instead of applying it.
+//! Writes an import to files instead of applying it.
 
 use std::fs::{OpenOptions, Permissions};
 use std::io::Write as _;
@@ -12,10 +12,14 @@ use pd_import::terraform::terraform;
 use pd_wire::configuration::Configuration;
 use serde_json::json;
 
-/// Before the source is read, which takes long. Files that are there may have been changed by hand.
+/// Creates the directory if needed and checks that it is empty, because existing files may have been edited by
+/// hand. Call this before the slow step of reading the source.
 pub(super) fn check_empty(folder: &Path) -> anyhow::Result<()> {
     std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
-    if std::fs::read_dir(folder)?.flatten().any(|it| !it.file_name().as_encoded_bytes().starts_with(b".")) {
+    if std::fs::read_dir(folder)?
+        .flatten()
+        .any(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."))
+    {
         return Err(CliError::usage(
             format!("{} is not empty", folder.display()),
             "specify a new or empty directory",
@@ -25,7 +29,7 @@ pub(super) fn check_empty(folder: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A file for each kind. Returns the commands that apply them.
+/// Writes one file per object kind. Returns the commands that apply the files.
 pub(super) fn write(folder: &Path, mut configuration: Configuration) -> anyhow::Result<String> {
     let save = |name: &str, text: &str| {
         save_private(&folder.join(name), text)
@@ -44,7 +48,7 @@ pub(super) fn write(folder: &Path, mut configuration: Configuration) -> anyhow::
     Ok(commands)
 }
 
-/// Writes the file with mode 0600, even if it exists: it holds contact data and routing keys.
+/// Writes the file with mode 0600, even if it already exists, because it contains contact details and routing keys.
 pub(super) fn save_private(path: &Path, text: &str) -> std::io::Result<()> {
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
     if file.metadata()?.is_file() {

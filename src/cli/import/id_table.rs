@@ -13,7 +13,8 @@ use pd_import::SourceId;
 
 use super::files::save_private;
 
-/// Writes to `path`, or to the state directory. Objects that were not imported are left out.
+/// Writes the table to `path`, which defaults to a file in the state directory. Objects that were not imported are
+/// omitted.
 pub(super) async fn write(
     session: &mut Session,
     client: &Client,

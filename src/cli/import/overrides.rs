@@ -1,4 +1,4 @@
-//! Creates the overrides of an import: files do not hold them.
+//! Creates imported overrides through the API, because configuration files cannot contain them.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::schedule::{Override, OverrideCreate, OverrideOutcome, OverridesCreate};
 use pd_wire::{endpoints, param};
 
-/// The ids of schedules by name, and of users by e-mail address; both in lower case.
+/// Schedule IDs by lowercase name, and user IDs by lowercase email address.
 pub(super) struct Ids {
     pub(super) schedules: BTreeMap<String, String>,
     pub(super) users: BTreeMap<String, String>,
@@ -31,7 +31,7 @@ impl Ids {
     }
 }
 
-/// Creates missing overrides. Returns how many it created, and how many existed.
+/// Creates the overrides that are missing. Returns how many were created and how many already existed.
 pub(super) async fn import_overrides(
     client: &Client,
     overrides: &[ImportedOverride],
@@ -42,7 +42,8 @@ pub(super) async fn import_overrides(
         return Ok((0, 0));
     }
     let Ids { schedules, users } = Ids::read(client).await?;
-    let (mut created, mut existing) = (0, 0);
+    let mut created = 0;
+    let mut existing = 0;
     for (done, imported) in (0..).zip(overrides) {
         bar.show("overrides", done, overrides.len() as u64);
         let ids =
@@ -68,8 +69,8 @@ pub(super) async fn import_overrides(
         let response = client.execute(request.with(param::IMPORTED, true)).await?;
         match response.read::<Vec<OverrideOutcome>>()?.iter().find(|outcome| outcome.status >= 400) {
             Some(rejected) => {
-                let why = rejected.errors.as_deref().unwrap_or_default().join(", ");
-                skipped.push(format!("override on schedule `{}`: {why}", imported.schedule));
+                let reason = rejected.errors.as_deref().unwrap_or_default().join(", ");
+                skipped.push(format!("override on schedule `{}`: {reason}", imported.schedule));
             }
             None => created += 1,
         }

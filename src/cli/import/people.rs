@@ -53,25 +53,27 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         country_code: args.country_code,
         teams: current.teams.iter().flatten().map(|team| team.name.clone()).collect(),
     };
-    let mut read = people::read(&bytes, &options).map_err(|problems| args.source.rejection(&problems))?;
-    print_notes(session, &read.notes);
+    let mut parsed = people::read(&bytes, &options).map_err(|problems| args.source.rejection(&problems))?;
+    print_notes(session, &parsed.notes);
     let clock = args.zone.clock(now)?;
-    let submit = async |configuration: &Configuration, how| {
+    let submit = async |configuration: &Configuration, request| {
         let files = Files::from_configuration(configuration.clone());
-        // Users who are not in the spreadsheet are of no concern here.
-        anyhow::Ok(Plan { unnamed: Vec::new(), ..apply::submit(&client, APPLY, &files, how).await? })
+        // Do not report users who are missing from the spreadsheet.
+        anyhow::Ok(Plan { unnamed: Vec::new(), ..apply::submit(&client, APPLY, &files, request).await? })
     };
     let dry_run = || Apply { dry_run: true, ..Apply::default() };
 
     let mut notes = Vec::new();
-    let mut configuration = merge(current.clone(), &read.people, clock.zone_name()?, &mut notes)?;
+    let mut configuration = merge(current.clone(), &parsed.people, clock.zone_name()?, &mut notes)?;
     let mut plan = submit(&configuration, dry_run()).await?;
-    // An old list must not let someone back in who was offboarded since.
+    // An outdated spreadsheet must not restore access for someone who has since been offboarded.
     let skipped = std::mem::take(&mut plan.former_users);
     if !skipped.is_empty() {
-        read.people.retain(|person| skipped.iter().all(|former| !former.eq_ignore_ascii_case(&person.email)));
+        parsed
+            .people
+            .retain(|person| skipped.iter().all(|former| !former.eq_ignore_ascii_case(&person.email)));
         notes = skipped.iter().map(|email| explain_skipped(email)).collect();
-        configuration = merge(current, &read.people, clock.zone_name()?, &mut notes)?;
+        configuration = merge(current, &parsed.people, clock.zone_name()?, &mut notes)?;
         plan = submit(&configuration, dry_run()).await?;
     }
     print_notes(session, &notes);
@@ -97,8 +99,8 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     if !args.consent.yes {
         confirm(session)?;
     }
-    let done = submit(&configuration, Apply { expect: Some(plan.digest), ..Apply::default() }).await?;
-    session.out.object("plan", &done, |_| summary(&done, false), now)?;
+    let applied = submit(&configuration, Apply { expect: Some(plan.digest), ..Apply::default() }).await?;
+    session.out.object("plan", &applied, |_| summary(&applied, false), now)?;
     Ok(Exit::Ok)
 }
 
@@ -108,7 +110,7 @@ fn explain_skipped(email: &str) -> String {
     )
 }
 
-/// What each user who is created or changed will be like.
+/// Describes the resulting state of each user who will be created or changed.
 fn describe_users(configuration: &Configuration, plan: &Plan) -> String {
     let changed: BTreeSet<String> = plan.changes.iter().map(|change| change.name.to_lowercase()).collect();
     let mut text = String::new();
@@ -140,7 +142,8 @@ fn describe_users(configuration: &Configuration, plan: &Plan) -> String {
     if text.is_empty() { text } else { text + "\n" }
 }
 
-/// The users and teams of the file, with everything that they already have.
+/// Merges the spreadsheet into the current configuration. Returns only the users and teams that the spreadsheet
+/// mentions, with their existing settings preserved.
 fn merge(
     current: Configuration,
     people: &[Person],
@@ -192,7 +195,8 @@ fn merge(
     Ok(Configuration { users: Some(users), teams, ..Configuration::default() })
 }
 
-/// A new address for an existing name is often a typo. `namesakes` has each user's address by lowercase name.
+/// Checks whether a new user has the same name as an existing one, which often means that the email address has a
+/// typo. `namesakes` maps each user's lowercase name to their address.
 fn check_namesake(
     person: &Person,
     namesakes: &BTreeMap<String, String>,
@@ -219,7 +223,7 @@ fn check_namesake(
     Ok(())
 }
 
-/// The role in a team that gives no more than this role in the account.
+/// Returns the team role that grants no more permissions than the given account role.
 fn team_role(role: Option<&str>) -> &'static str {
     match role {
         None | Some("owner" | "admin" | "user") => "manager",
@@ -239,7 +243,8 @@ fn add_slack(user: &mut User, member_id: &str, notes: &mut Vec<String>) {
     }
 }
 
-/// A number that the user already has stays, because it may be newer than the spreadsheet.
+/// Adds a phone number to the user. Existing numbers are kept, because they may be more recent than the
+/// spreadsheet.
 fn add_phone(user: &mut User, phone: &str, notes: &mut Vec<String>) {
     let methods = user.contact_methods.as_deref().unwrap_or_default();
     let known_count = methods.len();
@@ -267,7 +272,8 @@ fn add_phone(user: &mut User, phone: &str, notes: &mut Vec<String>) {
     }
 }
 
-/// Replaces the numbers that differ from `phone` only in their country code, so that a stranger is not paged as well.
+/// Replaces numbers that differ from `phone` only in their country code, because keeping them would page a
+/// stranger. Returns whether any number was replaced.
 fn correct_country_code(user: &mut User, phone: &str) -> bool {
     let national = |text: &str, country_code| {
         address::phone(text, country_code).ok().map(|parsed| parsed.number.trim_start_matches('0').to_owned())
@@ -277,7 +283,8 @@ fn correct_country_code(user: &mut User, phone: &str) -> bool {
     for method in user.contact_methods.iter_mut().flatten() {
         let is_phone = matches!(method.kind.as_str(), "sms" | "phone");
         if is_phone && national(&method.address, method.country_code) == national(phone, None) {
-            (method.address, method.country_code) = (corrected.number.clone(), corrected.country_code);
+            method.address = corrected.number.clone();
+            method.country_code = corrected.country_code;
             is_corrected = true;
         }
     }

@@ -20,7 +20,7 @@ use pd_wire::{endpoints, param};
 
 use super::spreadsheet::{Source, confirm, print_notes};
 
-/// How much of a row the plan shows.
+/// Maximum number of characters of a row that the plan shows.
 const EXAMPLE_CHARS_MAX: usize = 120;
 
 const EXAMPLES: &str = "\
@@ -152,18 +152,19 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         }
         confirm(session)?;
     }
-    let done = client.submit(request).await?;
+    let applied = client.submit(request).await?;
     // Shifts may have changed while the prompt was open.
-    let text = if done.schedules == plan.schedules {
-        summary(&done)
+    let text = if applied.schedules == plan.schedules {
+        summary(&applied)
     } else {
-        format!("{}\n\n{}", describe(&rota, &done), summary(&done))
+        format!("{}\n\n{}", describe(&rota, &applied), summary(&applied))
     };
-    session.out.object("shift_import", &done, |_| text, now)?;
+    session.out.object("shift_import", &applied, |_| text, now)?;
     Ok(Exit::Ok)
 }
 
-/// Also returns the name of the `chosen` schedule, which may be given by its ID.
+/// Fetches the account's users and schedules. Also returns the name of the `chosen` schedule, which may have been
+/// specified by ID.
 async fn read_account(
     client: &Client,
     default_zone: Zone,
@@ -206,7 +207,7 @@ fn to_request(rota: &Rota) -> ShiftImportCreate {
     ShiftImportCreate { schedules: schedules.collect() }
 }
 
-/// The first rows as they are written, each followed by its shifts.
+/// Shows the first few rows as written in the file, each followed by the shifts that were parsed from it.
 fn describe_examples(rota: &Rota) -> String {
     let mut text = String::new();
     for example in &rota.examples {
@@ -215,7 +216,8 @@ fn describe_examples(rota: &Rota) -> String {
         text.push('\n');
         for shift in &example.shifts {
             let user = shift.user.as_ref().map_or("nobody (the layers decide)", |user| &user.name);
-            let (start, end) = (shift.zone.format(shift.start), shift.zone.format_with_zone(shift.end));
+            let start = shift.zone.format(shift.start);
+            let end = shift.zone.format_with_zone(shift.end);
             text += &format!("  {}: {} from {start} to {end}\n", escape(&shift.schedule), escape(user));
         }
         if example.more_shifts > 0 {
@@ -225,10 +227,10 @@ fn describe_examples(rota: &Rota) -> String {
     text
 }
 
-/// A line for each schedule, then who is on call instead of whom, and the conflicts.
+/// Describes the import with one line per schedule, followed by the changes to who is on call and any conflicts.
 fn describe(rota: &Rota, result: &ShiftImport) -> String {
     let mut lines = Vec::new();
-    for (read, changed) in rota.schedules.iter().zip(&result.schedules) {
+    for (parsed, changed) in rota.schedules.iter().zip(&result.schedules) {
         let (sign, tone) = match (changed.created, changed.overrides_created + changed.overrides_removed) {
             (true, _) => ("+", Tone::Good),
             (false, 0) => ("=", Tone::Faint),
@@ -237,9 +239,9 @@ fn describe(rota: &Rota, result: &ShiftImport) -> String {
         lines.push(format!(
             "{}: {} from {} to {}",
             tone.paint(&format!("{sign} schedule {}", escape(&changed.name))),
-            count_of(read.shifts.len(), "shift"),
-            read.zone.format(read.shifts.first().map_or(read.start, |first| first.start)),
-            read.zone.format_with_zone(read.end),
+            count_of(parsed.shifts.len(), "shift"),
+            parsed.zone.format(parsed.shifts.first().map_or(parsed.start, |first| first.start)),
+            parsed.zone.format_with_zone(parsed.end),
         ));
     }
     lines.push(effect::describe(&result.effect));

@@ -1,4 +1,5 @@
-//! What `pd import people` and `pd import rota` share: the file, its errors, and the confirmation.
+//! Code shared by `pd import people` and `pd import rota`: reading the file, reporting its errors, and asking for
+//! confirmation.
 
 use std::io::Read as _;
 use std::path::PathBuf;
@@ -22,7 +23,8 @@ pub(super) struct Source {
 }
 
 impl Source {
-    /// Reads one byte more than is allowed, so that a larger file is rejected without being read.
+    /// Reads the file, up to one byte more than the limit, so that an oversized file can be rejected without
+    /// reading all of it.
     pub(super) fn bytes(&self) -> anyhow::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         let limit = FILE_BYTES_MAX as u64 + 1;
@@ -65,7 +67,7 @@ pub(super) fn print_notes(session: &mut Session, notes: &[String]) {
     }
 }
 
-/// Asks on a terminal. Elsewhere the import proceeds.
+/// Asks for confirmation on a terminal. Without a terminal, the import proceeds.
 pub(super) fn confirm(session: &mut Session) -> anyhow::Result<()> {
     if session.out.confirm("Import?")? {
         Ok(())

@@ -1,4 +1,5 @@
-//! Prints where the source says otherwise than the import's result: who is on call, and whom alerts reach.
+//! Compares the result of an import with its source, and prints differences in who is on call and where alerts are
+//! routed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,10 +17,11 @@ use pd_wire::{endpoints, param};
 
 use super::overrides::Ids;
 
-/// So many differences of a schedule, and kinds of alerts, are printed.
+/// Maximum number of lines printed for each schedule's differences, and for misrouted alerts.
 const LINES_MAX: usize = 50;
 
-/// Asks the server. Returns whether all schedules are equal. `read_at` is when the source was read.
+/// Compares the server's shifts with the source's, and returns whether all schedules match. `read_at` is when the
+/// source was read.
 pub(super) async fn shifts_on_server(
     session: &mut Session,
     client: &Client,
@@ -36,13 +38,15 @@ pub(super) async fn shifts_on_server(
         entries
             .filter_map(|entry| Shift::parse(&entry.start, &entry.end?, emails.get(entry.user.id.as_str())?))
     };
-    // Overrides that had begun have started anew just now, by the server's clock.
+    // Skip the first minute, because overrides that were already in progress were recreated to start at the
+    // server's current time.
     let range = session.now().plus(std::time::Duration::from_secs(60)).whole_second()
         ..read_at.plus(COMPARISON_PERIOD);
-    let (bar, mut found) = (session.out.progress(), Vec::new());
+    let bar = session.out.progress();
+    let mut found = Vec::new();
     for (done, source) in (0..).zip(&account.schedules) {
         bar.show("comparing shifts", done, account.schedules.len() as u64);
-        let mut here = Rendered::default();
+        let mut rendered = Rendered::default();
         for (name, id) in
             source.names.iter().filter_map(|name| Some((name, schedules.get(&name.to_lowercase())?)))
         {
@@ -51,26 +55,27 @@ pub(super) async fn shifts_on_server(
                 .with(param::SINCE, range.start.to_iso())
                 .with(param::UNTIL, range.end.to_iso());
             let schedule = client.one::<Schedule>(&request).await?.into_inner();
-            let imported: Vec<_> = account.overrides.iter().filter(|it| it.schedule == *name).collect();
-            here.shifts.extend(shifts(schedule.final_schedule));
-            here.other_overrides.extend(
+            let imported: Vec<_> = account.overrides.iter().filter(|entry| entry.schedule == *name).collect();
+            rendered.shifts.extend(shifts(schedule.final_schedule));
+            rendered.other_overrides.extend(
                 shifts(schedule.overrides_subschedule)
-                    .filter(|shift| !imported.iter().any(|it| is_from_override(it, shift))),
+                    .filter(|shift| !imported.iter().any(|entry| is_from_override(entry, shift))),
             );
         }
-        found.push(differences(source, &here, &range, |user| users.contains_key(user)));
+        found.push(differences(source, &rendered, &range, |user| users.contains_key(user)));
     }
     drop(bar);
     Ok(print_shifts(session, account, &found))
 }
 
-/// `found` has the differences of each schedule of the account. Returns whether there are none.
+/// Prints the differences in `found`, which has one list for each of the account's schedules. Returns whether all
+/// schedules match.
 pub(super) fn print_shifts(
     session: &mut Session,
     account: &TranslatedAccount,
     found: &[Vec<Difference>],
 ) -> bool {
-    let equal = found.iter().filter(|it| it.is_empty()).count();
+    let equal = found.iter().filter(|differences| differences.is_empty()).count();
     if !found.is_empty() {
         let all = count_of(found.len(), "schedule");
         heading(
@@ -80,13 +85,16 @@ pub(super) fn print_shifts(
         );
     }
     for (source, differences) in account.schedules.iter().zip(found) {
-        let line = |it: &Difference| {
-            let (name, start, end) = (&source.names[0], it.time.start.to_iso(), it.time.end.to_iso());
-            let cause = it.cause.as_deref().unwrap_or("CAUSE UNKNOWN: compare the layers and overrides");
+        let line = |difference: &Difference| {
+            let name = &source.names[0];
+            let start = difference.time.start.to_iso();
+            let end = difference.time.end.to_iso();
+            let cause =
+                difference.cause.as_deref().unwrap_or("CAUSE UNKNOWN: compare the layers and overrides");
             format!(
                 "`{name}` from {start} to {end}: {} in the source, {} in pd; {cause}",
-                user_names(&it.in_source),
-                user_names(&it.in_pd)
+                user_names(&difference.in_source),
+                user_names(&difference.in_pd)
             )
         };
         print_lines(session, differences.iter().map(line));
@@ -94,7 +102,8 @@ pub(super) fn print_shifts(
     equal == found.len()
 }
 
-/// Returns whether all alerts that the source gave would reach here what they reached there.
+/// Compares alert routing, and returns whether each of the source's recent alerts would be routed the same way in
+/// pd.
 pub(super) fn routes(session: &mut Session, rehearsal: &Rehearsal, account: &TranslatedAccount) -> bool {
     if account.alerts.is_empty() {
         session.out.note("routing was not compared: the source returned no alerts from the last 30 days");
@@ -105,7 +114,9 @@ pub(super) fn routes(session: &mut Session, rehearsal: &Rehearsal, account: &Tra
     let all = count_of(account.alerts.len(), "alert");
     heading(session, kinds.is_empty(), &format!("routing matches for {same} of the last {all}"));
     let lines = kinds.iter().map(|kind| {
-        let (count, from, title) = (count_of(kind.count, "alert"), &kind.integration, &kind.example);
+        let count = count_of(kind.count, "alert");
+        let from = &kind.integration;
+        let title = &kind.example;
         format!(
             "{count} from `{from}`, such as `{title}`: {} in the source, {} in pd",
             kind.in_source, kind.in_pd
@@ -126,9 +137,9 @@ fn print_lines(session: &mut Session, lines: impl ExactSizeIterator<Item = Strin
     }
 }
 
-fn is_from_override(it: &ImportedOverride, shift: &Shift) -> bool {
-    it.user.eq_ignore_ascii_case(&shift.user)
-        && (Timestamp::parse(&it.start)..Timestamp::parse(&it.end)).contains(&Some(shift.start))
+fn is_from_override(imported: &ImportedOverride, shift: &Shift) -> bool {
+    imported.user.eq_ignore_ascii_case(&shift.user)
+        && (Timestamp::parse(&imported.start)..Timestamp::parse(&imported.end)).contains(&Some(shift.start))
 }
 
 fn user_names(users: &BTreeSet<String>) -> String {

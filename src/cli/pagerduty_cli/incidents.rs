@@ -1,4 +1,4 @@
-//! The table: commands about incidents.
+//! Translation rules for the incident commands.
 
 use super::rules::OptionMeaning::{self, Keep, Option as Opt, Positional, Reject};
 use super::rules::{

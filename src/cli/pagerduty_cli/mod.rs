@@ -1,8 +1,8 @@
-//! Translates the grammar of PagerDuty's community command line (npm `pagerduty-cli`, whose program is also called
-//! `pd`) into ours.
+//! Translates the syntax of PagerDuty's community CLI (npm `pagerduty-cli`, whose binary is also called `pd`) into
+//! ours.
 //!
-//! Pure: arguments in, arguments out. It is used only for arguments that our own grammar does not accept. The
-//! translations are one table, in [`mod@rules`].
+//! The translation is a pure function from arguments to arguments, and is only used if our own parser rejects a
+//! command line. It is driven by the table in [`mod@rules`].
 
 mod incidents;
 mod others;
@@ -19,52 +19,53 @@ use unsupported::UNSUPPORTED;
 
 #[derive(Debug)]
 pub(super) enum Translation {
-    /// The arguments are not of that grammar.
+    /// The arguments are not a community CLI command.
     NotApplicable,
     Translated(TranslatedArgs),
-    /// A command of that grammar that `pd` does not support.
+    /// A community CLI command that `pd` does not support.
     Unsupported(CliError),
 }
 
-/// Arguments of our grammar.
+/// A command line translated into our syntax.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct TranslatedArgs {
-    /// Without the program's name.
+    /// The arguments, without the program name.
     pub(super) args: Vec<String>,
-    /// API token, which our own grammar takes only from the environment and from files.
+    /// The API token. It is passed separately because our CLI accepts tokens only from the environment and from
+    /// files.
     pub(super) token: Option<String>,
-    /// E-mail address of the user who makes requests to PagerDuty.
+    /// Email address of the user on whose behalf requests to PagerDuty are made.
     pub(super) from: Option<String>,
 }
 
-/// `args` has no program's name.
+/// Translates a community CLI command line. `args` must not include the program name.
 pub(super) fn translate(args: &[String]) -> Translation {
     let args = split_colons(args);
     let words: Vec<&str> = args.iter().map(String::as_str).take_while(|arg| !arg.starts_with('-')).collect();
     let Some((rule, length)) = find(&words) else { return suggest_replacement(&words) };
     match parser::parse_args(rule, &args[length..]) {
-        Ok(read) => match build_args(rule, read) {
-            Ok(said) => Translation::Translated(said),
-            Err(complaint) => Translation::Unsupported(complaint),
+        Ok(parsed) => match build_args(rule, parsed) {
+            Ok(translated) => Translation::Translated(translated),
+            Err(error) => Translation::Unsupported(error),
         },
-        Err(ParseError::Rejected(complaint)) => Translation::Unsupported(complaint),
-        // The error of our own grammar is more precise.
+        Err(ParseError::Rejected(error)) => Translation::Unsupported(error),
+        // Our own parser's error is more precise.
         Err(ParseError::Unknown(_)) if rule.is_also_native() => Translation::NotApplicable,
-        Err(ParseError::Unknown(what)) => Translation::Unsupported(CliError::usage(
-            format!("`{what}` is not supported by `pd {}`", rule.theirs),
+        Err(ParseError::Unknown(arg)) => Translation::Unsupported(CliError::usage(
+            format!("`{arg}` is not supported by `pd {}`", rule.theirs),
             format!("the equivalent command is `pd {}`; see `pd help pagerduty-cli`", rule.ours),
         )),
     }
 }
 
-/// `incident:ack` is `incident ack`.
+/// Splits a colon-separated command, so that `incident:ack` becomes `incident ack`.
 fn split_colons(args: &[String]) -> Vec<String> {
     let Some((first, rest)) = args.split_first() else { return Vec::new() };
     let parts = first.split(':').map(str::to_owned);
     parts.chain(rest.iter().cloned()).collect()
 }
 
-/// The rule for the longest beginning of `words`, and the number of these words.
+/// Returns the rule that matches the longest prefix of `words`, and the number of words in that prefix.
 fn find(words: &[&str]) -> Option<(&'static Rule, usize)> {
     (1..=words.len().min(3)).rev().find_map(|length| {
         let line = words[..length].join(" ");
@@ -73,7 +74,7 @@ fn find(words: &[&str]) -> Option<(&'static Rule, usize)> {
     })
 }
 
-/// The hint for an unsupported command.
+/// Suggests an alternative for a community CLI command that has no translation.
 fn suggest_replacement(words: &[&str]) -> Translation {
     let line = words.join(" ");
     let known = UNSUPPORTED.iter().find(|(theirs, _)| {
@@ -88,7 +89,7 @@ fn suggest_replacement(words: &[&str]) -> Translation {
     }
 }
 
-/// A noun without a verb, which only the other grammar has.
+/// Reports a missing subcommand, if `noun` is a command that only the community CLI has.
 fn missing_verb(noun: &str) -> Translation {
     let ours = ["service", "user", "schedule", "team"];
     let verbs: Vec<&str> =
@@ -102,25 +103,26 @@ fn missing_verb(noun: &str) -> Translation {
     ))
 }
 
-fn build_args(rule: &Rule, read: ParsedArgs) -> Result<TranslatedArgs, CliError> {
-    let mut said = TranslatedArgs { args: Vec::new(), token: read.token.clone(), from: read.from.clone() };
-    said.args = match rule.special {
-        Some(special) => special(&read)?,
+fn build_args(rule: &Rule, parsed: ParsedArgs) -> Result<TranslatedArgs, CliError> {
+    let mut translated =
+        TranslatedArgs { args: Vec::new(), token: parsed.token.clone(), from: parsed.from.clone() };
+    translated.args = match rule.special {
+        Some(special) => special(&parsed)?,
         None => {
-            let ours = read.replacement.unwrap_or(rule.ours);
+            let ours = parsed.replacement.unwrap_or(rule.ours);
             let mut args: Vec<String> = ours.split(' ').map(str::to_owned).collect();
-            args.extend(read.options.iter().cloned());
-            let mut places = read.positionals.clone();
-            places.sort_by_key(|(slot, _)| *slot);
-            args.extend(places.into_iter().map(|(_, value)| value));
+            args.extend(parsed.options.iter().cloned());
+            let mut positionals = parsed.positionals.clone();
+            positionals.sort_by_key(|(slot, _)| *slot);
+            args.extend(positionals.into_iter().map(|(_, value)| value));
             args
         }
     };
-    said.args.extend(read.common);
-    Ok(said)
+    translated.args.extend(parsed.common);
+    Ok(translated)
 }
 
-/// The table, for `pd help pagerduty-cli`.
+/// Formats the translation table for `pd help pagerduty-cli`.
 pub(super) fn table() -> String {
     let width = rules().map(|rule| rule.theirs.len()).max().unwrap_or_default();
     let line = |rule: &Rule| {
@@ -130,7 +132,7 @@ pub(super) fn table() -> String {
     rules().map(line).collect()
 }
 
-/// Unsupported commands and what to use instead, for `pd help pagerduty-cli`.
+/// Formats the unsupported commands and their alternatives for `pd help pagerduty-cli`.
 pub(super) fn unsupported_table() -> String {
     let width = UNSUPPORTED.iter().map(|(theirs, _)| theirs.len()).max().unwrap_or_default();
     UNSUPPORTED.iter().map(|(theirs, hint)| format!("  pd {theirs:<width$}  {hint}\n")).collect()

@@ -1,4 +1,4 @@
-//! The table: all other commands.
+//! Translation rules for all commands other than the incident commands.
 
 use super::rules::OptionMeaning::{self, Keep, Option as Opt, Positional, Reject};
 use super::rules::{
@@ -200,23 +200,23 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         shown: "api GET PATH -f KEY=VALUE",
-        ..special("rest get", "api GET", REST, |read| special::rest(read, "GET"))
+        ..special("rest get", "api GET", REST, |parsed| special::rest(parsed, "GET"))
     },
     Rule {
         shown: "api DELETE PATH",
-        ..special("rest delete", "api DELETE", REST, |read| special::rest(read, "DELETE"))
+        ..special("rest delete", "api DELETE", REST, |parsed| special::rest(parsed, "DELETE"))
     },
     Rule {
         shown: "api POST PATH --input FILE, or -F KEY=JSON",
-        ..special("rest post", "api POST", REST, |read| special::rest(read, "POST"))
+        ..special("rest post", "api POST", REST, |parsed| special::rest(parsed, "POST"))
     },
     Rule {
         shown: "api PUT PATH --input FILE, or -F KEY=JSON",
-        ..special("rest put", "api PUT", REST, |read| special::rest(read, "PUT"))
+        ..special("rest put", "api PUT", REST, |parsed| special::rest(parsed, "PUT"))
     },
     Rule {
         shown: "api GET PATH --paginate",
-        ..special("rest fetch", "api GET", REST, |read| special::rest(read, "FETCH"))
+        ..special("rest fetch", "api GET", REST, |parsed| special::rest(parsed, "FETCH"))
     },
     Rule {
         shown: "api GET /log_entries --paginate",

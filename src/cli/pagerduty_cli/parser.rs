@@ -1,21 +1,21 @@
-//! Parses options of the other grammar as its own parser does.
+//! Parses the community CLI's options in the same way as its own parser.
 
 use pd_commands::error::CliError;
 
 use super::rules::{COMMON, Flag, OptionMeaning, Rule, Takes};
 
-/// Parsed arguments, by what the table does with them.
+/// Parsed arguments, grouped by how they are translated.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ParsedArgs {
-    /// Options of ours.
+    /// Translated command options.
     pub(super) options: Vec<String>,
-    /// Positional arguments, with their order.
+    /// Positional arguments, each with its sort key.
     pub(super) positionals: Vec<(u8, String)>,
-    /// Global options of ours.
+    /// Translated global options.
     pub(super) common: Vec<String>,
-    /// Values for special rules, by the option's long name.
+    /// Values for the rule's custom translator, keyed by the option's long name.
     pub(super) kept: Vec<(&'static str, String)>,
-    /// A command of ours that replaces the rule's.
+    /// The `pd` command to run instead of the rule's default, if an option selected one.
     pub(super) replacement: Option<&'static str>,
     pub(super) token: Option<String>,
     pub(super) from: Option<String>,
@@ -30,17 +30,17 @@ pub(super) enum ParseError {
 }
 
 impl ParsedArgs {
-    /// All values of an option that was kept.
+    /// Returns all values of an option that was kept for a custom translator.
     pub(super) fn all(&self, long: &str) -> Vec<&str> {
         self.kept.iter().filter(|(name, _)| *name == long).map(|(_, value)| value.as_str()).collect()
     }
 
-    /// The last value of an option that was kept.
+    /// Returns the last value of an option that was kept for a custom translator.
     pub(super) fn one(&self, long: &str) -> Option<&str> {
         self.all(long).last().copied()
     }
 
-    /// The last value of a required option.
+    /// Returns the last value of a required option, or a usage error if it is missing.
     pub(super) fn required(&self, long: &str) -> Result<&str, CliError> {
         self.one(long).ok_or_else(|| {
             CliError::usage(
@@ -81,11 +81,11 @@ impl ParsedArgs {
     }
 }
 
-/// Parses the arguments after the words of a command.
+/// Parses the arguments that follow the command name.
 pub(super) fn parse_args(rule: &Rule, args: &[String]) -> Result<ParsedArgs, ParseError> {
-    let mut read = ParsedArgs::default();
-    let mut left = args.iter().map(String::as_str).peekable();
-    while let Some(arg) = left.next() {
+    let mut parsed = ParsedArgs::default();
+    let mut remaining = args.iter().map(String::as_str).peekable();
+    while let Some(arg) = remaining.next() {
         let unknown = || ParseError::Unknown(arg.to_owned());
         let (flag, attached) = find_flag(rule, arg).ok_or_else(unknown)?;
         let mut values: Vec<String> = attached.into_iter().map(str::to_owned).collect();
@@ -93,12 +93,12 @@ pub(super) fn parse_args(rule: &Rule, args: &[String]) -> Result<ParsedArgs, Par
             Takes::Nothing if !values.is_empty() => return Err(unknown()),
             Takes::Nothing => {}
             Takes::One if values.is_empty() => {
-                // Takes whatever follows, as in `--sort -created`.
-                values.push(left.next().ok_or_else(unknown)?.to_owned());
+                // The next argument is the value even if it starts with `-`, as in `--sort -created`.
+                values.push(remaining.next().ok_or_else(unknown)?.to_owned());
             }
             Takes::One => {}
             Takes::Many => {
-                while let Some(value) = left.next_if(|value| !value.starts_with('-') || *value == "-") {
+                while let Some(value) = remaining.next_if(|value| !value.starts_with('-') || *value == "-") {
                     values.push(value.to_owned());
                 }
                 if values.is_empty() {
@@ -106,12 +106,12 @@ pub(super) fn parse_args(rule: &Rule, args: &[String]) -> Result<ParsedArgs, Par
                 }
             }
         }
-        read.apply(flag, values).map_err(ParseError::Rejected)?;
+        parsed.apply(flag, values).map_err(ParseError::Rejected)?;
     }
-    Ok(read)
+    Ok(parsed)
 }
 
-/// The option that `arg` names, and a value attached to it: `--long=value`, `-svalue`.
+/// Returns the option that `arg` names, and its attached value if it has the form `--long=value` or `-svalue`.
 fn find_flag<'a>(rule: &Rule, arg: &'a str) -> Option<(&'static Flag, Option<&'a str>)> {
     let flags = || rule.flags.iter().chain(&COMMON);
     if let Some(long) = arg.strip_prefix("--") {

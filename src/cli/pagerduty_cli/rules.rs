@@ -1,4 +1,4 @@
-//! The types of the table, and options that its rows share.
+//! The types that make up the translation table, and options that several rules share.
 
 use OptionMeaning::{Common, CommonWords, From, Input, Positional, Reject, Words};
 use pd_commands::error::CliError;
@@ -6,32 +6,32 @@ use pd_commands::error::CliError;
 use super::parser::ParsedArgs;
 use super::{incidents, others};
 
-/// Translates parsed arguments of theirs into arguments of ours.
+/// A custom translator from the community CLI's parsed arguments to `pd` arguments.
 pub(super) type Translator = fn(&ParsedArgs) -> Result<Vec<String>, CliError>;
 
-/// A command of theirs, and its translation.
+/// A community CLI command and its translation.
 pub(super) struct Rule {
-    /// Their command.
+    /// The community CLI command.
     pub(super) theirs: &'static str,
-    /// Other names of it.
+    /// Other names for the community CLI command.
     pub(super) aliases: &'static [&'static str],
-    /// Our command.
+    /// The equivalent `pd` command.
     pub(super) ours: &'static str,
-    /// Shown by help instead of `ours`, where that alone is unclear.
+    /// Text to show in the help if `ours` alone would be unclear. Empty otherwise.
     pub(super) shown: &'static str,
     pub(super) flags: &'static [Flag],
-    /// Translates the whole command, where the table cannot.
+    /// A custom translator, for commands that `flags` alone cannot translate.
     pub(super) special: Option<Translator>,
 }
 
 impl Rule {
-    /// Whether our grammar has the same first words.
+    /// Whether `pd` has a command with the same name.
     pub(super) fn is_also_native(&self) -> bool {
         self.theirs == self.ours || ["service", "user", "schedule", "team", "log"].contains(&self.theirs)
     }
 }
 
-/// An option of theirs.
+/// A community CLI option.
 pub(super) struct Flag {
     pub(super) short: Option<char>,
     pub(super) long: &'static str,
@@ -47,43 +47,44 @@ pub(super) enum Takes {
     Many,
 }
 
-/// What an option becomes.
+/// How an option is translated.
 #[derive(Clone, Copy)]
 pub(super) enum OptionMeaning {
-    /// Positional arguments, sorted by this number.
+    /// The values become positional arguments, which are ordered by this number.
     Positional(u8),
-    /// An option of ours, for each value.
+    /// Becomes this `pd` option, repeated for each value.
     Option(&'static str),
-    /// These arguments of ours.
+    /// Becomes these fixed `pd` arguments.
     Words(&'static [&'static str]),
-    /// Names are read from standard input.
+    /// Becomes `-`, which reads names from standard input.
     Input,
-    /// As `Option` and `Words`, but for global options.
+    /// Like `Option`, but for a global option.
     Common(&'static str),
+    /// Like `Words`, but for global options.
     CommonWords(&'static [&'static str]),
-    /// Kept for the rule's special function.
+    /// The values are kept for the rule's custom translator.
     Keep,
-    /// Another command, with this option.
+    /// Switches to the given command, and passes the value with the given option.
     Become(&'static str, &'static str),
     Token,
     From,
-    /// Ignored, since it requests what happens anyway.
+    /// Ignored, because it requests the default behavior.
     Nothing,
-    /// Not supported; what to do instead.
+    /// Not supported. Holds a hint about what to do instead.
     Reject(&'static str),
 }
 
-pub(super) const fn flag(short: char, long: &'static str, takes: Takes, act: OptionMeaning) -> Flag {
-    Flag { short: if short == ' ' { None } else { Some(short) }, long, takes, meaning: act }
+pub(super) const fn flag(short: char, long: &'static str, takes: Takes, meaning: OptionMeaning) -> Flag {
+    Flag { short: if short == ' ' { None } else { Some(short) }, long, takes, meaning }
 }
-pub(super) const fn one(short: char, long: &'static str, act: OptionMeaning) -> Flag {
-    flag(short, long, Takes::One, act)
+pub(super) const fn one(short: char, long: &'static str, meaning: OptionMeaning) -> Flag {
+    flag(short, long, Takes::One, meaning)
 }
-pub(super) const fn many(short: char, long: &'static str, act: OptionMeaning) -> Flag {
-    flag(short, long, Takes::Many, act)
+pub(super) const fn many(short: char, long: &'static str, meaning: OptionMeaning) -> Flag {
+    flag(short, long, Takes::Many, meaning)
 }
-pub(super) const fn on(short: char, long: &'static str, act: OptionMeaning) -> Flag {
-    flag(short, long, Takes::Nothing, act)
+pub(super) const fn on(short: char, long: &'static str, meaning: OptionMeaning) -> Flag {
+    flag(short, long, Takes::Nothing, meaning)
 }
 pub(super) const fn rule(theirs: &'static str, ours: &'static str, flags: &'static [Flag]) -> Rule {
     Rule { theirs, aliases: &[], ours, shown: "", flags, special: None }
@@ -105,7 +106,7 @@ pub(super) const NO_ME: OptionMeaning = Reject(
     "specify the incidents; `pd list --me -q` prints the IDs of yours, and `-` reads IDs from standard input",
 );
 
-/// Options that all of their commands take.
+/// Options that every community CLI command accepts.
 pub(super) const COMMON: [Flag; 14] = [
     on('j', "json", CommonWords(&["-o", "json"])),
     one('b', "useauth", Common("--context")),
@@ -134,10 +135,10 @@ pub(super) const LIMIT: Flag = one(' ', "limit", NO_LIMIT);
 pub(super) const NAME: Flag = one('n', "name", Positional(1));
 pub(super) const ONE_ID: Flag = one('i', "id", Positional(1));
 
-/// Options of lists.
+/// Options shared by the list commands.
 pub(super) const LIST: &[Flag] = &[NAME, PIPE_OUT, KEYS, DELIMITER, LIMIT];
 
-/// The whole table.
+/// Returns all translation rules.
 pub(super) fn rules() -> impl Iterator<Item = &'static Rule> {
     incidents::RULES.iter().chain(others::RULES)
 }

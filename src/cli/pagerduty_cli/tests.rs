@@ -1,4 +1,4 @@
-//! Commands of the other grammar, and their translations.
+//! Tests for translating community CLI commands.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use clap::CommandFactory as _;
@@ -8,38 +8,38 @@ use super::{TranslatedArgs, Translation, UNSUPPORTED, translate};
 
 fn words(line: &str) -> Vec<String> {
     let parts = line.split('\'').enumerate().flat_map(|(n, part)| {
-        let whole = n % 2 == 1;
-        if whole { vec![part.to_owned()] } else { part.split_whitespace().map(str::to_owned).collect() }
+        let is_quoted = n % 2 == 1;
+        if is_quoted { vec![part.to_owned()] } else { part.split_whitespace().map(str::to_owned).collect() }
     });
     parts.collect()
 }
 
 fn translated(line: &str) -> Result<TranslatedArgs, String> {
     match translate(&words(line)) {
-        Translation::Translated(said) => Ok(said),
-        Translation::Unsupported(complaint) => Err(complaint.full_text()),
+        Translation::Translated(result) => Ok(result),
+        Translation::Unsupported(error) => Err(error.full_text()),
         Translation::NotApplicable => Err("nothing".to_owned()),
     }
 }
 
-/// Also checks that our own grammar accepts the result.
+/// Asserts that `theirs` translates to `ours`, and that our parser accepts the result.
 fn check(theirs: &str, ours: &str) {
-    let said = translated(theirs).unwrap_or_else(|why| panic!("{theirs}: {why}"));
-    assert_eq!(said.args, words(ours), "{theirs}");
+    let result = translated(theirs).unwrap_or_else(|message| panic!("{theirs}: {message}"));
+    assert_eq!(result.args, words(ours), "{theirs}");
     let mut args = vec!["pd".to_owned()];
-    args.extend(said.args);
-    if let Err(problem) = super::super::parse(&args.into_iter().map(Into::into).collect::<Vec<_>>()) {
-        assert!(!problem.use_stderr(), "{theirs}: {problem}");
+    args.extend(result.args);
+    if let Err(error) = super::super::parse(&args.into_iter().map(Into::into).collect::<Vec<_>>()) {
+        assert!(!error.use_stderr(), "{theirs}: {error}");
     }
 }
 
 fn assert_unsupported(theirs: &str, part: &str) {
-    let why = translated(theirs).unwrap_err();
-    assert!(why.contains(part), "{theirs}: {why}");
+    let message = translated(theirs).unwrap_err();
+    assert!(message.contains(part), "{theirs}: {message}");
 }
 
 #[test]
-fn incidents() {
+fn incident_commands_are_translated() {
     check("incident ack -i Q1A2B3C4D5E6F7", "ack Q1A2B3C4D5E6F7");
     check("incident ack -i Q1 -i Q2", "ack Q1 Q2");
     check("incident ack --ids Q1 Q2 -F ann@example.org", "ack Q1 Q2");
@@ -88,7 +88,7 @@ fn incidents() {
 }
 
 #[test]
-fn other_things() {
+fn non_incident_commands_are_translated() {
     check("service list -n data -j", "service list data -o json");
     check(
         "service create -n web -E default -d shop",
@@ -116,7 +116,7 @@ fn other_things() {
 }
 
 #[test]
-fn events_and_rest() {
+fn event_and_rest_commands_are_translated() {
     check(
         "event alert -r KEY --summary 'disk full' --source db-1 --severity critical -k a -v b -L https://w -T book",
         "trigger --routing-key KEY --source db-1 --severity critical -d a=b --link 'https://w book' 'disk full'",
@@ -137,15 +137,15 @@ fn events_and_rest() {
 }
 
 #[test]
-fn who_asks_goes_beside() {
-    let said = translated("incident ack -i Q1 --token abc -F ann@example.org -b prod").unwrap();
-    assert_eq!(said.token.as_deref(), Some("abc"));
-    assert_eq!(said.from.as_deref(), Some("ann@example.org"));
-    assert_eq!(said.args, ["ack", "Q1", "--context", "prod"]);
+fn token_and_from_are_returned_separately_from_args() {
+    let result = translated("incident ack -i Q1 --token abc -F ann@example.org -b prod").unwrap();
+    assert_eq!(result.token.as_deref(), Some("abc"));
+    assert_eq!(result.from.as_deref(), Some("ann@example.org"));
+    assert_eq!(result.args, ["ack", "Q1", "--context", "prod"]);
 }
 
 #[test]
-fn what_is_not_here_says_what_is() {
+fn unsupported_commands_suggest_an_alternative() {
     assert_unsupported("incident create -t x", "pd trigger SUMMARY");
     assert_unsupported("incident list -k foo", "--columns");
     assert_unsupported("incident ack --nope", "the equivalent command is `pd ack`");
@@ -165,28 +165,31 @@ fn what_is_not_here_says_what_is() {
 }
 
 #[test]
-fn our_own_words_are_left_alone() {
+fn native_commands_are_not_translated() {
     for line in ["", "lst", "service list --nope", "team list --colums x", "show 12 --nope", "-o json list"] {
         assert_eq!(translated(line).unwrap_err(), "nothing", "{line}");
     }
 }
 
 #[test]
-fn no_command_of_ours_is_called_unsupported() {
+fn no_native_command_is_listed_as_unsupported() {
     let ours = crate::Cli::command();
     for (theirs, _) in UNSUPPORTED {
-        assert!(theirs.split(' ').try_fold(&ours, |it, word| it.find_subcommand(word)).is_none(), "{theirs}");
+        assert!(
+            theirs.split(' ').try_fold(&ours, |command, word| command.find_subcommand(word)).is_none(),
+            "{theirs}"
+        );
     }
 }
 
 #[test]
-fn no_option_is_there_twice() {
+fn no_rule_has_duplicate_options() {
     for rule in rules() {
         for (n, flag) in rule.flags.iter().enumerate() {
-            let twin = rule.flags[n + 1..]
+            let is_duplicate = rule.flags[n + 1..]
                 .iter()
                 .any(|other| other.long == flag.long || (flag.short.is_some() && other.short == flag.short));
-            assert!(!twin, "{}: --{}", rule.theirs, flag.long);
+            assert!(!is_duplicate, "{}: --{}", rule.theirs, flag.long);
         }
     }
 }

@@ -1,6 +1,7 @@
-//! The table: unsupported commands, and what to use instead.
+//! Community CLI commands that are not supported, and what to use instead.
 
-/// The beginning of each command, and a hint. None begins a command of `pd`, whose own errors it would hide.
+/// Command prefixes and their hints. A prefix must not match a `pd` command, because it would hide that command's
+/// own errors.
 pub(super) const UNSUPPORTED: &[(&str, &str)] = &[
     ("incident create", "use `pd trigger SUMMARY` (Events API) or `pd api POST /incidents` (REST API)"),
     ("incident responder list", "use `pd show INCIDENT` to see requested responders"),

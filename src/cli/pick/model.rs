@@ -1,4 +1,4 @@
-//! State of the prompt for incidents, and what keys do to it. Pure.
+//! The incident picker's state and key handling. This module does no I/O.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ pub(super) struct Row {
 }
 
 impl Row {
-    /// Reads an incident; returns the text that is searched, too.
+    /// Builds the row for an incident, and returns it with its searchable text.
     pub(super) fn read(incident: &Incident) -> (String, Self) {
         let row = Self {
             id: clean(&incident.head.id),
@@ -38,13 +38,13 @@ impl Row {
 pub(super) struct Model {
     pub(super) title: String,
     pub(super) picker: Picker<Row>,
-    /// Indices of the marked choices; `None`: only one can be picked.
+    /// Indices of the marked choices, or `None` if only one incident can be picked.
     pub(super) marked: Option<BTreeSet<usize>>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Outcome {
-    /// Ids of the incidents; one unless several can be picked.
+    /// The IDs of the picked incidents. There is exactly one unless multiple selection is enabled.
     Picked(Vec<String>),
     Cancelled,
 }
@@ -74,7 +74,7 @@ impl Model {
         None
     }
 
-    /// Marks the row at the cursor, or removes its mark, and moves down.
+    /// Toggles the mark on the row at the cursor, and moves down.
     fn mark(&mut self) {
         if let (Some(marked), Some(row)) = (&mut self.marked, self.picker.shown.get(self.picker.at))
             && !marked.remove(row)
@@ -84,7 +84,7 @@ impl Model {
         self.picker.move_by(1);
     }
 
-    /// Marks all shown rows; if all are marked, removes their marks.
+    /// Marks all rows that match the search, or unmarks them if they are all marked already.
     fn mark_all(&mut self) {
         let (Some(marked), shown) = (&mut self.marked, &self.picker.shown) else { return };
         if shown.iter().all(|row| marked.contains(row)) {
@@ -94,7 +94,8 @@ impl Model {
         }
     }
 
-    /// The marked rows, or else the row at the cursor; `None` if there is neither.
+    /// Returns the marked rows, or the row at the cursor if none are marked. Returns `None` if there is no such row
+    /// either.
     fn picked(&self) -> Option<Outcome> {
         let marked = self.marked.iter().flatten().filter_map(|row| self.picker.choices.get(*row));
         let mut rows: Vec<_> = marked.collect();
@@ -131,8 +132,8 @@ pub(super) mod tests {
 
     pub(in crate::pick) fn after_keys(many: bool, keys: &str) -> (Model, Option<Outcome>) {
         let mut model = Model::new("ack which?".to_owned(), rows(), many);
-        let ended = script(keys).iter().fold(None, |_, key| model.press(key));
-        (model, ended)
+        let outcome = script(keys).iter().fold(None, |_, key| model.press(key));
+        (model, outcome)
     }
 
     fn picked(ids: &[&str]) -> Option<Outcome> {
@@ -140,7 +141,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn enter_picks_where_the_cursor_is_or_what_is_marked() {
+    fn enter_picks_marked_rows_or_the_current_row() {
         for (many, keys, expected) in [
             (true, "<enter>", picked(&["Q14"])),
             (true, "<down><enter>", picked(&["Q13"])),
@@ -159,7 +160,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn what_is_typed_is_found_anywhere_and_marks_stay() {
+    fn search_matches_any_field_and_preserves_marks() {
         let shown = |keys: &str| {
             let picker = after_keys(false, keys).0.picker;
             picker.shown.iter().map(|row| picker.choices[*row].1.number).collect::<Vec<_>>()
@@ -175,7 +176,7 @@ pub(super) mod tests {
 
     proptest! {
         #[test]
-        fn no_keys_lead_astray(many: bool, keys in prop::collection::vec((0..12_usize, any::<char>(), any::<bool>()), 0..60)) {
+        fn arbitrary_keys_keep_cursor_and_selection_valid(many: bool, keys in prop::collection::vec((0..12_usize, any::<char>(), any::<bool>()), 0..60)) {
             use KeyCode::{Backspace, Char, Delete, Down, End, Enter, Home, PageDown, PageUp, Tab, Up};
             let mut model = Model::new(String::new(), rows(), many);
             for (key, c, control) in keys {

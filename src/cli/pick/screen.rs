@@ -1,4 +1,5 @@
-//! Shows the prompt on the terminal: a few lines on standard error, which are removed when it ends.
+//! Runs the incident picker on the terminal. It draws a few lines on standard error and erases them when it is
+//! done.
 
 use std::io::{self, Write};
 
@@ -17,7 +18,7 @@ use ratatui::style::{Color, Style};
 use super::model::{Model, Outcome};
 use super::view;
 
-/// Raw mode, until this is dropped: keys arrive one by one and are not echoed.
+/// Keeps the terminal in raw mode until dropped, so that keys are read one at a time and are not echoed.
 struct RawMode;
 
 impl RawMode {
@@ -38,9 +39,9 @@ impl Drop for RawMode {
 pub(super) fn run(mut model: Model, color: bool) -> io::Result<Outcome> {
     let _raw = RawMode::enable()?;
     let mut out = io::stderr().lock();
-    let mut room = 0;
+    let mut reserved_lines = 0;
     loop {
-        room = draw(&mut out, &model, color, room)?;
+        reserved_lines = draw(&mut out, &model, color, reserved_lines)?;
         if let Event::Key(key) = event::read()?
             && !key.is_release()
             && let Some(outcome) = model.press(&key)
@@ -52,16 +53,16 @@ pub(super) fn run(mut model: Model, color: bool) -> io::Result<Outcome> {
     }
 }
 
-/// Draws from the cursor's line downwards, and puts the cursor back there. `had` lines are free already; returns how
-/// many are free afterwards.
-fn draw(out: &mut impl Write, model: &Model, color: bool, had: u16) -> io::Result<u16> {
+/// Draws the picker from the cursor's line downward, then moves the cursor back to that line. Takes the number of
+/// lines that are already reserved, and returns the new number.
+fn draw(out: &mut impl Write, model: &Model, color: bool, reserved_lines: u16) -> io::Result<u16> {
     let (width, height) = match size() {
         Ok((width, height)) if width > 0 && height > 0 => (width, height),
         // The terminal does not report its size.
         _ => (80, 24),
     };
     let lines = view::height(model, height);
-    // A full line would wrap the cursor.
+    // Leave the last column empty, because filling it would wrap the cursor.
     let area = Rect::new(0, 0, width - 1, lines);
     let mut buffer = Buffer::empty(area);
     let cursor = view::draw(model, area, &mut buffer);
@@ -69,8 +70,8 @@ fn draw(out: &mut impl Write, model: &Model, color: bool, had: u16) -> io::Resul
         buffer.set_style(area, Style::new().fg(Color::Reset));
     }
     queue!(out, BeginSynchronizedUpdate)?;
-    if lines > had {
-        // At the bottom of the screen this scrolls.
+    if lines > reserved_lines {
+        // Reserve the lines by printing newlines, which scrolls if the cursor is at the bottom of the screen.
         for _ in 1..lines {
             queue!(out, Print("\n"))?;
         }
@@ -85,5 +86,5 @@ fn draw(out: &mut impl Write, model: &Model, color: bool, had: u16) -> io::Resul
     }
     queue!(out, MoveUp(lines - 1), MoveToColumn(cursor), EndSynchronizedUpdate)?;
     out.flush()?;
-    Ok(lines.max(had))
+    Ok(lines.max(reserved_lines))
 }

@@ -1,4 +1,4 @@
-//! Draws the prompt for incidents: the question, rows and keys.
+//! Draws the incident picker: the prompt, the rows and the key hints.
 
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -6,21 +6,21 @@ use ratatui::style::{Color, Modifier, Style};
 
 use super::model::{Model, Row};
 
-/// Maximum number of rows; prompt and keys take two more lines.
+/// Maximum number of rows. The prompt and the key hints take two more lines.
 const ROWS_MAX: u16 = 10;
 
-/// Height of the prompt on a terminal with this many lines.
+/// Returns the picker's height on a terminal with the given number of lines.
 pub(super) fn height(model: &Model, terminal: u16) -> u16 {
     let rows = u16::try_from(model.picker.choices.len()).unwrap_or(ROWS_MAX).clamp(1, ROWS_MAX);
     (rows + 2).min(terminal.max(3))
 }
 
-/// Returns the column of the cursor.
+/// Draws the picker into `buffer`, and returns the cursor's column.
 pub(super) fn draw(model: &Model, area: Rect, buffer: &mut Buffer) -> u16 {
     let width = usize::from(area.width);
-    let asked = format!("{} ", model.title);
+    let prompt = format!("{} ", model.title);
     let bold = Style::new().add_modifier(Modifier::BOLD);
-    let (after, _) = buffer.set_stringn(area.x, area.y, &asked, width, bold);
+    let (after, _) = buffer.set_stringn(area.x, area.y, &prompt, width, bold);
     let room = usize::from(area.right().saturating_sub(after));
     let input = &model.picker.input;
     buffer.set_stringn(after, area.y, input.value(), room, Style::new());
@@ -29,15 +29,15 @@ pub(super) fn draw(model: &Model, area: Rect, buffer: &mut Buffer) -> u16 {
     let rows = model.picker.choices.iter().map(|(_, row)| row);
     let number = rows.clone().map(|row| row.number).max().unwrap_or(0).to_string().len();
     let service = rows.map(|row| row.service.chars().count()).max().unwrap_or(0).min(16);
-    for ((here, place, (_, it)), y) in model.picker.visible(usize::from(lines)).zip(area.y + 1..) {
-        let marked = model.marked.as_ref().map(|marked| marked.contains(&place));
-        let text = line(it, here, marked, (number, service));
-        let style = if here { Style::new().add_modifier(Modifier::REVERSED) } else { Style::new() };
+    for ((is_current, index, (_, row)), y) in model.picker.visible(usize::from(lines)).zip(area.y + 1..) {
+        let marked = model.marked.as_ref().map(|marked| marked.contains(&index));
+        let text = line(row, is_current, marked, (number, service));
+        let style = if is_current { Style::new().add_modifier(Modifier::REVERSED) } else { Style::new() };
         buffer.set_stringn(area.x, y, &text, width, style);
-        if !here && let Some(color) = color(&it.status) {
+        if !is_current && let Some(color) = color(&row.status) {
             let start = 2 + if marked.is_some() { 4 } else { 0 } + number + 3;
             let start = area.x.saturating_add(u16::try_from(start).unwrap_or(u16::MAX)).min(area.right());
-            let end = start.saturating_add(u16::try_from(it.status.len()).unwrap_or(0)).min(area.right());
+            let end = start.saturating_add(u16::try_from(row.status.len()).unwrap_or(0)).min(area.right());
             buffer.set_style(Rect::new(start, y, end - start, 1), Style::new().fg(color));
         }
     }
@@ -52,17 +52,17 @@ pub(super) fn draw(model: &Model, area: Rect, buffer: &mut Buffer) -> u16 {
     cursor.min(area.right().saturating_sub(1))
 }
 
-fn line(it: &Row, here: bool, marked: Option<bool>, (number, service): (usize, usize)) -> String {
-    let cursor = if here { "> " } else { "  " };
+fn line(row: &Row, is_current: bool, marked: Option<bool>, (number, service): (usize, usize)) -> String {
+    let cursor = if is_current { "> " } else { "  " };
     let mark = match marked {
         Some(true) => "[x] ",
         Some(false) => "[ ] ",
         None => "",
     };
-    let number_ = format!("#{}", it.number);
-    let name: String = it.service.chars().take(service).collect();
+    let number_ = format!("#{}", row.number);
+    let name: String = row.service.chars().take(service).collect();
     let number = number + 1;
-    format!("{cursor}{mark}{number_:<number$}  {:<12}  {name:<service$}  {}", it.status, it.title)
+    format!("{cursor}{mark}{number_:<number$}  {:<12}  {name:<service$}  {}", row.status, row.title)
 }
 
 fn color(status: &str) -> Option<Color> {
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn several_have_marks() {
+    fn multiple_selection_shows_checkboxes() {
         assert_eq!(
             drawn(&after_keys(true, "<tab>").0, 70, 5),
             [
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn one_has_none_and_what_is_typed_is_shown() {
+    fn single_selection_shows_search_text_and_no_checkboxes() {
         assert_eq!(
             drawn(&after_keys(false, "pay").0, 60, 5),
             [
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn no_size_is_too_small() {
+    fn picker_renders_at_any_terminal_size() {
         let (model, _) = after_keys(true, "");
         for (width, height) in [(0, 3), (1, 1), (5, 2), (20, 3), (300, 40)] {
             assert_eq!(drawn(&model, width, height).len(), usize::from(height));

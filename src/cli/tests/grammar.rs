@@ -1,4 +1,4 @@
-//! Walks the command tree: every command follows the same grammar.
+//! Walks the command tree and checks that every command follows the same grammar.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use clap::{Arg, ArgAction, Command, CommandFactory as _};
@@ -42,7 +42,7 @@ fn verbs_have_their_synonyms() {
 
 #[test]
 fn options_have_their_synonyms() {
-    // Here `--from` is not a time.
+    // In these commands, `--from` is not a time.
     const EXCEPTIONS: [&str; 5] = [
         "pd import pagerduty",
         "pd import opsgenie",
@@ -60,7 +60,7 @@ fn options_have_their_synonyms() {
 }
 
 #[test]
-fn whatever_is_listed_can_be_shown() {
+fn list_implies_show_and_enable_implies_disable() {
     for_each_command(|path, command| {
         assert!(
             command.find_subcommand("list").is_none() || command.find_subcommand("show").is_some(),
@@ -72,7 +72,7 @@ fn whatever_is_listed_can_be_shown() {
 }
 
 #[test]
-fn every_deletion_takes_yes() {
+fn every_delete_command_accepts_yes_flag() {
     for_each_command(|path, command| {
         let deletion = command.find_subcommand("delete").or(option(command, "delete").and(Some(command)));
         if let Some(deletion) = deletion {
@@ -117,7 +117,7 @@ fn repeatable_options_take_comma_separated_lists() {
 }
 
 #[test]
-fn text_needs_no_quotes() {
+fn free_text_arguments_accept_unquoted_words() {
     for_each_command(|path, command| {
         for argument in command.get_positionals() {
             let is_text =

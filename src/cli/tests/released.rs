@@ -1,9 +1,9 @@
-//! What a release accepted on the command line is accepted for good: commands, options, their values, examples, exit
-//! codes.
+//! Checks that the command line stays backward compatible with every release. This covers commands, options, option
+//! values, examples and exit codes.
 //!
-//! `tests/golden/COMMIT.cli` lists it, one item per line, from that release's parser and examples. Lines are never
-//! removed. New options may be added, as long as command lines that were complete still are. On a release, this test
-//! writes its list if `PD_RELEASED_COMMIT` names it.
+//! `tests/golden/COMMIT.cli` lists what a release accepted, one item per line, generated from that release's parser
+//! and examples. Lines are never removed. New options may be added, as long as they do not make a valid command
+//! line incomplete. To generate the file for a release, run this test with `PD_RELEASED_COMMIT` set to its commit.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeSet;
@@ -18,7 +18,8 @@ use super::shell_words;
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/golden");
 const RELEASES: [&str; 4] = ["15bf717", "c7cfcbd", "aead8df3", "e2dc4287"];
 
-/// The lines of one argument: `pd list --status STATUS`, `pd list --status=triggered`, `pd list -s STATUS`.
+/// Collects the lines for one argument, such as `pd list --status STATUS`, `pd list --status=triggered` and
+/// `pd list -s STATUS`.
 fn argument(path: &str, arg: &Arg, into: &mut BTreeSet<String>) {
     let takes = arg.get_action().takes_values();
     let many = arg.get_num_args().is_some_and(|range| range.max_values() > 1)
@@ -54,64 +55,66 @@ fn argument(path: &str, arg: &Arg, into: &mut BTreeSet<String>) {
     }
 }
 
-/// `--status`, or `VALUE` for a positional argument.
+/// Returns the argument's long name, such as `--status`, or `VALUE` for a positional argument.
 fn name(arg: &Arg) -> String {
     arg.get_long().map_or_else(|| "VALUE".to_owned(), |long| format!("--{long}"))
 }
 
-/// The lines of a command and its subcommands, and their required arguments.
-fn command(path: &str, command_: &Command, into: &mut BTreeSet<String>, needs: &mut BTreeSet<String>) {
+/// Collects the lines for a command and its subcommands. Required arguments are collected separately.
+fn command(path: &str, command_: &Command, into: &mut BTreeSet<String>, required: &mut BTreeSet<String>) {
     into.insert(path.to_owned());
     for arg in command_.get_arguments().filter(|arg| path == "pd" || !arg.is_global_set()) {
         argument(path, arg, into);
         if arg.is_required_set() {
-            needs.insert(format!("{path} needs {}", name(arg)));
+            required.insert(format!("{path} needs {}", name(arg)));
         }
     }
     for sub in command_.get_subcommands() {
         into.extend(sub.get_all_aliases().map(|alias| format!("{path} {alias}")));
-        command(&format!("{path} {}", sub.get_name()), sub, into, needs);
+        command(&format!("{path} {}", sub.get_name()), sub, into, required);
     }
 }
 
 #[test]
-fn what_was_released_is_still_taken() {
-    let (mut today, mut needs) = (BTreeSet::new(), BTreeSet::new());
-    command("pd", &Cli::command(), &mut today, &mut needs);
-    today.extend(Exit::iter().map(|exit| format!("exit {} {}", exit.code(), exit.name())));
+fn released_command_lines_are_still_accepted() {
+    let mut current = BTreeSet::new();
+    let mut required = BTreeSet::new();
+    command("pd", &Cli::command(), &mut current, &mut required);
+    current.extend(Exit::iter().map(|exit| format!("exit {} {}", exit.code(), exit.name())));
     if let Ok(commit) = std::env::var("PD_RELEASED_COMMIT") {
         let lines: BTreeSet<_> =
-            today.iter().chain(&needs).cloned().chain(examples(&Cli::command())).collect();
+            current.iter().chain(&required).cloned().chain(examples(&Cli::command())).collect();
         let head = format!("# What the command line of the release {commit} takes, a thing on each line.\n");
         std::fs::write(format!("{GOLDEN}/{commit}.cli"), head + &Vec::from_iter(lines).join("\n") + "\n")
             .unwrap();
     }
     for commit in RELEASES {
-        check(&std::fs::read_to_string(format!("{GOLDEN}/{commit}.cli")).unwrap(), &today, &needs);
+        check(&std::fs::read_to_string(format!("{GOLDEN}/{commit}.cli")).unwrap(), &current, &required);
     }
 }
 
-/// The examples of a command and its subcommands, each after `$ `.
+/// Returns the examples of a command and its subcommands, each prefixed with `$ `.
 fn examples(command: &Command) -> Vec<String> {
     let help = command.get_after_long_help().map(ToString::to_string).unwrap_or_default();
     let own = help.lines().map(str::trim).filter(|line| line.starts_with("$ ")).map(str::to_owned);
     own.chain(command.get_subcommands().flat_map(examples)).collect()
 }
 
-fn check(released: &str, today: &BTreeSet<String>, needs: &BTreeSet<String>) {
+fn check(released: &str, current: &BTreeSet<String>, required: &BTreeSet<String>) {
     let released: BTreeSet<&str> = released.lines().filter(|line| !line.starts_with('#')).collect();
 
     let (examples, rest): (Vec<&str>, Vec<&str>) = released.iter().partition(|line| line.starts_with("$ "));
-    let (needed, things): (Vec<&str>, Vec<&str>) = rest.iter().partition(|line| line.contains(" needs "));
-    assert!(examples.len() > 100 && things.len() > 400, "{} and {}", examples.len(), things.len());
-    let lost: Vec<_> = things.iter().filter(|thing| !today.contains(**thing)).collect();
+    let (released_required, items): (Vec<&str>, Vec<&str>) =
+        rest.iter().partition(|line| line.contains(" needs "));
+    assert!(examples.len() > 100 && items.len() > 400, "{} and {}", examples.len(), items.len());
+    let lost: Vec<_> = items.iter().filter(|item| !current.contains(**item)).collect();
     assert!(lost.is_empty(), "released, and not there any more: {lost:#?}");
 
-    let is_new = |need: &&String| {
-        let (path, _) = need.split_once(" needs ").unwrap();
-        released.contains(path) && !needed.contains(&need.as_str())
+    let is_new = |requirement: &&String| {
+        let (path, _) = requirement.split_once(" needs ").unwrap();
+        released.contains(path) && !released_required.contains(&requirement.as_str())
     };
-    let added: Vec<_> = needs.iter().filter(is_new).collect();
+    let added: Vec<_> = required.iter().filter(is_new).collect();
     assert!(added.is_empty(), "command lines that were complete now lack something: {added:#?}");
 
     // Building the parser takes much longer than parsing.

@@ -102,7 +102,7 @@ async fn paginate(session: &mut Session, client: &Client, request: &Request) -> 
     if request.method != Method::GET {
         anyhow::bail!(CliError::usage("--paginate only works with GET", "remove --paginate"));
     }
-    // The field with the list is called like the last part of the path.
+    // The field that holds the list is named after the last path segment.
     let path = request.path.split('?').next().unwrap_or_default();
     let name = path.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
     let listed = client.list_at::<IgnoredAny>(request, name, ITEMS_MAX).await?;
@@ -113,12 +113,13 @@ async fn paginate(session: &mut Session, client: &Client, request: &Request) -> 
     Ok(Exit::Ok)
 }
 
-/// Prints an answer. With `lines` as [`Format::Jsonl`] a list is printed item by item.
-fn print(session: &mut Session, value: &Value, lines: Format) -> anyhow::Result<()> {
+/// Prints a response. If the `Format` argument and the output format are both [`Format::Jsonl`], an array is
+/// printed one item per line.
+fn print(session: &mut Session, value: &Value, list_format: Format) -> anyhow::Result<()> {
     let now = session.now();
     let plain = session.out.is_unchanged();
     match (session.out.format(), value) {
-        (Format::Jsonl, Value::Array(items)) if lines == Format::Jsonl && plain => {
+        (Format::Jsonl, Value::Array(items)) if list_format == Format::Jsonl && plain => {
             session.out.list::<Value>("item", items, &[], now)
         }
         (Format::Csv | Format::Name, _) if plain => {
@@ -148,17 +149,17 @@ fn body_of_fields(args: &Args) -> anyhow::Result<Option<Value>> {
 
 /// Sets the field that `key` names, such as `incident[status]`.
 fn set_field(body: &mut Value, key: &str, value: Value) -> Result<(), String> {
-    let mut at = body;
+    let mut node = body;
     for part in key.split('[').map(|part| part.trim_end_matches(']')) {
-        let Value::Object(map) = at else {
+        let Value::Object(map) = node else {
             return Err(format!("cannot set `{key}`: its parent field already has a value"));
         };
         if part.is_empty() {
             return Err(format!("`{key}` contains an empty field name"));
         }
-        at = map.entry(part).or_insert_with(|| Value::Object(Map::new()));
+        node = map.entry(part).or_insert_with(|| Value::Object(Map::new()));
     }
-    *at = value;
+    *node = value;
     Ok(())
 }
 
@@ -196,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fields_find_their_place() {
+    fn bracketed_keys_set_nested_fields() {
         let mut body = Value::Object(Map::new());
         set_field(&mut body, "incident[status]", "acknowledged".into()).unwrap();
         set_field(&mut body, "incident[service][id]", "P1".into()).unwrap();

@@ -142,8 +142,8 @@ pub fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             let mut contexts = session.contexts()?;
             contexts.get(&args.name)?;
             if contexts.get(&args.new).is_err() {
-                let what = format!("rename {} to {}", args.name, args.new);
-                if let Some(exit) = print_dry_run(session, args.dry, &args.name, &what)? {
+                let action = format!("rename {} to {}", args.name, args.new);
+                if let Some(exit) = print_dry_run(session, args.dry, &args.name, &action)? {
                     return Ok(exit);
                 }
             }
@@ -170,7 +170,7 @@ fn show(session: &mut Session, name: Option<String>) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// JSON of a context; `url` is the first of `urls`.
+/// Builds the JSON for a context. `url` is the first element of `urls`.
 fn object(target: &Target) -> Value {
     let urls: Vec<_> = target.urls.iter().map(|url| url.as_str().trim_end_matches('/')).collect();
     json!({
@@ -183,8 +183,8 @@ fn object(target: &Target) -> Value {
 }
 
 fn describe(target: &Target) -> String {
-    // Others may see the screen: a few characters are enough to tell tokens apart.
-    let hint = |secret: &Option<Secret>| match secret {
+    // Show only enough characters to distinguish tokens, because other people may see the screen.
+    let masked = |secret: &Option<Secret>| match secret {
         Some(secret) => {
             format!(
                 "{}… (use -o json to reveal)",
@@ -197,12 +197,12 @@ fn describe(target: &Target) -> String {
         "name\t{}\nurl\t{}\ntoken\t{}\nrouting key\t{}",
         escape(target.context.as_deref().unwrap_or("none")),
         target.display_urls(),
-        hint(&target.token),
-        hint(&target.routing_key),
+        masked(&target.token),
+        masked(&target.routing_key),
     )
 }
 
-/// A context in the list.
+/// A row of `pd context list`.
 #[derive(Serialize)]
 struct Row {
     id: String,
@@ -251,9 +251,14 @@ fn list(session: &mut Session) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// As [`DryRun::report`], for the context called `name`.
-fn print_dry_run(session: &mut Session, dry: DryRun, name: &str, what: &str) -> anyhow::Result<Option<Exit>> {
-    dry.report(session, "context", &json!({"id": name, "name": name}), &escape(what))
+/// Calls [`DryRun::report`] for the named context.
+fn print_dry_run(
+    session: &mut Session,
+    dry: DryRun,
+    name: &str,
+    action: &str,
+) -> anyhow::Result<Option<Exit>> {
+    dry.report(session, "context", &json!({"id": name, "name": name}), &escape(action))
 }
 
 fn add(session: &mut Session, args: Add) -> anyhow::Result<Exit> {
@@ -281,8 +286,8 @@ fn add(session: &mut Session, args: Add) -> anyhow::Result<Exit> {
     let path: PathBuf = session.contexts_file()?;
     let mut contexts = Contexts::load(&path)?;
     if args.force || contexts.get(&args.name).is_err() {
-        let what = format!("add {} to {}", args.name, path.display());
-        if let Some(exit) = print_dry_run(session, args.dry, &args.name, &what)? {
+        let action = format!("add {} to {}", args.name, path.display());
+        if let Some(exit) = print_dry_run(session, args.dry, &args.name, &action)? {
             return Ok(exit);
         }
     }
@@ -305,11 +310,11 @@ fn remove(session: &mut Session, args: &Remove) -> anyhow::Result<Exit> {
         return Ok(exit);
     }
     args.confirmation.ask(session, &format!("remove context {}", escape(name)))?;
-    let current = contexts.current() == Some(name);
+    let was_current = contexts.current() == Some(name);
     contexts.remove(name)?;
     session.out.note(&format!("removed {}", escape(name)));
     match contexts.current() {
-        Some(other) if current => {
+        Some(other) if was_current => {
             session.out.note(&format!("switched to {}, the only remaining context", escape(other)));
         }
         None if contexts.all().next().is_some() => {

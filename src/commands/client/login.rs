@@ -1,4 +1,4 @@
-//! `pd login` and `pd logout`: a session for this terminal.
+//! `pd login` and `pd logout`: start and revoke a CLI session.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::session::Session;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(15 * 60);
-/// What comes before the token in the link of an invitation or a code.
+/// The path that precedes the token in an invitation or sign-in link.
 const LINK_PATH: &str = "/login/link/";
 
 const EXAMPLES: &str = "\
@@ -59,9 +59,9 @@ pub struct Logout {
 
 pub async fn login(session: &mut Session, args: Login) -> anyhow::Result<Exit> {
     let (server, link) = match args.server.as_deref().map(str::trim) {
-        Some(typed) => typed
+        Some(input) => input
             .split_once(LINK_PATH)
-            .map_or((Some(typed), None), |(server, link)| (Some(server), Some(link.to_owned()))),
+            .map_or((Some(input), None), |(server, link)| (Some(server), Some(link.to_owned()))),
         None => (None, None),
     };
     let urls = match server {
@@ -74,7 +74,7 @@ pub async fn login(session: &mut Session, args: Login) -> anyhow::Result<Exit> {
         }
         None => session.target()?.urls,
     };
-    // Before anything is used up.
+    // Choose the context first, so that a name conflict fails before the link or code is used up.
     let context = choose_context(session, urls, args.name)?;
     let target = Target {
         context: None,
@@ -87,7 +87,8 @@ pub async fn login(session: &mut Session, args: Login) -> anyhow::Result<Exit> {
     let client = session
         .client_with(target, Timeouts { attempt: session.global.timeout, total: Duration::from_secs(30) })?;
     let (token, user) = wait_for_token(session, &client, link, !args.no_browser).await?;
-    let (mut contexts, name) = (session.contexts()?, context.name.clone());
+    let mut contexts = session.contexts()?;
+    let name = context.name.clone();
     contexts.add(Context { token: Some(TokenSource::Inline(Secret::new(&token))), ..context }, true)?;
     contexts.set_current(&name)?;
     let text = escape(&format!("signed in as {user}; the current context is {name}"));
@@ -100,16 +101,17 @@ pub async fn login(session: &mut Session, args: Login) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// A context of another server is never replaced.
+/// Chooses the context that will store the token. Never replaces a context that points to a different server.
 fn choose_context(session: &mut Session, urls: Vec<Url>, name: Option<String>) -> anyhow::Result<Context> {
     let contexts = session.contexts()?;
-    let is_its = |context: &&Context| urls.iter().any(|url| context.urls.contains(url));
+    let is_same_server = |context: &&Context| urls.iter().any(|url| context.urls.contains(url));
     let current = contexts.current().and_then(|name| contexts.get(name).ok());
-    let known = current.into_iter().chain(contexts.all()).find(is_its).map(|context| context.name.clone());
+    let known =
+        current.into_iter().chain(contexts.all()).find(is_same_server).map(|context| context.name.clone());
     let host = urls.first().and_then(Url::host_str).and_then(|host| super::context::name(host).ok());
     let name = name.or(known).or(host).unwrap_or_else(|| "pd".to_owned());
     match contexts.get(&name) {
-        Ok(known) if is_its(&known) => Ok(known.clone()),
+        Ok(known) if is_same_server(&known) => Ok(known.clone()),
         Ok(_) => Err(CliError::usage(
             format!("context {name} already points to a different server"),
             "choose a different name with --name",
@@ -128,7 +130,7 @@ fn choose_context(session: &mut Session, urls: Vec<Url>, name: Option<String>) -
     }
 }
 
-/// Returns the token and its user's name.
+/// Polls until the sign-in is confirmed, then returns the token and the user's name.
 async fn wait_for_token(
     session: &mut Session,
     client: &Client,
@@ -139,8 +141,9 @@ async fn wait_for_token(
     let label = format!("a terminal on {}", rustix::system::uname().nodename().to_string_lossy());
     let request = endpoints::POLL_CLI_LOGIN.send(One(TerminalRequest { secret, link, label }));
     let single_attempt = client.with_timeouts(Timeouts { total: Duration::ZERO, ..client.timeouts() });
-    let (began, mut is_shown) = (session.clock().monotonic(), false);
-    while session.clock().monotonic().saturating_sub(began) < WAIT_MAX {
+    let started_at = session.clock().monotonic();
+    let mut is_shown = false;
+    while session.clock().monotonic().saturating_sub(started_at) < WAIT_MAX {
         let response = match single_attempt.call(&request).await {
             // Waiting does not fix a TLS problem.
             Err(error) if error.is_unavailable() && !matches!(error, pd_client::Error::Untrusted { .. }) => {
@@ -168,7 +171,7 @@ async fn wait_for_token(
                     && session.out.can_prompt()
                     && (url.starts_with("https://") || url.starts_with("http://"))
                 {
-                    // Some browsers return only when they are closed.
+                    // Use a thread, because some browsers block until they are closed.
                     std::thread::spawn(move || open_browser(&url));
                 }
             }
@@ -183,26 +186,26 @@ pub async fn logout(session: &mut Session, args: Logout) -> anyhow::Result<Exit>
     let client = session.client().await?;
     // With `--url` and no token, a saved login may still be valid, so the rejection says nothing about it.
     let has_credentials = client.target().context.is_some() || client.target().token.is_some();
-    let own = match client.all(&endpoints::LIST_SESSIONS.call()).await {
+    let current_session = match client.all(&endpoints::LIST_SESSIONS.call()).await {
         // The session has already expired or been revoked.
         Err(pd_client::Error::Auth { .. }) if has_credentials => None,
-        all => Some(all?.into_iter().find(|it| it.current).ok_or_else(|| {
+        all => Some(all?.into_iter().find(|listed| listed.current).ok_or_else(|| {
             CliError::rejected(
                 "this token was not issued by `pd login`",
                 "use `pd key delete` to revoke it, or `pd context remove` to remove it from this machine",
             )
         })?),
     };
-    let object = json!({"id": own.as_ref().map(|it| &it.id)});
+    let object = json!({"id": current_session.as_ref().map(|current| &current.id)});
     if let Some(exit) = args.dry.report(session, "session", &object, "revoke the current session")? {
         return Ok(exit);
     }
-    if let Some(own) = own {
-        client.call(&endpoints::DELETE_SESSION.call_at(&own.id)).await?;
+    if let Some(current_session) = current_session {
+        client.call(&endpoints::DELETE_SESSION.call_at(&current_session.id)).await?;
     }
-    // A token from elsewhere is not the context's.
+    // Keep the context's token if the revoked one came from an option or the environment.
     if let Some(name) =
-        client.target().context.as_ref().filter(|_| session.token().is_ok_and(|it| it.is_none()))
+        client.target().context.as_ref().filter(|_| session.token().is_ok_and(|token| token.is_none()))
     {
         let mut contexts = session.contexts()?;
         contexts.add(Context { token: None, ..contexts.get(name)?.clone() }, true)?;

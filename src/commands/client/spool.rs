@@ -91,7 +91,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
 }
 
-/// What an event or a ping says of itself, as it is sent and spooled.
+/// The descriptive fields of a sent or spooled event or ping.
 #[derive(Default, Deserialize)]
 pub(crate) struct EventHead {
     event_action: String,
@@ -110,12 +110,12 @@ impl EventHead {
     }
 }
 
-/// A file of the spool in the list.
+/// A row of `pd spool list`.
 #[derive(Default, Serialize)]
 struct Row {
     id: String,
     state: &'static str,
-    /// Why it was rejected, or is unreadable.
+    /// Why the event was rejected or could not be read.
     reason: Option<String>,
     #[serde(flatten)]
     content: Option<Content>,
@@ -142,7 +142,7 @@ const COLUMNS: [Column<Row>; 6] = [
     wide("ID", |row, _| Cell::new(&row.id)),
 ];
 
-/// The summary, or why it was rejected.
+/// Returns the event's summary, preceded by the rejection reason if there is one.
 fn describe_event(row: &Row) -> String {
     let summary = &row.head.payload.summary;
     match &row.reason {
@@ -160,7 +160,8 @@ fn rows(spool: &Spool, now: Timestamp) -> anyhow::Result<Vec<Row>> {
                 (false, true) => "stale",
                 (false, false) => "waiting",
             };
-            let (head, spooled_at) = (EventHead::from_event(&entry.event), entry.spooled_at.to_iso_millis());
+            let head = EventHead::from_event(&entry.event);
+            let spooled_at = entry.spooled_at.to_iso_millis();
             let content =
                 Content { context: entry.context, urls: entry.urls, spooled_at, event: entry.event };
             Row { id: file.id, state, reason: entry.rejected, content: Some(content), head }
@@ -193,9 +194,9 @@ fn list(session: &mut Session) -> anyhow::Result<Exit> {
         session.out.note("no queued events");
     }
     if session.out.is_text()
-        && let Some(told) = retry::describe_progress(session, &spool)
+        && let Some(progress) = retry::describe_progress(session, &spool)
     {
-        session.out.note(&told);
+        session.out.note(&progress);
     }
     Ok(Exit::Ok)
 }
@@ -233,7 +234,7 @@ async fn drop_events(session: &mut Session, args: Drop) -> anyhow::Result<Exit> 
         (false, false) => args.ids,
     };
     let ids: Vec<&str> = ids.iter().map(|id| id.strip_prefix("event/").unwrap_or(id)).collect();
-    // An id becomes part of a path.
+    // Validate the IDs, because they become part of a file path.
     if let Some(id) = ids.iter().find(|id| !id.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')) {
         anyhow::bail!(CliError::usage(
             format!("invalid event ID `{id}`"),
@@ -243,7 +244,7 @@ async fn drop_events(session: &mut Session, args: Drop) -> anyhow::Result<Exit> 
     if !ids.is_empty() {
         args.confirmation.ask(session, &format!("drop {}", count_of(ids.len(), "event")))?;
     }
-    // No other process may be sending the events.
+    // Take the lock so that no other process is sending these events.
     let lock = session.lock_spool(&spool).await?;
     if lock.is_none() {
         return Err(spool::Error::Busy.into());

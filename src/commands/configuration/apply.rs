@@ -22,10 +22,11 @@ use crate::session::Session;
 pub use files::Files;
 pub use plan::{describe as describe_plan, effect as describe_move, summary as summarize_plan};
 
-/// Checking and storing a large configuration takes the server some time.
+/// Generous, because the server needs time to validate and store a large configuration.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The endpoints differ in which objects they accept, and so in the access that they require.
+/// One of the apply endpoints. They differ in which objects they accept, and therefore in the permissions they
+/// require.
 pub(crate) type ApplyEndpoint = Endpoint<(), Apply, One<Plan>>;
 
 const EXAMPLES: &str = "\
@@ -83,10 +84,10 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         let file = escape(&skipped.display().to_string());
         session.out.note(&format!("skipped {file}: a YAML file is read only if you name it with -f"));
     }
-    let wish = ApplyOptions { dry_run: args.dry_run, prune: args.prune, yes: args.yes };
+    let options = ApplyOptions { dry_run: args.dry_run, prune: args.prune, yes: args.yes };
     let client = session.client().await?;
-    let done = plan_and_apply(session, &client, &files, wish).await?;
-    Ok(if done.changes.is_empty() && args.error_unchanged { Exit::Unchanged } else { Exit::Ok })
+    let plan = plan_and_apply(session, &client, &files, options).await?;
+    Ok(if plan.changes.is_empty() && args.error_unchanged { Exit::Unchanged } else { Exit::Ok })
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -103,55 +104,56 @@ pub async fn plan_and_apply(
     session: &mut Session,
     client: &Client,
     files: &Files,
-    wish: ApplyOptions,
+    options: ApplyOptions,
 ) -> anyhow::Result<Plan> {
-    let dry =
-        submit(client, APPLY, files, Apply { dry_run: true, prune: wish.prune, ..Apply::default() }).await?;
+    let preview =
+        submit(client, APPLY, files, Apply { dry_run: true, prune: options.prune, ..Apply::default() })
+            .await?;
     let now = session.now();
-    if wish.dry_run || dry.changes.is_empty() {
-        show(session, &dry, wish.dry_run, now)?;
-        still_paging::after_disabling_by_name(session, client, &plan::disabled_services(&dry)).await;
-        return Ok(dry);
+    if options.dry_run || preview.changes.is_empty() {
+        show(session, &preview, options.dry_run, now)?;
+        still_paging::after_disabling_by_name(session, client, &plan::disabled_services(&preview)).await;
+        return Ok(preview);
     }
-    let removed = dry.changes.iter().filter(|change| plan::removes(change)).count();
-    if removed > 0 && !wish.yes {
+    let removed = preview.changes.iter().filter(|change| plan::removes(change)).count();
+    if removed > 0 && !options.yes {
         if session.out.is_text() {
-            session.out.text(&plan::describe(&dry))?;
+            session.out.text(&plan::describe(&preview))?;
         }
         confirm(session, removed)?;
     }
-    let sets_window = dry.changes.iter().any(plan::sets_window);
+    let sets_window = preview.changes.iter().any(plan::sets_window);
     let windows_before = if sets_window { still_paging::open_windows(client).await } else { None };
-    let done = submit(
+    let applied = submit(
         client,
         APPLY,
         files,
-        Apply { prune: wish.prune, expect: Some(dry.digest.clone()), ..Apply::default() },
+        Apply { prune: options.prune, expect: Some(preview.digest.clone()), ..Apply::default() },
     )
     .await?;
-    let shown_already = removed > 0 && !wish.yes && session.out.is_text();
+    let shown_already = removed > 0 && !options.yes && session.out.is_text();
     if shown_already {
-        session.out.text(&plan::summary(&done, false))?;
-        show_notes(session, &done);
+        session.out.text(&plan::summary(&applied, false))?;
+        show_notes(session, &applied);
     } else {
-        show(session, &done, false, now)?;
+        show(session, &applied, false, now)?;
     }
     if let Some(before) = windows_before {
         still_paging::after_windows(session, client, &before).await;
     }
-    still_paging::after_disabling_by_name(session, client, &plan::disabled_services(&done)).await;
-    Ok(done)
+    still_paging::after_disabling_by_name(session, client, &plan::disabled_services(&applied)).await;
+    Ok(applied)
 }
 
-/// Applies what a command has put together. A dry run also prints it as lines for a file.
+/// Applies a configuration that a command has built. A dry run also prints it in configuration file syntax.
 pub async fn apply_configuration(
     session: &mut Session,
     client: &Client,
-    lines: Configuration,
+    configuration: Configuration,
     dry_run: bool,
 ) -> anyhow::Result<Exit> {
-    let endpoint = if lines.is_on_call_only() { APPLY_ON_CALL } else { APPLY };
-    let files = Files::from_configuration(lines);
+    let endpoint = if configuration.is_on_call_only() { APPLY_ON_CALL } else { APPLY };
+    let files = Files::from_configuration(configuration);
     let plan = Plan {
         unnamed: Vec::new(),
         ..submit(client, endpoint, &files, Apply { dry_run, ..Apply::default() }).await?
@@ -163,16 +165,21 @@ pub async fn apply_configuration(
     Ok(Exit::Ok)
 }
 
-/// Applies it without a word.
-pub async fn apply_quietly(client: &Client, lines: Configuration, dry_run: bool) -> anyhow::Result<Plan> {
-    submit(client, APPLY, &Files::from_configuration(lines), Apply { dry_run, ..Apply::default() }).await
+/// Applies a configuration without printing anything.
+pub async fn apply_quietly(
+    client: &Client,
+    configuration: Configuration,
+    dry_run: bool,
+) -> anyhow::Result<Plan> {
+    submit(client, APPLY, &Files::from_configuration(configuration), Apply { dry_run, ..Apply::default() })
+        .await
 }
 
-pub fn print_configuration(session: &mut Session, lines: &Configuration) -> anyhow::Result<()> {
+pub fn print_configuration(session: &mut Session, configuration: &Configuration) -> anyhow::Result<()> {
     if session.out.is_prose() {
         session.out.text(&format!(
             "\n# Equivalent configuration for `pd apply`:\n{}",
-            super::export::toml_of(lines)?
+            super::export::toml_of(configuration)?
         ))?;
     }
     Ok(())
@@ -217,20 +224,21 @@ fn confirm(session: &mut Session, removed: usize) -> anyhow::Result<()> {
     }
 }
 
-/// `how` has all but the configuration.
+/// Submits the configuration in `files` and returns the plan. The last argument supplies the request's other
+/// fields.
 pub async fn submit(
     client: &Client,
     endpoint: ApplyEndpoint,
     files: &Files,
-    how: Apply,
+    options: Apply,
 ) -> anyhow::Result<Plan> {
-    let request = endpoint.send(Apply { configuration: files.configuration.clone(), ..how });
-    let patient = client.with_timeouts(Timeouts { attempt: APPLY_TIMEOUT, total: APPLY_TIMEOUT });
-    match patient.call(&request).await {
+    let request = endpoint.send(Apply { configuration: files.configuration.clone(), ..options });
+    let slow_client = client.with_timeouts(Timeouts { attempt: APPLY_TIMEOUT, total: APPLY_TIMEOUT });
+    match slow_client.call(&request).await {
         Ok(response) => Ok(response.json::<One<Plan>>()?.0),
         Err(pd_client::Error::Rejected { status: 400, errors, .. }) if !errors.is_empty() => {
-            let lines: Vec<String> = errors.iter().map(|error| files.locate(error)).collect();
-            Err(CliError::failed(lines.join("\n")).into())
+            let messages: Vec<String> = errors.iter().map(|error| files.locate(error)).collect();
+            Err(CliError::failed(messages.join("\n")).into())
         }
         Err(error) => Err(error.into()),
     }

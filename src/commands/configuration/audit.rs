@@ -49,32 +49,34 @@ pub struct Args {
 }
 
 const COLUMNS: [Column<Record>; 5] = [
-    column("WHEN", |it, at| Cell::new(at.show(&it.execution_time))),
-    column("WHO", |it, _| Cell::new(names(it.actors.first()))),
-    column("ACTION", |it, _| Cell::new(&it.action)),
-    column("WHAT", |it, at| Cell::new(describe_object(it, at))),
-    shrinking("FIELDS", |it, at| {
-        Cell::new(if at.local { field_diff::lines(it, usize::MAX).join("; ") } else { fields(it) })
+    column("WHEN", |record, at| Cell::new(at.show(&record.execution_time))),
+    column("WHO", |record, _| Cell::new(names(record.actors.first()))),
+    column("ACTION", |record, _| Cell::new(&record.action)),
+    column("WHAT", |record, at| Cell::new(describe_object(record, at))),
+    shrinking("FIELDS", |record, at| {
+        Cell::new(if at.local { field_diff::lines(record, usize::MAX).join("; ") } else { fields(record) })
     }),
 ];
 
-fn describe_object(record: &Record, moment: &TimeFormat) -> String {
+fn describe_object(record: &Record, time_format: &TimeFormat) -> String {
     let kind = record.root_resource.kind.as_str();
     let kind = kind.strip_suffix("_reference").unwrap_or(kind).replace('_', " ");
     match record.root_resource.name() {
-        // A session's label, such as `a browser`, would read as part of the sentence.
-        label if moment.local && kind == "token" && label.contains(' ') => format!("{kind} \"{label}\""),
+        // Quote a session label such as `a browser`, which would otherwise read as part of the sentence.
+        label if time_format.local && kind == "token" && label.contains(' ') => format!("{kind} \"{label}\""),
         name => format!("{kind} {name}"),
     }
 }
 
-/// Old and new values of an update. Of a created or deleted object, all fields would be too much.
+/// Formats the old and new values of an update. Creations and deletions show no fields, since listing them all
+/// would be too noisy.
 fn fields(record: &Record) -> String {
     if record.action != "update" {
         return String::new();
     }
     let field = |field: &Field| {
-        let [before, after] = [&field.before_value, &field.value].map(|it| it.as_deref().unwrap_or("none"));
+        let [before, after] =
+            [&field.before_value, &field.value].map(|value| value.as_deref().unwrap_or("none"));
         format!("{}: {before} -> {after}", field.name)
     };
     record.details.fields.iter().map(field).collect::<Vec<_>>().join("; ")
@@ -90,9 +92,9 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     for action in args.actions {
         request = request.with(param::ACTIONS, action);
     }
-    for (name, typed) in [(param::SINCE, args.since), (param::UNTIL, args.until)] {
-        if let Some(typed) = typed {
-            request = request.with(name, clock.parse(&typed, Direction::Back)?.to_iso());
+    for (name, input) in [(param::SINCE, args.since), (param::UNTIL, args.until)] {
+        if let Some(input) = input {
+            request = request.with(name, clock.parse(&input, Direction::Back)?.to_iso());
         }
     }
     let client = session.client().await?;
@@ -109,23 +111,23 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             None => break,
         }
     }
-    let moment = session.out.time_format(now);
-    if !moment.relative || records.is_empty() || !session.out.is_unchanged() {
+    let time_format = session.out.time_format(now);
+    if !time_format.relative || records.is_empty() || !session.out.is_unchanged() {
         return session.list("change", &records, &COLUMNS, "no changes");
     }
     let width = session.out.width();
-    let told: String = records.iter().map(|record| describe(record, &moment, width)).collect();
-    session.out.text(&told)?;
+    let text: String = records.iter().map(|record| describe(record, &time_format, width)).collect();
+    session.out.text(&text)?;
     Ok(Exit::Ok)
 }
 
-/// Time, user and object, and below them the changed fields.
-fn describe(record: &Record, moment: &TimeFormat, width: usize) -> String {
+/// Formats a record as a header line with the time, user, action and object, followed by the changed fields.
+fn describe(record: &Record, time_format: &TimeFormat, width: usize) -> String {
     const INDENT: &str = "    ";
-    let head = COLUMNS[..4].iter().map(|column| (column.cell)(record, moment).to_string());
-    let mut told = head.collect::<Vec<_>>().join("  ") + "\n";
+    let head = COLUMNS[..4].iter().map(|column| (column.cell)(record, time_format).to_string());
+    let mut text = head.collect::<Vec<_>>().join("  ") + "\n";
     for line in field_diff::lines(record, width.saturating_sub(INDENT.len())) {
-        told += &format!("{INDENT}{line}\n");
+        text += &format!("{INDENT}{line}\n");
     }
-    told
+    text
 }

@@ -1,4 +1,4 @@
-//! `pd export`: prints the configuration as `pd apply` reads it.
+//! `pd export`: prints the configuration in the format that `pd apply` reads.
 
 use pd_client::Client;
 use pd_wire::configuration::{self, Configuration};
@@ -18,7 +18,7 @@ Examples:
   $ pd export --only schedules,escalation_policies
   $ pd export -o json > oncall.json";
 
-/// Short lists: each item is on one line.
+/// Keys whose items are short enough to be written inline, one per line.
 const INLINE: [&str; 12] = [
     "depends_on",
     "conditions",
@@ -79,7 +79,7 @@ pub async fn current(client: &Client) -> anyhow::Result<Configuration> {
     Ok(client.call(&endpoints::EXPORT_CONFIGURATION.call()).await?.json::<One<Configuration>>()?.0)
 }
 
-/// The kinds that files hold, by their names there.
+/// Returns the object kinds that configuration files support, named as they are in the files.
 fn known_kinds() -> Vec<&'static str> {
     configuration::kinds().map(|(kind, _)| kind.names().plural).collect()
 }
@@ -100,7 +100,7 @@ fn only(all: Configuration, kinds: &[String]) -> anyhow::Result<Configuration> {
     Ok(files::from_json(&all).map_err(CliError::failed)?)
 }
 
-/// Formats the file as if written by hand: short items are on one line.
+/// Serializes the configuration as TOML that looks handwritten, with short items inline.
 pub fn toml_of(configuration: &Configuration) -> anyhow::Result<String> {
     let mut document: DocumentMut = toml::to_string(configuration)?.parse()?;
     tidy(document.as_table_mut());
@@ -108,7 +108,7 @@ pub fn toml_of(configuration: &Configuration) -> anyhow::Result<String> {
     Ok(document.to_string())
 }
 
-/// Escapes control characters in strings as JSON does: TOML reads the same text.
+/// Escapes control characters in strings with JSON escapes, which TOML parses back to the same text.
 struct ControlEscaper;
 
 impl VisitMut for ControlEscaper {
@@ -131,14 +131,14 @@ fn tidy(table: &mut Table) {
         let inline = INLINE.contains(&key.as_str()) || key == "set";
         let old = std::mem::take(item);
         *item = if inline { format_inline(old) } else { format_as_tables(old) };
-        // A former table header keeps no decoration as a key.
+        // Clear the formatting that the key had as a table header.
         if let Some(mut key) = table.key_mut(&key).filter(|_| inline) {
             key.leaf_decor_mut().clear();
         }
     }
 }
 
-/// A list of tables with a header each; their content is formatted, too.
+/// Formats an item as tables with headers, and tidies their contents recursively.
 fn format_as_tables(item: Item) -> Item {
     match item.into_array_of_tables() {
         Ok(mut tables) => {
@@ -156,20 +156,20 @@ fn format_as_tables(item: Item) -> Item {
     }
 }
 
-/// A list with one item per line.
+/// Formats an item as an inline value, with one array element per line.
 fn format_inline(item: Item) -> Item {
     let Ok(mut value) = item.into_value() else { return Item::None };
     if let Some(array) = value.as_array_mut().filter(|array| !array.is_empty()) {
-        let many = array.len() > 1;
-        for it in array.iter_mut() {
-            if let Some(table) = it.as_inline_table_mut() {
+        let is_multiline = array.len() > 1;
+        for element in array.iter_mut() {
+            if let Some(table) = element.as_inline_table_mut() {
                 InlineTable::fmt(table);
             }
-            it.decor_mut().set_prefix(if many { "\n    " } else { "" });
-            it.decor_mut().set_suffix("");
+            element.decor_mut().set_prefix(if is_multiline { "\n    " } else { "" });
+            element.decor_mut().set_suffix("");
         }
-        array.set_trailing(if many { "\n" } else { "" });
-        array.set_trailing_comma(many);
+        array.set_trailing(if is_multiline { "\n" } else { "" });
+        array.set_trailing_comma(is_multiline);
     }
     Item::Value(value)
 }
@@ -181,7 +181,7 @@ mod tests {
     use pd_wire::configuration::Team;
 
     #[test]
-    fn a_file_reads_back_and_steers_no_terminal() {
+    fn export_escapes_control_characters_and_parses_back() {
         let written = "a\u{202e}b\u{9b}\u{1b} 'c' \"d\"\\\nmی\u{200c}خ";
         let team = Team { name: written.to_owned(), ..Team::default() };
         let all = Configuration { teams: Some(vec![team]), ..Configuration::default() };

@@ -1,4 +1,4 @@
-//! `pd key`: API tokens.
+//! `pd key`: manages API tokens.
 
 use pd_base::kind::Kind;
 use pd_client::Typed;
@@ -112,14 +112,14 @@ enum Command {
 }
 
 const COLUMNS: [Column<Token>; 8] = [
-    shrinking("LABEL", |it, _| Cell::new(&it.label)),
-    column("USER", |it, _| Cell::new(names(&it.user))),
-    column("SCOPE", |it, _| Cell::new(it.scope.as_str())),
-    column("EXPIRES", |it, at| time_cell(&it.expires_at, at)),
-    column("ID", |it, _| Cell::new(&it.head.id)),
-    column("LAST USED", |it, at| time_cell(&it.last_used_at, at)),
-    column("ROLE", |it, _| it.role.as_ref().map(|role| Cell::new(role.as_str())).unwrap_or_default()),
-    wide("CREATED", |it, at| Cell::new(at.show(&it.created_at))),
+    shrinking("LABEL", |token, _| Cell::new(&token.label)),
+    column("USER", |token, _| Cell::new(names(&token.user))),
+    column("SCOPE", |token, _| Cell::new(token.scope.as_str())),
+    column("EXPIRES", |token, at| time_cell(&token.expires_at, at)),
+    column("ID", |token, _| Cell::new(&token.head.id)),
+    column("LAST USED", |token, at| time_cell(&token.last_used_at, at)),
+    column("ROLE", |token, _| token.role.as_ref().map(|role| Cell::new(role.as_str())).unwrap_or_default()),
+    wide("CREATED", |token, at| Cell::new(at.show(&token.created_at))),
 ];
 
 const TOKENS: Object<Token> = Object::new(Kind::Token, &COLUMNS);
@@ -135,7 +135,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
 }
 
-/// A token's own role is only an upper limit, so the table shows its user's role where that allows less.
+/// Lists tokens with their effective roles. A token's role is only an upper limit, so the table shows the user's
+/// role if that is lower.
 async fn list_with_effective_roles(session: &mut Session) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     session.out.check_columns(&COLUMNS)?;
@@ -167,21 +168,21 @@ fn rank(role: Role) -> u8 {
 
 async fn revoke_links(session: &mut Session, dry: DryRun) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let what = "revoke all links to incident pages";
-    if let Some(exit) = dry.report(session, "page_links", &json!({"revoked": false}), what)? {
+    let action = "revoke all links to incident pages";
+    if let Some(exit) = dry.report(session, "page_links", &json!({"revoked": false}), action)? {
         return Ok(exit);
     }
     client.execute(endpoints::REVOKE_PAGE_LINKS.call()).await?;
     let now = session.now();
-    let said = |_: &_| "revoked all links to incident pages".to_owned();
-    session.out.object("page_links", &json!({"revoked": true}), said, now)?;
+    let describe = |_: &_| "revoked all links to incident pages".to_owned();
+    session.out.object("page_links", &json!({"revoked": true}), describe, now)?;
     Ok(Exit::Ok)
 }
 
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let now = session.now();
-    let what = format!("create the token {}", escape(&args.label));
+    let action = format!("create the token {}", escape(&args.label));
     let mut token = TokenCreate {
         label: Some(args.label),
         scope: if args.agent { Some(Scope::Agent) } else { args.read.then_some(Scope::Read) },
@@ -194,17 +195,17 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     if let Some(expires) = &args.expires {
         token.expires_at = Some(args.clock.clock(now)?.parse_start(expires)?.to_iso());
     }
-    if let Some(exit) = args.dry.report(session, "token", &token, &what)? {
+    if let Some(exit) = args.dry.report(session, "token", &token, &action)? {
         return Ok(exit);
     }
-    let made = client.submit(endpoints::CREATE_TOKEN.send(One(token))).await?;
-    let secret = escape(made.token.as_deref().unwrap_or_default());
+    let created = client.submit(endpoints::CREATE_TOKEN.send(One(token))).await?;
+    let secret = escape(created.token.as_deref().unwrap_or_default());
     if session.out.is_quiet() {
-        // Scripts need the token here, not its id.
+        // `--quiet` normally prints the ID, but scripts need the token itself.
         session.out.text(&secret)?;
         return Ok(Exit::Ok);
     }
-    TOKENS.print(session, &made, |_| secret)?;
+    TOKENS.print(session, &created, |_| secret)?;
     if session.out.is_text() {
         session.out.note("copy this token now; it will not be shown again");
     }

@@ -1,4 +1,4 @@
-//! `pd session`: where users are signed in.
+//! `pd session`: lists and revokes users' sessions.
 
 use pd_base::kind::Kind;
 use pd_base::text::count_of;
@@ -55,14 +55,18 @@ enum Command {
 }
 
 const COLUMNS: [Column<wire::Session>; 6] = [
-    column("ID", |it, _| Cell::new(&it.id)),
-    shrinking("USER", |it, _| Cell::new(it.user.name())),
-    shrinking("WHERE", |it, _| {
-        Cell::new(if it.current { format!("{} (current)", it.label) } else { it.label.clone() })
+    column("ID", |session, _| Cell::new(&session.id)),
+    shrinking("USER", |session, _| Cell::new(session.user.name())),
+    shrinking("WHERE", |session, _| {
+        Cell::new(if session.current {
+            format!("{} (current)", session.label)
+        } else {
+            session.label.clone()
+        })
     }),
-    column("LAST USED", |it, at| Cell::new(at.show(&it.last_used_at))),
-    wide("CREATED", |it, at| Cell::new(at.show(&it.created_at))),
-    wide("KIND", |it, _| Cell::new(&it.kind)),
+    column("LAST USED", |session, at| Cell::new(at.show(&session.last_used_at))),
+    wide("CREATED", |session, at| Cell::new(at.show(&session.created_at))),
+    wide("KIND", |session, _| Cell::new(&session.kind)),
 ];
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -80,14 +84,14 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     };
     let mut found = all(&client, user).await?;
     let ids = ids.iter().map(|id| Ok(find(&found, id)?.id.clone())).collect::<Result<Vec<_>, CliError>>()?;
-    found.retain(|it| if ids.is_empty() { !it.current } else { ids.contains(&it.id) });
+    found.retain(|listed| if ids.is_empty() { !listed.current } else { ids.contains(&listed.id) });
     if !dry.is_set() && !found.is_empty() {
         confirmation.ask(session, &format!("revoke {}", count_of(found.len(), "session")))?;
     }
-    // This terminal's last, since the others are ended with it.
-    found.sort_by_key(|it| it.current);
-    for ended in found.iter().filter(|_| !dry.is_set()) {
-        client.execute(endpoints::DELETE_SESSION.call_at(&ended.id)).await?;
+    // Revoke the current session last, because it authorizes the other requests.
+    found.sort_by_key(|listed| listed.current);
+    for listed in found.iter().filter(|_| !dry.is_set()) {
+        client.execute(endpoints::DELETE_SESSION.call_at(&listed.id)).await?;
     }
     if session.out.is_text() && !found.is_empty() {
         session.out.note(if dry.is_set() { "would revoke:" } else { "revoked:" });
@@ -109,7 +113,7 @@ async fn all(client: &Client, user: Option<String>) -> anyhow::Result<Vec<Typed<
     let mut all = client.all(&endpoints::LIST_SESSIONS.call()).await?;
     if let Some(user) = user {
         let id = lookup::id(client, Kind::User, &user).await?;
-        all.retain(|it| it.user.id == id);
+        all.retain(|session| session.user.id == id);
     }
     Ok(all)
 }

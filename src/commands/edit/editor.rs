@@ -14,24 +14,26 @@ use crate::error::{CliError, Exit};
 use crate::on_call::effect::Consent;
 use crate::session::{Session, env};
 
-/// `how` checks what was written, and says how it is applied. What cannot be applied stays in its file.
+/// Opens the configuration in the user's editor and applies the result. The callback validates the edited
+/// configuration and returns the apply options. If the edits cannot be applied, the file is kept.
 pub(crate) async fn edit_configuration(
     session: &mut Session,
     client: &Client,
-    lines: Configuration,
+    configuration: Configuration,
     consent: Consent,
-    how: impl Fn(&mut Configuration) -> anyhow::Result<Apply>,
+    build_request: impl Fn(&mut Configuration) -> anyhow::Result<Apply>,
 ) -> anyhow::Result<Exit> {
-    // Only its user may read it: it can have keys and contact data.
+    // The temporary file is readable only by its owner, which matters because it may contain keys and contact
+    // details.
     let mut file = tempfile::Builder::new()
         .prefix("pd-")
         .suffix(".toml")
         .tempfile()
         .context("cannot create a file to edit")?;
-    write!(file, "# Save and quit to see the plan.\n\n{}", export::toml_of(&lines)?)?;
+    write!(file, "# Save and quit to see the plan.\n\n{}", export::toml_of(&configuration)?)?;
     loop {
         run_editor(file.path())?;
-        let Err(error) = apply_file(session, client, file.path(), consent, &how).await else {
+        let Err(error) = apply_file(session, client, file.path(), consent, &build_request).await else {
             return Ok(Exit::Ok);
         };
         let exit = session.report_error(&error);
@@ -42,7 +44,7 @@ pub(crate) async fn edit_configuration(
     }
 }
 
-/// By a shell, as git does: the variable may hold options.
+/// Runs the editor through a shell, as Git does, because the variable may include arguments.
 fn run_editor(path: &Path) -> anyhow::Result<()> {
     let editor = env("VISUAL").or_else(|| env("EDITOR")).unwrap_or_else(|| "vi".to_owned());
     let status = Command::new("sh").args(["-c", &format!("{editor} \"$1\""), "sh"]).arg(path).status();
@@ -61,21 +63,25 @@ async fn apply_file(
     client: &Client,
     path: &Path,
     Consent { yes, dry }: Consent,
-    how: impl Fn(&mut Configuration) -> anyhow::Result<Apply>,
+    build_request: impl Fn(&mut Configuration) -> anyhow::Result<Apply>,
 ) -> anyhow::Result<Exit> {
     let mut files = Files::read(&[path.to_owned()])?;
-    let how = how(&mut files.configuration)?;
-    let plan = super::submit(client, &files, Apply { dry_run: true, ..how.clone() }).await?;
+    let options = build_request(&mut files.configuration)?;
+    let plan = super::submit(client, &files, Apply { dry_run: true, ..options.clone() }).await?;
     if dry.is_set() || plan.changes.is_empty() {
         return super::show(session, &plan, true);
     }
-    let asks = !yes && session.out.can_prompt();
-    if asks {
+    let should_confirm = !yes && session.out.can_prompt();
+    if should_confirm {
         session.out.text(&apply::describe_plan(&plan))?;
         if !session.out.confirm("Apply these changes?")? {
             return Err(CliError::failed("no changes were made").into());
         }
     }
-    let done = super::submit(client, &files, Apply { expect: Some(plan.digest), ..how }).await?;
-    if asks { Ok(session.out.text("done").map(|()| Exit::Ok)?) } else { super::show(session, &done, false) }
+    let applied = super::submit(client, &files, Apply { expect: Some(plan.digest), ..options }).await?;
+    if should_confirm {
+        Ok(session.out.text("done").map(|()| Exit::Ok)?)
+    } else {
+        super::show(session, &applied, false)
+    }
 }

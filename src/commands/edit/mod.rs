@@ -1,6 +1,7 @@
-//! `set` and `edit` of configuration objects, declared once for all kinds that files hold.
+//! The `set` and `edit` commands, implemented once for every kind of object that configuration files support.
 //!
-//! Both change the object as files have it, and apply that. So they show the plan of `pd apply`, with its effect on shifts.
+//! Both modify the object's file representation and apply the result, so they show the same plan as `pd apply`,
+//! including the effect on shifts.
 
 mod editor;
 pub mod on_call;
@@ -26,21 +27,21 @@ use crate::session::Session;
 
 pub(crate) use self::editor::edit_configuration;
 
-/// An object as files hold it.
+/// An object as it is represented in configuration files.
 pub(crate) trait InFile: Clone + PartialEq {
     const KIND: Kind;
     const LIST: fn(&mut Configuration) -> &mut Option<Vec<Self>>;
-    /// What files know it by.
+    /// Accesses the field that identifies the object in configuration files.
     const NAME: fn(&mut Self) -> &mut String;
 }
 
-/// Implements [`InFile`]: each type with its kind, its list and its name.
+/// Implements [`InFile`] for each type, given its kind, its list in the configuration, and its name field.
 macro_rules! in_file {
     ($($type:ty: $kind:ident, $list:ident, $name:ident;)+) => {$(
         impl InFile for $type {
             const KIND: Kind = Kind::$kind;
             const LIST: fn(&mut Configuration) -> &mut Option<Vec<Self>> = |file| &mut file.$list;
-            const NAME: fn(&mut Self) -> &mut String = |it| &mut it.$name;
+            const NAME: fn(&mut Self) -> &mut String = |object| &mut object.$name;
         }
     )+};
 }
@@ -58,10 +59,10 @@ in_file! {
     pd_wire::rest::forward::ForwardSettings: Forward, forwards, name;
 }
 
-/// The options of `set` for one kind.
+/// The `set` options for one kind of object.
 pub(crate) trait Fields: clap::Args {
     type Object: InFile;
-    /// Command lines, each on a line that begins with `  $ `.
+    /// Example commands, one per line, each starting with `  $ `.
     const EXAMPLES: &'static str;
 
     async fn change(
@@ -109,7 +110,7 @@ fn with_article(kind: Kind) -> String {
 }
 
 impl<F: Fields> Command<F> {
-    /// The name or ID that was typed.
+    /// Returns the name or ID given on the command line.
     pub(crate) fn object(&self) -> &str {
         match self {
             Self::Set { object, .. } | Self::Edit(Edit { object, .. }) => object,
@@ -135,7 +136,7 @@ impl<T: InFile> Edit<T> {
     pub(crate) async fn run(self, session: &mut Session) -> anyhow::Result<Exit> {
         let client = session.client().await?;
         let found = Found::<T>::find(&client, &self.object).await?;
-        let how = |edited: &mut Configuration| match T::LIST(edited).as_deref().map(<[T]>::to_vec) {
+        let build_request = |edited: &mut Configuration| match T::LIST(edited).as_deref().map(<[T]>::to_vec) {
             Some(one) if one.len() == 1 && *edited == configuration_with(one[0].clone()) => {
                 found.apply_options(one[0].clone())
             }
@@ -145,11 +146,18 @@ impl<T: InFile> Edit<T> {
             )
             .into()),
         };
-        edit_configuration(session, &client, configuration_with(found.old.clone()), self.consent, how).await
+        edit_configuration(
+            session,
+            &client,
+            configuration_with(found.old.clone()),
+            self.consent,
+            build_request,
+        )
+        .await
     }
 }
 
-/// An object to change.
+/// An object being modified, with its old and new values.
 pub(crate) struct Found<T> {
     id: String,
     old: T,
@@ -162,7 +170,7 @@ impl<T: InFile> Found<T> {
         let name = if T::KIND == Kind::User { found.email.as_deref() } else { found.display_name() }
             .unwrap_or_default();
         let mut all = T::LIST(&mut export::current(client).await?).take().unwrap_or_default();
-        all.retain_mut(|it| T::NAME(it).trim().to_lowercase() == name.trim().to_lowercase());
+        all.retain_mut(|object| T::NAME(object).trim().to_lowercase() == name.trim().to_lowercase());
         let plural = T::KIND.names().plural;
         match all.pop() {
             Some(old) if all.is_empty() => Ok(Self { id: found.head.id.clone(), new: old.clone(), old }),
@@ -184,12 +192,12 @@ impl<T: InFile> Found<T> {
         client: &Client,
         dry: DryRun,
     ) -> anyhow::Result<Exit> {
-        let how = Apply { dry_run: dry.is_set(), ..self.apply_options(self.new.clone())? };
-        let plan = submit(client, &Files::from_configuration(configuration_with(self.new)), how).await?;
+        let options = Apply { dry_run: dry.is_set(), ..self.apply_options(self.new.clone())? };
+        let plan = submit(client, &Files::from_configuration(configuration_with(self.new)), options).await?;
         show(session, &plan, dry.is_set())
     }
 
-    /// How this replaces the object.
+    /// Returns the apply options that replace the object with `new`.
     fn apply_options(&self, mut new: T) -> anyhow::Result<Apply> {
         let name = T::NAME(&mut new);
         let is_renamed = name != T::NAME(&mut self.old.clone());
@@ -206,14 +214,14 @@ impl<T: InFile> Found<T> {
 }
 
 fn configuration_with<T: InFile>(object: T) -> Configuration {
-    let mut lines = Configuration::default();
-    *T::LIST(&mut lines) = Some(vec![object]);
-    lines
+    let mut configuration = Configuration::default();
+    *T::LIST(&mut configuration) = Some(vec![object]);
+    configuration
 }
 
-async fn submit(client: &Client, files: &Files, how: Apply) -> anyhow::Result<Plan> {
+async fn submit(client: &Client, files: &Files, options: Apply) -> anyhow::Result<Plan> {
     let endpoint = if files.configuration.users.is_some() { APPLY } else { APPLY_WITHOUT_USERS };
-    Ok(Plan { unnamed: Vec::new(), ..apply::submit(client, endpoint, files, how).await? })
+    Ok(Plan { unnamed: Vec::new(), ..apply::submit(client, endpoint, files, options).await? })
 }
 
 fn show(session: &mut Session, plan: &Plan, dry_run: bool) -> anyhow::Result<Exit> {
@@ -225,28 +233,29 @@ fn show(session: &mut Session, plan: &Plan, dry_run: bool) -> anyhow::Result<Exi
     Ok(Exit::Ok)
 }
 
-/// Sets a field if its option is given.
-fn set<T>(field: &mut T, given: Option<T>) {
-    if let Some(value) = given {
+/// Sets a field if its option was given.
+fn set<T>(field: &mut T, input: Option<T>) {
+    if let Some(value) = input {
         *field = value;
     }
 }
 
-/// An empty text removes it.
-fn set_text(field: &mut Option<String>, given: Option<String>) {
-    set(field, given.map(|text| Some(text).filter(|text| !text.trim().is_empty())));
+/// Sets an optional text field. Blank text clears it.
+fn set_text(field: &mut Option<String>, input: Option<String>) {
+    set(field, input.map(|text| Some(text).filter(|text| !text.trim().is_empty())));
 }
 
-/// Zero switches it off.
-fn set_duration(field: &mut Option<DurationValue>, given: Option<Duration>) {
-    set(field, given.map(|time| (!time.is_zero()).then(|| length(time.as_secs()))));
+/// Sets an optional duration. Zero disables the setting.
+fn set_duration(field: &mut Option<DurationValue>, input: Option<Duration>) {
+    set(field, input.map(|time| (!time.is_zero()).then(|| length(time.as_secs()))));
 }
 
-/// What files call the objects of an option; `None`: it is not given. An empty text names none.
-async fn names(client: &Client, kind: Kind, given: &[String]) -> anyhow::Result<Option<Vec<String>>> {
-    Ok(Some(lookup::file_names(client, kind, given).await?).filter(|_| !given.is_empty()))
+/// Resolves an option's values to the names used in configuration files, or returns `None` if the option was not
+/// given. An empty string yields an empty list.
+async fn names(client: &Client, kind: Kind, input: &[String]) -> anyhow::Result<Option<Vec<String>>> {
+    Ok(Some(lookup::file_names(client, kind, input).await?).filter(|_| !input.is_empty()))
 }
 
-async fn name(client: &Client, kind: Kind, given: Option<String>) -> anyhow::Result<Option<String>> {
-    Ok(lookup::file_names(client, kind, given.as_slice()).await?.pop())
+async fn name(client: &Client, kind: Kind, input: Option<String>) -> anyhow::Result<Option<String>> {
+    Ok(lookup::file_names(client, kind, input.as_slice()).await?.pop())
 }

@@ -1,4 +1,4 @@
-//! The options of `set` for teams, team channels, schedules and escalation policies.
+//! The `set` options for teams, team channels, schedules and escalation policies.
 
 use std::time::Duration;
 
@@ -42,8 +42,8 @@ impl Fields for Team {
         set_duration(&mut team.test_before_shift, self.test_before_shift);
         let members = team.members.get_or_insert_default();
         for user in lookup::file_names(client, Kind::User, &self.remove).await? {
-            let place = members.iter().position(|it| it.user == user);
-            members.remove(place.ok_or_else(|| {
+            let index = members.iter().position(|member| member.user == user);
+            members.remove(index.ok_or_else(|| {
                 CliError::not_found(
                     format!("{} is not a member of this team", escape(&user)),
                     "run `pd team show` to list its members",
@@ -51,8 +51,8 @@ impl Fields for Team {
             })?);
         }
         for user in lookup::file_names(client, Kind::User, &self.add).await? {
-            match members.iter_mut().find(|it| it.user == user) {
-                Some(known) => set(&mut known.role, self.role.clone().map(Some)),
+            match members.iter_mut().find(|member| member.user == user) {
+                Some(existing) => set(&mut existing.role, self.role.clone().map(Some)),
                 None => members.push(Member {
                     user,
                     role: Some(self.role.clone().unwrap_or_else(|| "responder".to_owned())),

@@ -1,4 +1,4 @@
-//! The options of `set` for services, heartbeats, maintenance windows, webhook subscriptions and forwards.
+//! The `set` options for services, heartbeats, maintenance windows, webhook subscriptions and forwards.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -55,16 +55,22 @@ impl Fields for Service {
         set_duration(&mut service.reopen_within, self.reopen_within);
         if let Some(urgency) = self.urgency {
             service.urgency = Some(if urgency == "severity" { "severity_based".to_owned() } else { urgency });
-            (service.during_support_hours, service.outside_support_hours) = (None, None);
-            (service.urgency_at_start, service.urgency_at_end) = (None, None);
+            service.during_support_hours = None;
+            service.outside_support_hours = None;
+            service.urgency_at_start = None;
+            service.urgency_at_end = None;
         }
-        let is = |word: &str| matches!(self.group_by.as_slice(), [only] if only.eq_ignore_ascii_case(word));
-        if is("none") {
+        let is_keyword =
+            |word: &str| matches!(self.group_by.as_slice(), [only] if only.eq_ignore_ascii_case(word));
+        if is_keyword("none") {
             service.grouping = None;
         } else if !self.group_by.is_empty() {
             let within = service.grouping.take().and_then(|old| old.within);
-            service.grouping =
-                Some(Grouping { fields: (!is("time")).then(|| self.group_by.clone()), any: false, within });
+            service.grouping = Some(Grouping {
+                fields: (!is_keyword("time")).then(|| self.group_by.clone()),
+                any: false,
+                within,
+            });
         }
         match (&mut service.grouping, self.group_within) {
             (Some(grouping), within) => set_duration(&mut grouping.within, within),
@@ -109,9 +115,11 @@ impl Fields for Heartbeat {
 
     async fn change(self, heartbeat: &mut file::Heartbeat, _: &Session, _: &Client) -> anyhow::Result<()> {
         if self.period.is_some() {
-            (heartbeat.cron, heartbeat.time_zone) = (None, None);
+            heartbeat.cron = None;
+            heartbeat.time_zone = None;
         } else if self.cron.is_some() {
-            (heartbeat.cron, heartbeat.period) = (self.cron, None);
+            heartbeat.cron = self.cron;
+            heartbeat.period = None;
         }
         set_duration(&mut heartbeat.period, self.period);
         set_text(&mut heartbeat.time_zone, self.zone);
@@ -178,7 +186,7 @@ impl Fields for Window {
         }
         set_text(
             &mut window.start,
-            self.from.map(|typed| clock.parse_start(&typed)).transpose()?.map(|at| at.to_iso()),
+            self.from.map(|input| clock.parse_start(&input)).transpose()?.map(|at| at.to_iso()),
         );
         let start = window
             .start
@@ -188,7 +196,7 @@ impl Fields for Window {
             .max(session.now());
         set_text(
             &mut window.end,
-            self.until.map(|typed| clock.parse_end(&typed, start)).transpose()?.map(|at| at.to_iso()),
+            self.until.map(|input| clock.parse_end(&input, start)).transpose()?.map(|at| at.to_iso()),
         );
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Bulk options of `pd ack`, `pd resolve` and `pd snooze`: all open incidents, or those of a service.
+//! Bulk options for `pd ack`, `pd resolve` and `pd snooze`, which select all open incidents or only a service's.
 
 use std::time::Duration;
 
@@ -19,9 +19,9 @@ use crate::session::Session;
 
 /// Maximum number of incidents fetched per round.
 const ROUND_SIZE: usize = 10_000;
-/// Incidents changed per request.
+/// Maximum number of incidents changed per request.
 const REQUEST_SIZE: usize = 250;
-/// Maximum number of rounds: in a storm new incidents keep arriving.
+/// Maximum number of rounds. A limit is needed because new incidents keep arriving during an alert storm.
 const ROUNDS_MAX: usize = 100;
 
 /// Selects incidents by names or by filters.
@@ -47,10 +47,10 @@ pub(crate) struct Bulk {
     yes: bool,
 }
 
-/// Brings all matching incidents to the goal, and reports exactly what was changed.
+/// Moves all matching incidents to the target status, and reports exactly what changed.
 pub(crate) async fn run(
     session: &mut Session,
-    goal: TargetStatus,
+    target: TargetStatus,
     bulk: Bulk,
     mut result: BulkResult,
 ) -> anyhow::Result<Exit> {
@@ -58,7 +58,7 @@ pub(crate) async fn run(
     let client = session.client().await?;
     let matching = matching_incidents(&client, &bulk).await?;
     let mut request = matching.clone().with(param::STATUSES, "triggered");
-    if goal == TargetStatus::Resolved {
+    if target == TargetStatus::Resolved {
         request = request.with(param::STATUSES, "acknowledged");
     }
     if result.dry_run {
@@ -67,7 +67,7 @@ pub(crate) async fn run(
             let more = if found.more { "more than " } else { "" };
             session.out.text(&format!(
                 "would {} {more}{}{}",
-                goal.verb(),
+                target.verb(),
                 count_of(found.items.len(), "incident"),
                 p1_incidents(&found.items)
             ))?;
@@ -83,41 +83,43 @@ pub(crate) async fn run(
         if ids.is_empty() {
             break;
         }
-        if round == 0 && !bulk.yes && ids.len() > 1 && !confirm(session, goal, ids.len(), found.more, &p1)? {
+        if round == 0 && !bulk.yes && ids.len() > 1 && !confirm(session, target, ids.len(), found.more, &p1)?
+        {
             anyhow::bail!(CliError::failed("no changes were made"));
         }
-        change(session, &client, goal, &ids, &mut result).await;
+        change(session, &client, target, &ids, &mut result).await;
         if !found.more {
             break;
         }
     }
-    if let TargetStatus::Snoozed(seconds, _) = goal {
+    if let TargetStatus::Snoozed(seconds, _) = target {
         let acknowledged = matching.with(param::STATUSES, "acknowledged");
         let end = session.now().plus(Duration::from_secs(seconds));
         still_paging::after_snoozing_all(session, &client, &acknowledged, &result.done, end).await;
         still_paging::after_snooze(session, &client, &result.done).await;
     }
-    print_result(session, goal, result)
+    print_result(session, target, result)
 }
 
 fn confirm(
     session: &mut Session,
-    goal: TargetStatus,
+    target: TargetStatus,
     count: usize,
     more: bool,
     p1: &str,
 ) -> anyhow::Result<bool> {
     let more = if more { "more than " } else { "" };
-    session.out.confirm(&format!("{} {more}{count} incidents{p1}?", goal.verb()))
+    session.out.confirm(&format!("{} {more}{count} incidents{p1}?", target.verb()))
 }
 
-/// `, including P1 #4`, so that nobody silences a major incident along with a storm.
+/// Returns a suffix such as `, including P1 #4`, so that no one accidentally silences a major incident along with
+/// an alert storm.
 fn p1_incidents(incidents: &[Typed<Incident>]) -> String {
     let p1 = incidents.iter().filter(|incident| incident.priority_level() == Some(1));
     including_p1(&p1.map(|incident| incident.incident_number).collect::<Vec<_>>())
 }
 
-/// Lists the incidents that match the filters, whatever their status.
+/// Builds a request for the incidents that match the filters, regardless of status.
 async fn matching_incidents(client: &Client, bulk: &Bulk) -> anyhow::Result<Call<Paged<Incident>>> {
     let mut request = endpoints::LIST_INCIDENTS
         .call()
@@ -138,15 +140,15 @@ async fn matching_incidents(client: &Client, bulk: &Bulk) -> anyhow::Result<Call
 async fn change(
     session: &mut Session,
     client: &Client,
-    goal: TargetStatus,
+    target: TargetStatus,
     ids: &[String],
     result: &mut BulkResult,
 ) {
     let bar = session.out.progress();
     let resolution = result.resolution.clone();
-    let submit = async |ids: &[&str]| goal.submit_with_note(client, ids, true, resolution.as_deref()).await;
+    let submit = async |ids: &[&str]| target.submit_with_note(client, ids, true, resolution.as_deref()).await;
     for (n, chunk) in ids.chunks(REQUEST_SIZE).enumerate() {
-        bar.show(goal.verb(), (n * REQUEST_SIZE) as u64, ids.len() as u64);
+        bar.show(target.verb(), (n * REQUEST_SIZE) as u64, ids.len() as u64);
         let chunk: Vec<&str> = chunk.iter().map(String::as_str).collect();
         if let Err(error) = result.change(session, &chunk, |id| id, &submit).await {
             result.record_failures(session, &chunk, &error.into());
@@ -154,21 +156,27 @@ async fn change(
     }
 }
 
-fn print_result(session: &mut Session, goal: TargetStatus, mut result: BulkResult) -> anyhow::Result<Exit> {
-    // Others may have resolved some before they could be changed.
-    let is_over = |incident: &Typed<Incident>| {
-        goal != TargetStatus::Resolved && incident.status == IncidentStatus::Resolved
+fn print_result(session: &mut Session, target: TargetStatus, mut result: BulkResult) -> anyhow::Result<Exit> {
+    // Someone else may have resolved an incident before this command could change it.
+    let is_already_resolved = |incident: &Typed<Incident>| {
+        target != TargetStatus::Resolved && incident.status == IncidentStatus::Resolved
     };
-    let (over, done): (Vec<_>, Vec<_>) = result.done.into_iter().partition(is_over);
+    let (already_resolved, done): (Vec<_>, Vec<_>) = result.done.into_iter().partition(is_already_resolved);
     result.done = done;
-    if session.out.is_prose() && result.done.is_empty() && over.is_empty() && result.failed.is_empty() {
-        session.out.text(&format!("no incidents to {}; nothing changed", goal.verb()))?;
+    if session.out.is_prose()
+        && result.done.is_empty()
+        && already_resolved.is_empty()
+        && result.failed.is_empty()
+    {
+        session.out.text(&format!("no incidents to {}; nothing changed", target.verb()))?;
     } else if session.out.is_prose() {
         let count = count_of(result.done.len(), "incident");
-        let mut parts = vec![format!("{} {count}{}", goal.status(), p1_incidents(&result.done))];
-        for (count, what) in [(over.len(), "already resolved"), (result.failed.len(), "not changed")] {
+        let mut parts = vec![format!("{} {count}{}", target.status(), p1_incidents(&result.done))];
+        for (count, label) in
+            [(already_resolved.len(), "already resolved"), (result.failed.len(), "not changed")]
+        {
             if count > 0 {
-                parts.push(format!("{} {what}", count_of(count, "incident")));
+                parts.push(format!("{} {label}", count_of(count, "incident")));
             }
         }
         session.out.text(&parts.join("; "))?;

@@ -103,8 +103,8 @@ pub struct Urgency {
 }
 
 pub async fn urgency(session: &mut Session, mut args: Urgency) -> anyhow::Result<Exit> {
-    let typed = take_value(args.urgency, &mut args.of.incidents, |word| matches!(word, "high" | "low"));
-    let urgency = match typed.as_str() {
+    let value = take_value(args.urgency, &mut args.of.incidents, |word| matches!(word, "high" | "low"));
+    let urgency = match value.as_str() {
         "high" => incident::Urgency::High,
         "low" => incident::Urgency::Low,
         other => {
@@ -150,7 +150,7 @@ pub async fn priority(session: &mut Session, mut args: Priority) -> anyhow::Resu
     change(session, args.of, |_| fields.clone(), Change::Priority).await
 }
 
-/// The value of a command that takes it before or after the incidents: `P1 12` or `12 P1`.
+/// Extracts the value of a command that accepts it either before or after the incidents, as in `P1 12` or `12 P1`.
 fn take_value(first: String, incidents: &mut Vec<String>, is_value: impl Fn(&str) -> bool) -> String {
     if !is_value(&first)
         && let Some(last) = incidents.pop_if(|last| is_value(last))
@@ -178,7 +178,8 @@ impl Change {
         }
     }
 
-    /// Whether the incident already was as requested. Escalating to the same level pages it again.
+    /// Whether the incident was already in the requested state. Escalation is never a no-op, because escalating to
+    /// the current level pages it again.
     fn was_no_op(self, before: &Incident, after: &Incident) -> bool {
         let priority = |incident: &Incident| incident.priority.as_ref().map(|priority| priority.name.clone());
         match self {
@@ -240,7 +241,7 @@ async fn change(
                 let message = view::already_resolved(&incident);
                 result.record_failure(session, &name, CliError::failed(message));
             }
-            // Two names may lead to the same incident.
+            // Two names may refer to the same incident.
             Ok(incident) if before.iter().any(|known| known.head.id == incident.head.id) => {}
             Ok(incident) => before.push(incident),
         }

@@ -44,7 +44,8 @@ impl TargetStatus {
         }
     }
 
-    /// Changes these incidents. With `if_open` the server skips resolved ones; otherwise a single one makes it refuse all.
+    /// Sets this status on the given incidents. With `if_open`, the server skips resolved incidents. Without it, a
+    /// single resolved incident fails the whole request.
     pub async fn submit(
         self,
         client: &Client,
@@ -54,7 +55,7 @@ impl TargetStatus {
         self.submit_with_note(client, ids, if_open, None).await
     }
 
-    /// As [`Self::submit`], with a note on how the incidents were resolved.
+    /// Like [`Self::submit`], but with an optional resolution note.
     pub(crate) async fn submit_with_note(
         self,
         client: &Client,
@@ -90,7 +91,7 @@ impl TargetStatus {
     }
 }
 
-/// A change of the incident with this id, as one of several in a request.
+/// Builds the update for one incident in a batch request.
 pub(crate) fn update_of(id: &str, fields: IncidentUpdate) -> IncidentUpdate {
     IncidentUpdate { id: Some(id.to_owned()), kind: Some("incident_reference".to_owned()), ..fields }
 }
@@ -115,11 +116,11 @@ pub(crate) struct IncidentArgs {
 pub(crate) struct BulkResult {
     /// Print changes without making them.
     pub(crate) dry_run: bool,
-    /// The note to resolve with.
+    /// The resolution note to attach.
     pub(crate) resolution: Option<String>,
     /// Changed incidents, in their new state.
     pub(crate) done: Vec<Typed<Incident>>,
-    /// Incidents that already had the status.
+    /// Incidents that already had the target status.
     pub(crate) unchanged: Vec<Typed<Incident>>,
     /// Names of the incidents that could not be changed.
     pub(crate) failed: Vec<String>,
@@ -132,7 +133,7 @@ impl BulkResult {
         Self { dry_run, ..Self::default() }
     }
 
-    /// Prints and records the error of one incident.
+    /// Prints and records an error for one incident.
     pub(crate) fn record_failure(
         &mut self,
         session: &mut Session,
@@ -140,7 +141,7 @@ impl BulkResult {
         error: impl Into<anyhow::Error>,
     ) {
         let error = error.into();
-        // The server's text may be a single word, so the name says which incident it is about.
+        // The server's message may be a single word, so add the incident's name unless it is already there.
         let error =
             if contains_word(&format!("{error}"), name) { error } else { error.context(name.to_owned()) };
         self.record_failures(session, &[name], &error);
@@ -153,10 +154,12 @@ impl BulkResult {
         session.report_error(error);
     }
 
-    /// Changes incidents in one request. The server changes all or none: after a refusal, each is tried alone.
+    /// Applies the changes in one request. The server applies all of them or none, so if it rejects the batch, each
+    /// change is retried individually.
     ///
     /// # Errors
-    /// The server gave no decision; nothing is recorded then.
+    /// Returns an error, and records nothing, if the request fails for any reason other than the rejection of a
+    /// multi-incident batch.
     pub(crate) async fn change<T>(
         &mut self,
         session: &mut Session,
@@ -172,10 +175,10 @@ impl BulkResult {
                 return Ok(());
             }
         }
-        for one in changes {
-            match submit(std::slice::from_ref(one)).await {
+        for change in changes {
+            match submit(std::slice::from_ref(change)).await {
                 Ok(changed) => self.done.extend(changed),
-                Err(error) => self.record_failure(session, name(one), error),
+                Err(error) => self.record_failure(session, name(change), error),
             }
         }
         Ok(())
@@ -192,16 +195,18 @@ impl BulkResult {
     }
 }
 
-/// Whether `text` contains `name` as a word; a port, such as the `11` in `http://127.0.0.1:11`, is none.
+/// Whether `text` contains `name` as a whole word. A port number, such as the `11` in `http://127.0.0.1:11`, does
+/// not count.
 fn contains_word(text: &str, name: &str) -> bool {
     text.match_indices(name).any(|(at, _)| {
-        let (before, after) = (text[..at].chars().next_back(), text[at + name.len()..].chars().next());
-        let begins = before.is_none_or(|c| !c.is_alphanumeric() && !matches!(c, ':' | '.'));
-        begins && after.is_none_or(|c| !c.is_alphanumeric() && c != '.')
+        let before = text[..at].chars().next_back();
+        let after = text[at + name.len()..].chars().next();
+        let starts_word = before.is_none_or(|c| !c.is_alphanumeric() && !matches!(c, ':' | '.'));
+        starts_word && after.is_none_or(|c| !c.is_alphanumeric() && c != '.')
     })
 }
 
-/// Finds incidents by name, several at once; the results are in the order of `names`.
+/// Looks up incidents by name concurrently. The results are in the same order as `names`.
 pub(crate) async fn find_all(
     client: &Client,
     names: &[String],
@@ -212,11 +217,11 @@ pub(crate) async fn find_all(
         .await
 }
 
-/// Sets the status of the named incidents; with `dry_run` only prints what would change.
+/// Sets the status of the named incidents. With `dry_run`, only prints what would change.
 pub(crate) async fn change_by_name(
     session: &mut Session,
     names: Vec<String>,
-    goal: TargetStatus,
+    target: TargetStatus,
     dry_run: bool,
     error_unchanged: bool,
 ) -> anyhow::Result<Exit> {
@@ -224,16 +229,16 @@ pub(crate) async fn change_by_name(
     let client = session.client().await?;
     let found = selection::find(session, &client, names).await?;
     let mut result = BulkResult::new(dry_run);
-    change_all(session, &client, goal, found, &mut result).await;
-    print(session, &client, &result, goal).await?;
+    change_all(session, &client, target, found, &mut result).await;
+    print(session, &client, &result, target).await?;
     Ok(result.exit(error_unchanged, false))
 }
 
-/// Sets the status of the found incidents.
+/// Sets the status of incidents that have already been looked up.
 pub(crate) async fn change_all(
     session: &mut Session,
     client: &Client,
-    goal: TargetStatus,
+    target: TargetStatus,
     found: Vec<(String, Result<Typed<Incident>, pd_client::Error>)>,
     result: &mut BulkResult,
 ) {
@@ -241,12 +246,12 @@ pub(crate) async fn change_all(
     for (name, lookup) in found {
         match lookup {
             Err(error) => result.record_failure(session, &name, error),
-            // Two names may lead to the same incident.
+            // Two names may refer to the same incident.
             Ok(incident)
                 if open.iter().chain(&result.unchanged).any(|other| other.head.id == incident.head.id) => {}
-            Ok(incident) => match goal.check(&incident) {
+            Ok(incident) => match target.check(&incident) {
                 StatusCheck::Change => open.push(incident),
-                StatusCheck::Unchanged if joins_by_acknowledging(client, goal, &incident).await => {
+                StatusCheck::Unchanged if joins_by_acknowledging(client, target, &incident).await => {
                     open.push(incident)
                 }
                 StatusCheck::Unchanged => result.unchanged.push(incident),
@@ -269,17 +274,19 @@ pub(crate) async fn change_all(
         return;
     }
     let resolution = result.resolution.clone();
-    let submit = async |ids: &[&str]| goal.submit_with_note(client, ids, false, resolution.as_deref()).await;
+    let submit =
+        async |ids: &[&str]| target.submit_with_note(client, ids, false, resolution.as_deref()).await;
     if let Err(error) = result.change(session, &ids, |id| id, submit).await {
         result.record_failure(session, &view::numbers(&open), error);
     }
     still_paging::after_ending_holds(session, &open, &result.done);
 }
 
-/// A requested responder joins by acknowledging, even if someone else already has.
-async fn joins_by_acknowledging(client: &Client, goal: TargetStatus, incident: &Incident) -> bool {
+/// Whether acknowledging would accept the current user's pending responder request. It does so even if someone else
+/// has already acknowledged the incident.
+async fn joins_by_acknowledging(client: &Client, target: TargetStatus, incident: &Incident) -> bool {
     let pending = || incident.incidents_responders.iter().filter(|responder| responder.state == "pending");
-    if !matches!(goal, TargetStatus::Acknowledged) || pending().next().is_none() {
+    if !matches!(target, TargetStatus::Acknowledged) || pending().next().is_none() {
         return false;
     }
     let me = crate::lookup::id(client, pd_base::kind::Kind::User, "me").await;
@@ -290,25 +297,25 @@ pub(crate) async fn print(
     session: &mut Session,
     client: &Client,
     result: &BulkResult,
-    goal: TargetStatus,
+    target: TargetStatus,
 ) -> anyhow::Result<()> {
     let now = session.now();
     if !session.out.is_prose() {
         let all: Vec<_> = result.done.iter().chain(&result.unchanged).cloned().collect();
         return session.out.list("incident", &all, &view::INCIDENT_COLUMNS, now);
     }
-    let moment = session.out.time_format(now);
+    let time_format = session.out.time_format(now);
     let mut text = String::new();
     for incident in result.done.iter().filter(|_| result.dry_run) {
-        text += &format!("would {} {}\n", goal.verb(), view::headline(incident));
+        text += &format!("would {} {}\n", target.verb(), view::headline(incident));
     }
     for incident in result.done.iter().filter(|_| !result.dry_run) {
-        let until = incident.snoozed_until.as_ref().filter(|_| matches!(goal, TargetStatus::Snoozed(..)));
+        let until = incident.snoozed_until.as_ref().filter(|_| matches!(target, TargetStatus::Snoozed(..)));
         let until = until.map(|until| format!(" until {}", time_args::zoned_time(until))).unwrap_or_default();
-        let did = if matches!(goal, TargetStatus::Triggered) { "unacknowledged" } else { goal.status() };
-        text += &format!("{did} {}{until}\n", view::headline(incident));
+        let verb = if matches!(target, TargetStatus::Triggered) { "unacknowledged" } else { target.status() };
+        text += &format!("{verb} {}{until}\n", view::headline(incident));
         if result.done.len() <= notified::REPORTS_MAX {
-            match goal {
+            match target {
                 TargetStatus::Resolved => text += &notified::resolution(session, client, incident).await,
                 TargetStatus::Triggered => text += &notified::pages(session, client, incident).await,
                 TargetStatus::Acknowledged | TargetStatus::Snoozed(..) => {}
@@ -316,24 +323,28 @@ pub(crate) async fn print(
         }
     }
     for incident in &result.unchanged {
-        text += &format!("{}: {}\n", view::headline(incident), describe_unchanged(incident, goal, &moment));
+        text += &format!(
+            "{}: {}\n",
+            view::headline(incident),
+            describe_unchanged(incident, target, &time_format)
+        );
     }
     session.out.text(&text)?;
-    if matches!(goal, TargetStatus::Snoozed(..)) {
+    if matches!(target, TargetStatus::Snoozed(..)) {
         still_paging::after_snooze(session, client, &result.done).await;
     }
     Ok(())
 }
 
-/// `already acknowledged by ann 3m ago`.
-fn describe_unchanged(incident: &Incident, goal: TargetStatus, moment: &TimeFormat) -> String {
-    let (who, when) = match (goal, incident.acknowledgements.last()) {
+/// Describes an incident that needed no change, such as `already acknowledged by ann 3m ago`.
+fn describe_unchanged(incident: &Incident, target: TargetStatus, time_format: &TimeFormat) -> String {
+    let (who, when) = match (target, incident.acknowledgements.last()) {
         (TargetStatus::Acknowledged, Some(last)) => (last.acknowledger.summary.as_deref(), &last.at),
         _ => (view::changed_by(incident), &incident.last_status_change_at),
     };
     let who = who.map(|who| format!(" by {}", crate::output::escape(who)));
-    let when = (!when.is_empty()).then(|| format!(" {}", moment.phrase(when)));
-    format!("already {}{}{}", goal.status(), who.unwrap_or_default(), when.unwrap_or_default())
+    let when = (!when.is_empty()).then(|| format!(" {}", time_format.phrase(when)));
+    format!("already {}{}{}", target.status(), who.unwrap_or_default(), when.unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -341,7 +352,7 @@ mod tests {
     use super::contains_word;
 
     #[test]
-    fn a_name_is_a_word() {
+    fn contains_word_matches_whole_words_but_not_ports() {
         for (text, name, expected) in [
             ("cannot reach http://127.0.0.1:41123: connection refused", "11", false),
             ("cannot reach http://127.0.0.1:11: connection refused", "11", false),

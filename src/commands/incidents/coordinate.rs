@@ -1,4 +1,4 @@
-//! `pd lead`, `pd bridge` and `pd rename`: what is shown at the top of an incident.
+//! `pd lead`, `pd bridge` and `pd rename`: set an incident's lead, conference bridge and title.
 
 use pd_base::kind::Kind;
 use pd_client::{Client, Typed};
@@ -112,7 +112,7 @@ pub async fn bridge(session: &mut Session, args: Bridge) -> anyhow::Result<Exit>
     if args.clear || args.bridge.is_some() {
         let bridge = args
             .bridge
-            .map(|typed| ConferenceBridgeUpdate::from_typed(incident.conference_bridge.as_ref(), &typed));
+            .map(|input| ConferenceBridgeUpdate::from_typed(incident.conference_bridge.as_ref(), &input));
         let bridge = bridge.transpose().map_err(|problem| {
             CliError::usage(escape(&problem), "for example: https://meet.example.org/outage")
         })?;

@@ -32,11 +32,16 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let incident = find_incident(&client, args.incident).await?;
     let explanation = client.one(&endpoints::EXPLAIN_INCIDENT.call_at(&incident.head.id)).await?;
     let now = session.now();
-    session.out.object("explanation", &explanation, |moment| describe(&explanation, moment), now)?;
+    session.out.object(
+        "explanation",
+        &explanation,
+        |time_format| describe(&explanation, time_format),
+        now,
+    )?;
     Ok(Exit::Ok)
 }
 
-fn describe(explanation: &Explanation, moment: &TimeFormat) -> String {
+fn describe(explanation: &Explanation, time_format: &TimeFormat) -> String {
     let sentence = |text: &str| escape(&times::format_times(text, time_args::sentence_time));
     let mut lines = vec![sentence(&explanation.summary)];
     for person in &explanation.people {
@@ -47,7 +52,7 @@ fn describe(explanation: &Explanation, moment: &TimeFormat) -> String {
         };
         lines.push(format!("\n{}: {}", escape(person.user.name()), tone.paint(word)));
         for reason in &person.reasons {
-            let when = reason.at.as_ref().map_or_else(|| "now".to_owned(), |at| moment.show(at));
+            let when = reason.at.as_ref().map_or_else(|| "now".to_owned(), |at| time_format.show(at));
             lines.push(format!("  {when}  {}", sentence(&reason.summary)));
         }
     }

@@ -1,4 +1,4 @@
-//! Changes on the server, for the commands that follow it: from its event stream or, without one, by polling.
+//! Follows changes on the server through its event stream, or by polling if it has none.
 
 mod poll;
 mod seen;
@@ -23,18 +23,18 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UpdateFilter {
     pub(crate) incidents: bool,
-    /// Timeline entries.
+    /// Whether to include timeline entries.
     pub(crate) entries: bool,
-    /// Only those of the incident with this id.
+    /// If set, only updates for the incident with this ID are included.
     pub(crate) incident_id: Option<String>,
 }
 
 #[derive(Debug)]
 pub(crate) enum Update {
-    /// All open incidents follow in their current state, up to [`Update::Synced`]: at the start, and whenever missed
-    /// changes cannot be sent one by one.
+    /// Starts a full sync: the current state of every open incident follows, up to [`Update::Synced`]. Sent at the
+    /// start, and whenever missed changes cannot be replayed individually.
     Reset,
-    /// The current state is complete.
+    /// The initial sync is complete.
     Synced,
     /// An incident in its current state.
     Incident(Box<Typed<Incident>>),
@@ -55,7 +55,7 @@ pub(crate) enum ConnectionChange {
     },
     /// The server has no stream, so it is polled.
     Polling,
-    /// The server is buffering events, which are not incidents yet.
+    /// The server cannot reach its database and is buffering events, which have not become incidents yet.
     DatabaseDown,
     DatabaseBack,
 }
@@ -94,7 +94,7 @@ enum Source {
     Poll(Box<Poller>),
 }
 
-/// Receives updates in order.
+/// An ordered stream of updates from the server.
 #[derive(Debug)]
 pub(crate) struct Updates {
     client: Client,
@@ -104,12 +104,12 @@ pub(crate) struct Updates {
     /// Whether the server last reported events in its outage buffer.
     is_buffering: bool,
     ready: VecDeque<Update>,
-    /// Start of the updates, by the server's clock.
+    /// When the updates started, according to the server's clock.
     started_at: Option<Timestamp>,
 }
 
 impl Updates {
-    /// Sends no request yet.
+    /// Creates the stream without sending a request.
     pub(crate) fn new(client: &Client, filter: UpdateFilter) -> Self {
         let source = Source::Stream(Box::new(StreamFollower::new(client.clone())));
         Self {
@@ -123,16 +123,16 @@ impl Updates {
         }
     }
 
-    /// Start of the updates, by the server's own clock if it is known.
+    /// Returns when the updates started, using the server's clock if possible.
     pub(crate) fn started_at(&self) -> Timestamp {
         self.started_at.unwrap_or_else(|| self.client.clock().now())
     }
 
-    /// The next update. Dropping the future loses nothing.
+    /// Waits for the next update. This method is cancel safe.
     pub(crate) async fn next(&mut self) -> Result<Update, Error> {
         loop {
-            if let Some(news) = self.ready.pop_front() {
-                return Ok(news);
+            if let Some(update) = self.ready.pop_front() {
+                return Ok(update);
             }
             let follow = match &mut self.source {
                 Source::Stream(follow) => follow,
@@ -158,7 +158,7 @@ impl Updates {
     fn handle_change(&mut self, change: Change) {
         let matches_filter =
             |id: &str| self.filter.incident_id.as_ref().is_none_or(|filter_id| id == filter_id);
-        let news = match change {
+        let update = match change {
             Change::Hello(hello) => {
                 self.started_at = self.started_at.or_else(|| Timestamp::parse(&hello.at));
                 self.ready
@@ -187,14 +187,14 @@ impl Updates {
             | Change::Traffic(_)
             | Change::Other(_) => None,
         };
-        self.ready.extend(news);
+        self.ready.extend(update);
     }
 }
 
-/// A time in a list: the time of day for people, exact for programs.
-pub(crate) fn time_cell(iso: &str, moment: &TimeFormat) -> Cell {
+/// Formats a time for a list: the local time of day in human-readable output, and the exact timestamp otherwise.
+pub(crate) fn time_cell(iso: &str, time_format: &TimeFormat) -> Cell {
     match Timestamp::parse(iso) {
-        Some(at) if moment.relative => Cell::new(time_args::local_time(at, moment.now)),
+        Some(at) if time_format.relative => Cell::new(time_args::local_time(at, time_format.now)),
         _ => Cell::new(iso),
     }
 }

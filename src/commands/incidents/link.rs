@@ -35,8 +35,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let incident = find_incident(&client, args.incident).await?;
     let new = LinkCreate { href: args.href, text: args.text.join(" ") };
-    let what = format!("add link {} to {}", escape(&new.href), view::headline(&incident));
-    if let Some(exit) = args.dry.report(session, "link", &new, &what)? {
+    let action = format!("add link {} to {}", escape(&new.href), view::headline(&incident));
+    if let Some(exit) = args.dry.report(session, "link", &new, &action)? {
         return Ok(exit);
     }
     let link = client.submit(endpoints::CREATE_LINK.send_to(&incident.head.id, One(new))).await?;

@@ -122,10 +122,11 @@ async fn list(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
     session.out.check_columns(&view::INCIDENT_COLUMNS)?;
     let now = session.now();
     let clock = args.clock.clock(now)?;
-    let time = |typed: &Option<String>| {
-        typed.as_deref().map(|typed| clock.parse(typed, Direction::Back)).transpose()
+    let time = |input: &Option<String>| {
+        input.as_deref().map(|input| clock.parse(input, Direction::Back)).transpose()
     };
-    let (since, until) = (time(&args.since)?, time(&args.until)?);
+    let since = time(&args.since)?;
+    let until = time(&args.until)?;
     if since.zip(until).is_some_and(|(since, until)| until < since) {
         anyhow::bail!(CliError::usage(
             "--until is before --since",
@@ -178,7 +179,7 @@ async fn list(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
         (None, None) => request.with(param::DATE_RANGE, "all"),
         (since, until) => {
             let request = request.with(param::SINCE, since.unwrap_or(Timestamp::EPOCH).to_iso());
-            // Times in requests have whole seconds: round up to include what has just opened.
+            // Request times have one-second precision, so round up to include incidents that have just opened.
             request.with(param::UNTIL, until.unwrap_or(now.plus(Duration::from_secs(1))).to_iso())
         }
     };

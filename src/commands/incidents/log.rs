@@ -1,4 +1,4 @@
-//! `pd log`: an incident's timeline.
+//! `pd log`: shows an incident's timeline.
 
 use pd_client::{Client, Listed, Typed};
 use pd_wire::endpoint::Call;
@@ -23,22 +23,22 @@ Examples:
   Follow all incidents, as JSON Lines:
   $ pd log -f -o jsonl";
 
-/// Default limits of entries: of one incident, and of all.
+/// Default number of entries to show for one incident and for all incidents.
 const DEFAULT_LIMIT_ONE_INCIDENT: u32 = 1_000;
 const DEFAULT_LIMIT_ALL_INCIDENTS: u32 = 10;
-/// Maximum number of entries that are fetched after the server was unreachable.
+/// Maximum number of missed entries to fetch after reconnecting.
 const MISSED_MAX: usize = 1_000;
 
-/// Columns of followed entries.
+/// The columns shown with `--follow`.
 pub(crate) const FOLLOW_COLUMNS: [Column<LogEntry>; 5] = [
-    column("WHEN", |entry, moment| follow::time_cell(&entry.created_at, moment)),
+    column("WHEN", |entry, time_format| follow::time_cell(&entry.created_at, time_format)),
     column("INCIDENT", |entry, _| Cell::new(incident_number(entry))),
-    shrinking("WHAT", |entry, moment| Cell::new(view::entry_text(entry, moment))),
+    shrinking("WHAT", |entry, time_format| Cell::new(view::entry_text(entry, time_format))),
     wide("WHO", |entry, _| Cell::new(entry.agent.name())),
     wide("ID", |entry, _| Cell::new(&entry.head.id)),
 ];
 
-/// `#12`, the beginning of an incident's summary.
+/// Extracts the number, such as `#12`, from the start of the incident's summary.
 fn incident_number(entry: &LogEntry) -> &str {
     let summary = entry.incident.name();
     let number = summary.strip_prefix('[').and_then(|rest| rest.split_once(']'));
@@ -84,7 +84,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// The latest entries of an incident or of all, newest first.
+/// Fetches the latest entries for one incident, or for all incidents, newest first.
 pub(crate) async fn latest(
     client: &Client,
     id: Option<&str>,
@@ -110,7 +110,7 @@ async fn follow(
         UpdateFilter { entries: true, incident_id: id.map(str::to_owned), ..UpdateFilter::default() };
     let mut changes = Updates::new(client, filter);
     let mut shown = PrintedEntries::default();
-    // The stream's initial state may repeat or lack entries, so a list request replaces it.
+    // The stream's initial state may repeat or omit entries, so ignore it and use a list request instead.
     let mut listed = false;
     loop {
         match changes.next().await? {
@@ -141,7 +141,8 @@ struct PrintedEntries {
 }
 
 impl PrintedEntries {
-    /// Entries since the newest printed one, oldest first; at first the latest `limit`.
+    /// Fetches the entries since the newest printed one, oldest first. If none has been printed yet, fetches the
+    /// latest `limit` entries.
     async fn fetch_missed(
         &self,
         client: &Client,

@@ -1,4 +1,4 @@
-//! `pd me`: your shifts, your incidents, and whether pages reach you.
+//! `pd me`: shows your shifts, your incidents, and whether pages can reach you.
 
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
@@ -39,13 +39,13 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     session.out.object(
         "overview",
         &overview,
-        |moment| Report { overview: &overview, time_format: moment, zone }.text(),
+        |time_format| Report { overview: &overview, time_format, zone }.text(),
         now,
     )?;
     Ok(Exit::Ok)
 }
 
-/// Whether the user is on call, and below that their backup roles.
+/// Returns lines that describe whether the user is on call, followed by their backup roles.
 pub(crate) fn duty_lines(overview: &Overview, zone: &Zone, now: Timestamp) -> Vec<String> {
     let mut lines = Vec::new();
     for shift in &overview.current_shifts {
@@ -154,7 +154,8 @@ impl Report<'_> {
 
     fn cover_requests(&self) -> Vec<String> {
         let lines = self.overview.cover_requests.iter().map(|request| {
-            let (first, last) = (request.shifts.first(), request.shifts.last());
+            let first = request.shifts.first();
+            let last = request.shifts.last();
             let when = first
                 .zip(last)
                 .map(|(first, last)| format!("{} to {}", self.time(&first.start), self.time(&last.end)));

@@ -38,8 +38,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let into = client.find_incident(&args.into).await?;
     let found = selection::find_every(session, &client, names).await?;
-    let what = format!("merge {} into {}", view::numbers(&found), view::headline(&into));
-    if let Some(exit) = args.of.dry.report(session, "incident", &into, &what)? {
+    let action = format!("merge {} into {}", view::numbers(&found), view::headline(&into));
+    if let Some(exit) = args.of.dry.report(session, "incident", &into, &action)? {
         return Ok(exit);
     }
     let is_prose = session.out.is_prose();

@@ -1,4 +1,4 @@
-//! `pd message preview`: shows what messages about an incident say.
+//! `pd message preview`: shows the notification text for an incident.
 
 use pd_client::Typed;
 use pd_domain::user::channel::Channel;
@@ -63,7 +63,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 
 fn describe(previews: &[Typed<MessagePreview>]) -> String {
     let bold = anstyle::Style::new().bold();
-    let one = |preview: &Typed<MessagePreview>| {
+    let render = |preview: &Typed<MessagePreview>| {
         let subject = preview.subject.as_ref().map(|subject| format!("{}\n\n", escape_lines(subject)));
         format!(
             "{bold}{}{bold:#}\n{}{}\n",
@@ -72,5 +72,5 @@ fn describe(previews: &[Typed<MessagePreview>]) -> String {
             escape_lines(preview.text.trim_end())
         )
     };
-    previews.iter().map(one).collect::<Vec<_>>().join("\n")
+    previews.iter().map(render).collect::<Vec<_>>().join("\n")
 }

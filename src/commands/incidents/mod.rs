@@ -1,4 +1,4 @@
-//! The commands that `pd --help` lists under "Incidents", and what only they share.
+//! The commands that `pd --help` lists under "Incidents", and their shared helpers.
 
 pub mod ack;
 pub mod bulk;

@@ -59,12 +59,13 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let incident = find_incident(&client, args.incident).await?;
     view::warn_if_merged(session, &incident);
-    let (id, new) = (&incident.head.id, NoteCreate { content: content.to_owned() });
-    let what = match &args.edit {
+    let id = &incident.head.id;
+    let new = NoteCreate { content: content.to_owned() };
+    let action = match &args.edit {
         None => format!("add a note to {}", view::headline(&incident)),
         Some(_) => format!("edit a note on {}", view::headline(&incident)),
     };
-    if let Some(exit) = args.dry.report(session, "note", &new, &what)? {
+    if let Some(exit) = args.dry.report(session, "note", &new, &action)? {
         return Ok(exit);
     }
     let note = match &args.edit {
@@ -72,8 +73,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Some(note) => client.submit(endpoints::UPDATE_NOTE.send_to((&id, &note), One(new))).await?,
     };
     let now = session.now();
-    let did = if args.edit.is_some() { "edited a note on" } else { "added a note to" };
-    session.out.object("note", &note, |_| format!("{did} {}", view::headline(&incident)), now)?;
+    let verb = if args.edit.is_some() { "edited a note on" } else { "added a note to" };
+    session.out.object("note", &note, |_| format!("{verb} {}", view::headline(&incident)), now)?;
     Ok(Exit::Ok)
 }
 
@@ -86,14 +87,19 @@ async fn delete(
 ) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let incident = crate::session::find_incident(&client, incident).await?;
-    let gone = json!({"id": note, "type": "note"});
-    let what = format!("delete a note on {}", view::headline(&incident));
-    if let Some(exit) = dry.report(session, "note", &gone, &what)? {
+    let deleted = json!({"id": note, "type": "note"});
+    let action = format!("delete a note on {}", view::headline(&incident));
+    if let Some(exit) = dry.report(session, "note", &deleted, &action)? {
         return Ok(exit);
     }
-    confirmation.ask(session, &what)?;
+    confirmation.ask(session, &action)?;
     client.execute(endpoints::DELETE_NOTE.call_at((&incident.head.id, &note))).await?;
     let now = session.now();
-    session.out.object("note", &gone, |_| format!("deleted a note on {}", view::headline(&incident)), now)?;
+    session.out.object(
+        "note",
+        &deleted,
+        |_| format!("deleted a note on {}", view::headline(&incident)),
+        now,
+    )?;
     Ok(Exit::Ok)
 }

@@ -1,6 +1,7 @@
 //! Reports who is notified after a change to an incident.
 //!
-//! The change has succeeded by then, so a lookup that fails only shortens the message. PagerDuty has no summaries.
+//! The change has already succeeded by then, so a failed lookup only makes the report shorter. PagerDuty does not
+//! provide the incident summaries that the reports use.
 
 use pd_client::Client;
 use pd_client::names::shorten;
@@ -16,7 +17,8 @@ use crate::session::Session;
 
 /// Maximum number of names in a message.
 pub(super) const NAMES_MAX: usize = 10;
-/// Each report takes a request, so a command on more incidents than this has none.
+/// Maximum number of incidents for which a command reports notifications. Each report costs a request, so larger
+/// batches get none.
 pub(super) const REPORTS_MAX: usize = 20;
 
 pub(super) async fn summary(client: &Client, incident: &Incident) -> Option<IncidentSummary> {
@@ -29,7 +31,8 @@ pub(super) async fn subscribers(client: &Client, incident: &Incident) -> Option<
     Some(subscribers.into_iter().map(pd_client::Typed::into_inner).collect())
 }
 
-/// An indented line about the pages to an incident's assignees; empty if there are none.
+/// Returns an indented line that says which of the incident's assignees are being paged, or an empty string if
+/// there is nothing to report.
 pub(super) async fn pages(session: &mut Session, client: &Client, incident: &Incident) -> String {
     if incident.hold.is_some() {
         return "  nobody is paged while the incident is held\n".to_owned();
@@ -47,15 +50,17 @@ pub(super) async fn pages(session: &mut Session, client: &Client, incident: &Inc
     format!("  paging {}\n", escape(&recipients.describe(NAMES_MAX)))
 }
 
-/// An indented line about the subscribers and channels that learn of a resolution; empty if there are none.
+/// Returns an indented line that lists the subscribers and channels notified of the resolution, or an empty string
+/// if there are none.
 pub(super) async fn resolution(session: &mut Session, client: &Client, incident: &Incident) -> String {
     let Some(IncidentSummary { mut audience, .. }) = summary(client, incident).await else {
         return String::new();
     };
     // Subscribers of a service or team are notified only if they got a status update.
     if incident.latest_status_update.is_none() && !audience.users.is_empty() {
-        let own = subscribers(client, incident).await.unwrap_or_default();
-        audience = audience.only(|id| own.iter().any(|subscriber| subscriber.subscriber_id == id));
+        let direct_subscribers = subscribers(client, incident).await.unwrap_or_default();
+        audience =
+            audience.only(|id| direct_subscribers.iter().any(|subscriber| subscriber.subscriber_id == id));
     }
     let resolver = incident.last_status_change_by.as_ref().map(|user| user.id.as_str());
     let audience = audience.only(|id| Some(id) != resolver);
@@ -68,7 +73,7 @@ pub(super) async fn resolution(session: &mut Session, client: &Client, incident:
     format!("  notifying {}\n", list(channels.chain(users)))
 }
 
-/// `ann, bob, and 3 more`, escaped.
+/// Formats names as an escaped, shortened list, such as `ann, bob, and 3 more`.
 pub(super) fn list(names: impl IntoIterator<Item = String>) -> String {
     escape(&shorten(names, NAMES_MAX, "more").join(", "))
 }

@@ -1,4 +1,4 @@
-//! `pd open`: opens the app, or the pages of incidents, in the browser.
+//! `pd open`: opens the web app or incident pages in a browser.
 
 use std::process::{Command, Stdio};
 
@@ -53,7 +53,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     for incident in &found {
         let url = page_url(incident)?;
         let in_app = match found.len() == 1 && !args.print && platform::browser_command().is_some() {
-            // PagerDuty, earlier releases and limited tokens have only the page.
+            // With PagerDuty, older releases and limited tokens, only the incident page is available.
             true => sign_in_link(&client, &format!("/app/incidents/{}", incident.incident_number)).await.ok(),
             false => None,
         };
@@ -69,17 +69,17 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-fn check_count(count: usize, prints: bool) -> Result<(), CliError> {
-    if count > PAGES_MAX && !prints {
+fn check_count(count: usize, print_only: bool) -> Result<(), CliError> {
+    if count > PAGES_MAX && !print_only {
         let message = format!("too many incidents to open in a browser ({count})");
         return Err(CliError::usage(message, "use --print to print their URLs instead"));
     }
     Ok(())
 }
 
-async fn open_app(session: &mut Session, prints: bool) -> anyhow::Result<Exit> {
+async fn open_app(session: &mut Session, print_only: bool) -> anyhow::Result<Exit> {
     let url = sign_in_link(&session.client().await?, "/app/").await?;
-    let opened = !prints && open_browser(&url);
+    let opened = !print_only && open_browser(&url);
     let text = if opened { "opened the web app in the browser".to_owned() } else { escape(&url) };
     session.out.object("app", &json!({"url": url, "opened": opened}), |_| text, session.now())?;
     if !opened && session.out.is_text() {
@@ -88,7 +88,7 @@ async fn open_app(session: &mut Session, prints: bool) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// A link that signs the client's user in without a tap, and leads to this page.
+/// Creates a link that signs in the client's user automatically and then redirects to `page`.
 pub async fn sign_in_link(client: &Client, page: &str) -> anyhow::Result<String> {
     let code = client
         .one(&endpoints::CREATE_SIGN_IN_CODE.call_at(&lookup::id(client, Kind::User, "me").await?))
@@ -101,7 +101,7 @@ pub async fn sign_in_link(client: &Client, page: &str) -> anyhow::Result<String>
     ))
 }
 
-/// The page's URL, which must be http or https to be given to a browser.
+/// Returns the incident's web URL. Only http and https URLs are safe to pass to a browser.
 fn page_url(incident: &Incident) -> anyhow::Result<&str> {
     let url = incident.head.html_url.as_deref().unwrap_or_default();
     if url.starts_with("http://") || url.starts_with("https://") {
@@ -111,10 +111,10 @@ fn page_url(incident: &Incident) -> anyhow::Result<&str> {
     Err(CliError::usage(message, "run `pd show` to view it in the terminal").into())
 }
 
-/// Opens the URL. `false`: there is no browser, or it failed.
+/// Opens the URL in a browser. Returns `false` if there is no browser or it fails.
 pub fn open_browser(url: &str) -> bool {
     let Some(program) = platform::browser_command() else { return false };
-    // Without a shell, which would interpret characters of the URL.
+    // Avoid a shell, which would interpret special characters in the URL.
     let mut parts = program.split_whitespace();
     let Some(program) = parts.next() else { return false };
     let opened = Command::new(program)

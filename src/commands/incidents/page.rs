@@ -94,8 +94,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let sent = client.submit(endpoints::SEND_PAGE.send(One(page))).await?;
     let mut incident: Typed<Incident> = Typed::read(serde_json::to_value(&sent.incident)?)?;
     let now = session.now();
-    let waits = args.wait || (!args.no_wait && session.out.time_format(now).relative);
-    if session.out.is_text() || !waits {
+    let should_wait = args.wait || (!args.no_wait && session.out.time_format(now).relative);
+    if session.out.is_text() || !should_wait {
         session.out.object("incident", &incident, |_| describe(&sent), now)?;
     }
     view::warn_unreachable(session, &sent.recipients);
@@ -106,7 +106,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             .out
             .warn(&format!("{} cannot be reached, so the page has escalated", escape(target.head.name())));
     }
-    if !waits {
+    if !should_wait {
         return Ok(Exit::Ok);
     }
     wait::follow(

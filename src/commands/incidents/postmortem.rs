@@ -31,7 +31,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let clock = args.clock.clock(now)?;
     let client = session.client().await?;
     let incident = find_incident(&client, args.incident).await?;
-    // The draft names its time zone, so UTC is a safe choice where the local one has no name.
+    // The draft states its time zone, so UTC is a safe fallback if the local zone has no name.
     let zone = clock.zone_name().unwrap_or("UTC");
     let draft = client
         .one(&endpoints::GET_POSTMORTEM.call_at(&incident.head.id).with(param::TIME_ZONE, zone))

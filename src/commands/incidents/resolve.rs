@@ -83,21 +83,21 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if args.event {
         let mut exit = Exit::Ok;
         let mut services = args.bulk.service;
-        // Only a list needs the server, which may be unreachable.
+        // Contact the server only to expand a comma-separated list, because it may be unreachable.
         if services.iter().any(|name| name.contains(','))
             && let Some(ids) = resolve_service_ids(&events, &services).await?
         {
             services = ids;
         }
-        // Without a service, the routing key decides.
+        // Without a service, the routing key determines the destination.
         let services: Vec<_> = if services.is_empty() {
             vec![None]
         } else {
             services.iter().map(|name| Some(name.as_str())).collect()
         };
         for service in services {
-            let came = send_events(session, &events, &names, service, &args.delivery).await?;
-            exit = if came == Exit::Ok { exit } else { came };
+            let outcome = send_events(session, &events, &names, service, &args.delivery).await?;
+            exit = if outcome == Exit::Ok { exit } else { outcome };
         }
         return Ok(exit);
     }
@@ -116,7 +116,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         let is_key = matches!(IncidentName::guess(&name), IncidentName::DedupKey(_));
         match lookup {
             Err(error) if error.is_unavailable() && is_key && can_send => unavailable_keys.push(name),
-            // The rest of an unquoted note would be taken for dedup keys.
+            // The remaining words of an unquoted note would be mistaken for dedup keys.
             Err(error @ pd_client::Error::NotFound { .. }) if is_key && args.message.is_some() => {
                 let hint =
                     "nothing was resolved; if that is part of the note, quote it: -m 'rolled back 2.4.1'";
@@ -134,17 +134,19 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if unavailable_keys.is_empty() {
         return Ok(result.exit(args.error_unchanged, false));
     }
-    // The lookup has already waited for the server.
-    let once = Timeouts { attempt: session.global.timeout, total: Duration::ZERO };
+    // Try only once, because the lookup has already waited for the server.
+    let single_attempt = Timeouts { attempt: session.global.timeout, total: Duration::ZERO };
     let exit =
-        send_events(session, &events.with_timeouts(once), &unavailable_keys, None, &args.delivery).await?;
+        send_events(session, &events.with_timeouts(single_attempt), &unavailable_keys, None, &args.delivery)
+            .await?;
     match result.exit(false, true) {
         Exit::Ok => Ok(exit),
         failed => Ok(failed),
     }
 }
 
-/// The IDs of the services. `None`: the server is unavailable, so the events are spooled with the names as typed.
+/// Resolves service names to IDs. Returns `None` if the server is unavailable, in which case the events are spooled
+/// with the names as given.
 async fn resolve_service_ids(client: &Client, names: &[String]) -> anyhow::Result<Option<Vec<String>>> {
     match lookup::ids(client, Kind::Service, names).await {
         Err(error) if error.downcast_ref().is_some_and(pd_client::Error::is_unavailable) => Ok(None),
@@ -168,21 +170,21 @@ async fn send_events(
         };
         let mut event: Value = serde_json::to_value(&event)?;
         trigger::set_destination(&mut event, service, delivery, client)?;
-        let (came, response) = trigger::send_or_spool(session, client, event, delivery).await?;
+        let (outcome, response) = trigger::send_or_spool(session, client, event, delivery).await?;
         if session.out.is_quiet() {
             session.out.text(&crate::output::escape(key))?;
         } else if session.out.is_text() {
-            let what = if came == Exit::Ok { "resolve accepted" } else { "resolve spooled" };
-            session.out.text(&format!("{what}: {}", crate::output::escape(key)))?;
+            let label = if outcome == Exit::Ok { "resolve accepted" } else { "resolve spooled" };
+            session.out.text(&format!("{label}: {}", crate::output::escape(key)))?;
         } else if session.out.is_unchanged() && session.out.format() == Format::Json {
-            // One line each, as there may be several.
+            // Print one line per event, because there may be several.
             session.out.text(&trigger::json_line(&response))?;
         } else {
             let now = session.now();
             session.out.object("event", &response, |_| String::new(), now)?;
         }
-        if came != Exit::Ok {
-            exit = came;
+        if outcome != Exit::Ok {
+            exit = outcome;
         }
     }
     Ok(exit)

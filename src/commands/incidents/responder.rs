@@ -1,4 +1,4 @@
-//! `pd responder`: requests responders for an incident, and answers such requests.
+//! `pd responder`: requests responders for an incident, and replies to those requests.
 
 use pd_base::kind::Kind;
 use pd_client::Client;
@@ -106,7 +106,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         )
     };
     let mut requested = Vec::new();
-    let (call, what) = match &args.what {
+    let (call, action) = match &args.what {
         Command::Add { users, user, policy, message, .. } => {
             requested = lookup::references(&client, Kind::User, &[users.as_slice(), user].concat()).await?;
             let policies = lookup::references(&client, Kind::Policy, policy).await?;
@@ -117,8 +117,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
                 message: Some(message.clone()),
                 responder_request_targets,
             };
-            let what = format!("ask {} to help with", notified::names(requested.iter().chain(&policies)));
-            (Request::from(&endpoints::REQUEST_RESPONDERS.send_to(&incident.head.id, body)), what)
+            let action = format!("ask {} to help with", notified::names(requested.iter().chain(&policies)));
+            (Request::from(&endpoints::REQUEST_RESPONDERS.send_to(&incident.head.id, body)), action)
         }
         Command::Join(_) => reply("joined", "accept"),
         Command::Decline(_) => reply("declined", "decline"),
@@ -127,21 +127,21 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             let body = RequestCancel {
                 responder_request_targets: targets(Kind::User, &users).map(CancelTarget::Nested).collect(),
             };
-            let what = match users.as_slice() {
+            let action = match users.as_slice() {
                 [] => "cancel all pending responder requests for".to_owned(),
                 users => format!("cancel the responder requests to {} for", notified::names(users)),
             };
-            (Request::from(&endpoints::CANCEL_RESPONDER_REQUEST.send_to(&incident.head.id, body)), what)
+            (Request::from(&endpoints::CANCEL_RESPONDER_REQUEST.send_to(&incident.head.id, body)), action)
         }
     };
-    let what = format!("{what} {}", view::headline(&incident));
-    if let Some(exit) = dry.report(session, "responder_request", &call.body, &what)? {
+    let action = format!("{action} {}", view::headline(&incident));
+    if let Some(exit) = dry.report(session, "responder_request", &call.body, &action)? {
         return Ok(exit);
     }
     let request =
         client.one_at::<ResponderRequest>(&call.with_key(client.fresh_key()), "responder_request").await?;
 
-    // The response is the incident's latest request, which is not this one if the server had nothing to do.
+    // The response is the incident's latest request, which is an earlier one if this call changed nothing.
     let mut text = describe_request(&incident, &request);
     if session.out.is_prose()
         && !client.target().is_pagerduty()
@@ -158,7 +158,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// The responders who are new, or whose state has changed.
+/// Returns the responders who are new or whose state has changed.
 pub(super) fn changed<'a>(before: &Incident, after: &'a Incident) -> Vec<&'a Responder> {
     let is_known = |responder: &Responder| {
         let mut known = before.incidents_responders.iter();
@@ -181,23 +181,23 @@ async fn describe_added(
     requested: &[Reference],
 ) -> String {
     let headline = view::headline(after);
-    let asked = changed(before, after);
-    let is_asked = |id: &str| asked.iter().any(|responder| responder.user.id == id);
+    let added = changed(before, after);
+    let was_added = |id: &str| added.iter().any(|responder| responder.user.id == id);
     let mut lines = Vec::new();
-    if asked.is_empty() {
+    if added.is_empty() {
         lines.push(format!("{headline}: everyone was already asked; nothing changed"));
     } else {
-        let names = notified::names(asked.iter().map(|responder| &responder.user));
+        let names = notified::names(added.iter().map(|responder| &responder.user));
         lines.push(format!("asked {names} to help with {headline}"));
         let summary = notified::summary(client, after).await.unwrap_or_default();
-        let recipients = summary.page_recipients.only(is_asked);
+        let recipients = summary.page_recipients.only(was_added);
         view::warn_unreachable(session, &recipients);
         if !recipients.is_empty() {
             lines.push(format!("  paging {}", escape(&recipients.describe(notified::NAMES_MAX))));
         }
     }
     for responder in &after.incidents_responders {
-        if requested.iter().any(|user| user.id == responder.user.id) && !is_asked(&responder.user.id) {
+        if requested.iter().any(|user| user.id == responder.user.id) && !was_added(&responder.user.id) {
             let reason =
                 if responder.state == "joined" { "already joined" } else { "already asked, no reply yet" };
             lines.push(format!("  skipped {}: {reason}", escape(responder.user.name())));

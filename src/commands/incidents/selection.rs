@@ -9,16 +9,18 @@ use pd_wire::rest::incident::{Incident, IncidentStatus};
 use super::change_status::find_all;
 use crate::session::Session;
 
-/// Maximum number of incidents in one argument: as many as one request changes.
+/// Maximum number of incidents that one argument can expand to. This matches the number that one request can
+/// change.
 const RANGE_MAX: u64 = 250;
 
 /// A name, and the result of looking it up.
 pub(super) type Lookup = (String, Result<Typed<Incident>, Error>);
 
-/// Looks up each name. A dedup key wins over a range that is written the same way.
+/// Looks up each name. If a name is both an existing dedup key and a valid range, the dedup key wins.
 ///
 /// # Errors
-/// A name is ambiguous. That is a usage error, so the command must not act on the other names either.
+/// Returns an error if a name is ambiguous. That is a usage error, so the command must not act on the other names
+/// either.
 pub(super) async fn find(
     session: &mut Session,
     client: &Client,
@@ -41,7 +43,7 @@ pub(super) async fn find(
     Ok(lookups)
 }
 
-/// As [`find`], for a command that needs every incident. Each is returned once.
+/// Like [`find`], but fails unless every incident is found. Duplicates are removed.
 pub(super) async fn find_every(
     session: &mut Session,
     client: &Client,
@@ -87,10 +89,10 @@ async fn expand(
 
     let mut lookups = Vec::new();
     for ((number, name), result) in numbers.into_iter().zip(names).zip(found) {
-        let was_typed = ranges.iter().any(|range| number == *range.start() || number == *range.end());
+        let is_endpoint = ranges.iter().any(|range| number == *range.start() || number == *range.end());
         match result {
-            // Then the argument is more likely a typo, or a dedup key that has no incident.
-            Err(Error::NotFound { .. }) if was_typed => {
+            // A missing endpoint suggests a typo, or a dedup key with no incident, rather than a range.
+            Err(Error::NotFound { .. }) if is_endpoint => {
                 return Err(not_found(format!("there is no incident {name}")));
             }
             Err(Error::NotFound { .. }) => {}
@@ -111,7 +113,7 @@ async fn expand(
     Ok(lookups)
 }
 
-/// `None` for anything but a range, or a list of numbers and ranges.
+/// Parses a range, or a list of numbers and ranges. Returns `None` for anything else.
 fn parse_ranges(name: &str) -> Option<Vec<RangeInclusive<u64>>> {
     if !name.contains(['-', ',']) {
         return None;
@@ -123,7 +125,8 @@ fn parse_ranges(name: &str) -> Option<Vec<RangeInclusive<u64>>> {
     name.split(',').map(range).collect()
 }
 
-/// A leading zero suggests a date or another key, such as `2027-01`.
+/// Parses an incident number. A leading zero is rejected because it suggests a date or some other key, such as
+/// `2027-01`.
 fn parse_number(text: &str) -> Option<u64> {
     let digits = text.strip_prefix('#').unwrap_or(text);
     if digits.starts_with(['0', '+']) {

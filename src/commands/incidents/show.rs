@@ -24,12 +24,13 @@ Examples:
   $ pd show 12 --all
   $ pd show disk-db-1 -o json";
 
-/// Maximum number of log entries, and of alerts; `pd log` shows more.
+/// Maximum number of log entries, and of alerts, to fetch without `--all`. `pd log` shows more.
 const PARTS_MAX: usize = 200;
-/// An incident has no more alerts or log entries than this.
+/// The limit with `--all`. No incident has more alerts or log entries than this.
 const ALL_PARTS_MAX: usize = 1_000;
-/// Without `--all`, more alerts than this are grouped, and a longer timeline is condensed.
+/// Without `--all`, alerts are grouped if there are more than this many.
 const UNGROUPED_MAX: u64 = 3;
+/// Without `--all`, the timeline is condensed if it has more than this many entries.
 const ENTRIES_MAX: usize = 20;
 
 /// Show an incident with its alerts and timeline
@@ -44,13 +45,13 @@ pub struct Args {
     all: bool,
 }
 
-/// An incident with its parts.
+/// An incident with its alerts, log entries and events.
 #[derive(Serialize)]
 struct IncidentDetails {
     #[serde(flatten)]
     incident: Typed<Incident>,
     alerts: Vec<Typed<Alert>>,
-    /// The newest first.
+    /// Sorted newest first.
     log_entries: Vec<Typed<LogEntry>>,
     events: Vec<Typed<StoredEvent>>,
 }
@@ -69,14 +70,19 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         fetch_events(&client, id),
         fetch_summary(&client, id)
     )?;
-    let whole = IncidentDetails { incident, alerts: alerts.items, log_entries: log.items, events };
+    let details = IncidentDetails { incident, alerts: alerts.items, log_entries: log.items, events };
     let now = session.now();
     session.out.allow_pager();
-    session.out.object("incident", &whole, |moment| describe(&whole, &summary, args.all, moment), now)?;
+    session.out.object(
+        "incident",
+        &details,
+        |time_format| describe(&details, &summary, args.all, time_format),
+        now,
+    )?;
     Ok(Exit::Ok)
 }
 
-/// Empty for PagerDuty and older servers.
+/// Fetches the incident's summary, which is empty for PagerDuty and older servers.
 async fn fetch_summary(client: &Client, incident: &str) -> Result<IncidentSummary, pd_client::Error> {
     match client.one(&endpoints::GET_INCIDENT_SUMMARY.call_at(incident)).await {
         Err(pd_client::Error::NotFound { .. } | pd_client::Error::PdOnly { .. }) => {
@@ -86,7 +92,7 @@ async fn fetch_summary(client: &Client, incident: &str) -> Result<IncidentSummar
     }
 }
 
-/// The first and the latest raw event of each alert. Only `pd` has them; for PagerDuty the list is empty.
+/// Fetches the first and latest raw event of each alert. Only `pd` stores them, so the list is empty for PagerDuty.
 async fn fetch_events(client: &Client, incident: &str) -> Result<Vec<Typed<StoredEvent>>, pd_client::Error> {
     match client.page(&endpoints::LIST_INCIDENT_EVENTS.call_at(incident)).await {
         Err(pd_client::Error::NotFound { .. } | pd_client::Error::PdOnly { .. }) => Ok(Vec::new()),
@@ -95,39 +101,39 @@ async fn fetch_events(client: &Client, incident: &str) -> Result<Vec<Typed<Store
 }
 
 fn describe(
-    whole: &IncidentDetails,
+    details: &IncidentDetails,
     summary: &IncidentSummary,
-    shows_all: bool,
-    moment: &TimeFormat,
+    show_all: bool,
+    time_format: &TimeFormat,
 ) -> String {
     let bold = anstyle::Style::new().bold();
-    let incident = &whole.incident;
+    let incident = &details.incident;
     let mut text = format!("{bold}{}{bold:#}\n", view::headline(incident));
-    for line in summary::lines(incident, summary, moment) {
+    for line in summary::lines(incident, summary, time_format) {
         text += &format!("{line}\n");
     }
-    text += &summary::context(summary, moment);
+    text += &summary::context(summary, time_format);
 
     let is_grouped =
-        !shows_all && incident.alert_counts.all > UNGROUPED_MAX && !summary.alert_groups.is_empty();
+        !show_all && incident.alert_counts.all > UNGROUPED_MAX && !summary.alert_groups.is_empty();
     if is_grouped {
         text += &summary::alert_groups(incident, summary);
-    } else if !whole.alerts.is_empty() {
+    } else if !details.alerts.is_empty() {
         text += &view::section(
             "Alerts",
-            &Vec::from_iter(whole.alerts.iter().map(|alert| alert_line(alert, moment))),
+            &Vec::from_iter(details.alerts.iter().map(|alert| alert_line(alert, time_format))),
         );
     }
-    // Of many alerts, the first is the most likely cause.
-    let first_alert = whole.events.first().map(|event| &event.alert.id);
+    // When alerts are grouped, show events only for the first one, which is the most likely cause.
+    let first_alert = details.events.first().map(|event| &event.alert.id);
     text += &events(
-        events_to_show(&whole.events).filter(|event| !is_grouped || Some(&event.alert.id) == first_alert),
-        moment,
+        events_to_show(&details.events).filter(|event| !is_grouped || Some(&event.alert.id) == first_alert),
+        time_format,
     );
-    text + &view::section("Timeline", &timeline(whole, shows_all, moment))
+    text + &view::section("Timeline", &timeline(details, show_all, time_format))
 }
 
-fn events<'a>(events: impl Iterator<Item = &'a Typed<StoredEvent>>, moment: &TimeFormat) -> String {
+fn events<'a>(events: impl Iterator<Item = &'a Typed<StoredEvent>>, time_format: &TimeFormat) -> String {
     let mut text = String::new();
     let mut previous = None;
     for event in events {
@@ -135,7 +141,7 @@ fn events<'a>(events: impl Iterator<Item = &'a Typed<StoredEvent>>, moment: &Tim
         let heading = format!(
             "{which} event for {}, accepted {}",
             escape(event.alert.name()),
-            moment.phrase(&event.accepted_at)
+            time_format.phrase(&event.accepted_at)
         );
         let content = event.event.as_ref().map(|body| (&event.alert.id, event_lines(body)));
         let lines = match &content {
@@ -149,9 +155,9 @@ fn events<'a>(events: impl Iterator<Item = &'a Typed<StoredEvent>>, moment: &Tim
     text
 }
 
-fn timeline(whole: &IncidentDetails, shows_all: bool, moment: &TimeFormat) -> Vec<String> {
-    let mut shown: Vec<&Typed<LogEntry>> = whole.log_entries.iter().collect();
-    if !shows_all && shown.len() > ENTRIES_MAX {
+fn timeline(details: &IncidentDetails, show_all: bool, time_format: &TimeFormat) -> Vec<String> {
+    let mut shown: Vec<&Typed<LogEntry>> = details.log_entries.iter().collect();
+    if !show_all && shown.len() > ENTRIES_MAX {
         const ROUTINE: [&str; 4] = [
             "trigger_log_entry",
             "alert_resolve_log_entry",
@@ -166,40 +172,41 @@ fn timeline(whole: &IncidentDetails, shows_all: bool, moment: &TimeFormat) -> Ve
     }
     let entries = shown.iter().rev().map(|entry| {
         let is_canceled = entry.channel.notification.as_ref().is_some_and(|sent| sent.status == "cancelled");
-        (moment.clock(&entry.created_at), view::entry_text(entry, moment), is_canceled)
+        (time_format.clock(&entry.created_at), view::entry_text(entry, time_format), is_canceled)
     });
     let entries: Vec<_> = entries.collect();
     let width = entries.iter().map(|(when, ..)| when.chars().count()).max().unwrap_or(0);
     let mut lines = Vec::new();
-    // Each page's canceled notifications have their own entry, and those often read the same.
-    for same in entries.chunk_by(|first, second| first == second && first.2) {
-        let (mut when, mut what, _) = same[0].clone();
-        if same.len() > 1 {
-            what += &format!(" ({} times)", same.len());
+    // Collapse repeats, because each page logs its canceled notifications separately and the entries are often
+    // identical.
+    for run in entries.chunk_by(|first, second| first == second && first.2) {
+        let (mut when, mut text, _) = run[0].clone();
+        if run.len() > 1 {
+            text += &format!(" ({} times)", run.len());
         }
         // Notes and status updates may have several lines.
-        for line in what.lines() {
+        for line in text.lines() {
             lines.push(format!("{:<width$}  {}", std::mem::take(&mut when), escape(line)));
         }
     }
-    if shown.len() < whole.log_entries.len() {
+    if shown.len() < details.log_entries.len() {
         lines.push(
             Tone::Faint.paint(&format!(
                 "condensed; run `pd log {}` for every entry",
-                whole.incident.incident_number
+                details.incident.incident_number
             )),
         );
     }
     lines
 }
 
-/// An event's content as lines: the standard fields, then the details.
+/// Renders an event as lines: the standard fields, then the details.
 fn event_lines(event: &Value) -> Vec<String> {
     let field = |name: &&str| Some(format!("{name}: {}", event["payload"][*name].as_str()?.trim()));
-    let place = ["summary", "severity", "source", "component", "group", "class", "timestamp"]
+    let fields = ["summary", "severity", "source", "component", "group", "class", "timestamp"]
         .iter()
         .filter_map(field);
-    let mut lines: Vec<_> = place.filter(|line| !line.ends_with(": ")).collect();
+    let mut lines: Vec<_> = fields.filter(|line| !line.ends_with(": ")).collect();
     let details = Details::from_event(event).lines;
     if !details.is_empty() && !lines.is_empty() {
         lines.push(String::new());
@@ -208,12 +215,12 @@ fn event_lines(event: &Value) -> Vec<String> {
     lines
 }
 
-fn alert_line(alert: &Alert, moment: &TimeFormat) -> String {
+fn alert_line(alert: &Alert, time_format: &TimeFormat) -> String {
     let status = alert.status.as_str();
     let events = match alert.events {
         events @ 2.. => {
             let last =
-                alert.last_event_at.as_ref().map(|at| format!(", most recently {}", moment.phrase(at)));
+                alert.last_event_at.as_ref().map(|at| format!(", most recently {}", time_format.phrase(at)));
             format!(", {events} events{}", last.unwrap_or_default())
         }
         _ => String::new(),

@@ -57,7 +57,7 @@ pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> 
     let now = session.now();
     let clock = args.clock.clock(now)?;
     let by_option = match &args.until {
-        Some(typed) => Some(End::At(clock.parse_start(typed)?)),
+        Some(input) => Some(End::At(clock.parse_start(input)?)),
         None => args.duration.map(End::After),
     };
     let by_argument = take_end(session, &clock, &mut args.bulk.incidents, by_option.is_some()).await?;
@@ -71,15 +71,16 @@ pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> 
     };
     // Round up, as the server counts whole seconds.
     let seconds = duration.as_millis().div_ceil(1000);
-    let goal = TargetStatus::Snoozed(u64::try_from(seconds).unwrap_or(u64::MAX), until);
+    let target = TargetStatus::Snoozed(u64::try_from(seconds).unwrap_or(u64::MAX), until);
     if args.bulk.all {
-        return bulk::run(session, goal, args.bulk, BulkResult::new(args.dry.is_set())).await;
+        return bulk::run(session, target, args.bulk, BulkResult::new(args.dry.is_set())).await;
     }
     let names = incident_names(args.bulk.incidents)?;
-    change_status::change_by_name(session, names, goal, args.dry.is_set(), false).await
+    change_status::change_by_name(session, names, target, args.dry.is_set(), false).await
 }
 
-/// Removes a duration or time from the arguments, as in `pd snooze 12 8h`. An incident with that dedup key wins.
+/// Extracts a duration or time from the arguments, as in `pd snooze 12 8h`. A word that is an existing incident's
+/// dedup key is left alone.
 async fn take_end(
     session: &mut Session,
     clock: &WallClock,
@@ -87,7 +88,8 @@ async fn take_end(
     has_option: bool,
 ) -> anyhow::Result<Option<End>> {
     let [first, .., last] = words.as_slice() else { return Ok(None) };
-    let (first, last) = (first.clone(), last.clone());
+    let first = first.clone();
+    let last = last.clone();
     let taken = if let Ok(duration) = length(&first)
         && is_unknown(session, &first).await?
     {
@@ -99,7 +101,7 @@ async fn take_end(
         words.truncate(start);
         end
     } else if !has_option && is_unknown(session, &last).await? {
-        // Probably a mistyped duration, so the default would be wrong for the other incidents.
+        // The word is probably a mistyped duration, so do not snooze the other incidents for the default time.
         let message =
             format!("`{}` is neither an incident nor a duration; nothing was snoozed", escape(&last));
         return Err(
@@ -115,7 +117,8 @@ async fn take_end(
     Ok(Some(taken))
 }
 
-/// The longest duration or time at the end of the words, and the index of its first word.
+/// Finds the longest run of trailing words that forms a duration or time. Returns the index of its first word and
+/// the parsed value.
 fn trailing_end(clock: &WallClock, words: &[String]) -> Option<(usize, End)> {
     (1..words.len()).find_map(|start| {
         let rest = &words[start..];

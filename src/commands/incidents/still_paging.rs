@@ -1,4 +1,5 @@
-//! Says what can still page after a command that silences something. These are hints, so a failed lookup prints nothing.
+//! Warns about incidents that can still page after a command that silences something. The warnings are only hints,
+//! so a failed lookup prints nothing.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +19,7 @@ use crate::services::condition;
 use crate::session::Session;
 use crate::{lookup, time_args};
 
-/// As many as one range on a command line may cover.
+/// Maximum number of incidents to fetch. Matches the largest range allowed on the command line.
 const INCIDENTS_READ: usize = 250;
 const INCIDENTS_NAMED: usize = 10;
 const SERVICES_CHECKED: usize = 3;
@@ -26,7 +27,7 @@ const SERVICES_PER_REQUEST: usize = 50;
 const WINDOWS_READ: usize = 1000;
 const WINDOWS_CHECKED: usize = 10;
 
-/// A snooze ends with its incident, unless the service reopens incidents.
+/// Points out that a snooze ends when its incident resolves, unless the service reopens incidents.
 pub(super) async fn after_snooze(session: &mut Session, client: &Client, snoozed: &[Typed<Incident>]) {
     if !session.out.is_prose() || client.target().is_pagerduty() {
         return;
@@ -46,7 +47,8 @@ pub(super) async fn after_snooze(session: &mut Session, client: &Client, snoozed
     }
 }
 
-/// `pd snooze --all` selects only unacknowledged incidents. `acknowledged` lists the others.
+/// Warns about acknowledged incidents that can page sooner because `pd snooze --all` skips them. `acknowledged` is
+/// the request that lists them.
 pub(super) async fn after_snoozing_all(
     session: &mut Session,
     client: &Client,
@@ -67,7 +69,8 @@ pub(super) async fn after_snoozing_all(
     ));
 }
 
-/// An acknowledgment or snooze ends a hold, and may itself end sooner.
+/// Warns if an incident will page sooner than it would have, because an acknowledgment or snooze replaced a longer
+/// hold.
 pub(super) fn after_ending_holds(
     session: &mut Session,
     before: &[Typed<Incident>],
@@ -87,13 +90,13 @@ pub(super) fn after_ending_holds(
     }
 }
 
-/// When its acknowledgment or snooze ends.
+/// Returns when the incident's acknowledgment or snooze expires.
 fn pages_again_at(incident: &Incident) -> Option<Timestamp> {
     let action = incident.pending_actions.iter().find(|action| action.kind == "unacknowledge")?;
     Timestamp::parse(&action.at)
 }
 
-/// A window holds only the incidents that open during it.
+/// Warns about open incidents, because a maintenance window holds only incidents that open while it is active.
 pub(crate) async fn after_window(session: &mut Session, client: &Client, window: &MaintenanceWindow) {
     let name = if window.description.is_empty() { &window.head.id } else { &window.description };
     let name = format!("the window \"{name}\"");
@@ -109,7 +112,8 @@ pub(crate) async fn after_window(session: &mut Session, client: &Client, window:
     };
     let is_unacknowledged = |incident: &Typed<Incident>| incident.status == IncidentStatus::Triggered;
     let (which, arguments) = if window.condition.is_some() {
-        // Some may have nothing to do with the maintenance, so a command for all of them could silence a real outage.
+        // Some incidents may be unrelated to the maintenance, so suggesting a command for all of them could silence
+        // a real outage.
         ("one that belongs to the maintenance", "INCIDENT".to_owned())
     } else if open.more || (open.are_many() && open.incidents.iter().all(is_unacknowledged)) {
         (open.pronoun(), select_all(&services))
@@ -124,7 +128,7 @@ pub(crate) async fn after_window(session: &mut Session, client: &Client, window:
     ));
 }
 
-/// The current and future windows.
+/// Fetches the current and future maintenance windows.
 pub(crate) async fn open_windows(client: &Client) -> Option<Vec<MaintenanceWindow>> {
     let request = endpoints::LIST_WINDOWS.call().with(param::WINDOW_STATE, "open");
     let found = client.list::<MaintenanceWindow>(&request, WINDOWS_READ).await.ok()?;
@@ -140,10 +144,10 @@ pub(crate) async fn after_windows(session: &mut Session, client: &Client, before
     }
 }
 
-/// A disabled service opens no incidents, but its open ones keep escalating.
+/// Warns that a disabled service's open incidents keep escalating, even though it opens no new ones.
 pub(crate) async fn after_disabling(session: &mut Session, client: &Client, services: &[&str]) {
     let request = open_incidents_request(services).with(param::HELD, "all");
-    // A hold without an end waits for an event, and a disabled service gets none.
+    // A hold with no end time waits for an event, which a disabled service never receives.
     let can_page = |incident: &Incident| incident.hold.as_ref().is_none_or(|hold| hold.until.is_some());
     let Some(open) = OpenIncidents::find(client, &request, can_page).await else { return };
     let has_held = open.incidents.iter().any(|incident| incident.hold.is_some());
@@ -158,7 +162,7 @@ pub(crate) async fn after_disabling(session: &mut Session, client: &Client, serv
     ));
 }
 
-/// Like [`after_disabling`], for a plan, which has only the names of the services.
+/// Like [`after_disabling`], but takes service names, which are all that a plan provides.
 pub(crate) async fn after_disabling_by_name(session: &mut Session, client: &Client, names: &[String]) {
     for names in names.chunks(SERVICES_PER_REQUEST) {
         let Ok(ids) = lookup::ids(client, Kind::Service, names).await else { return };
@@ -167,7 +171,7 @@ pub(crate) async fn after_disabling_by_name(session: &mut Session, client: &Clie
     }
 }
 
-/// Lists the open incidents of these services. No services means all of them.
+/// Builds a request for the open incidents of these services, or of all services if the list is empty.
 fn open_incidents_request(services: &[&str]) -> Call<Paged<Incident>> {
     let mut request = endpoints::LIST_INCIDENTS
         .call()
@@ -186,10 +190,10 @@ fn select_all(services: &[&str]) -> String {
     format!("--all{}", filters.concat())
 }
 
-/// The incidents that a hint is about, by ascending number.
+/// The incidents that a hint refers to, in ascending order of number.
 struct OpenIncidents {
     incidents: Vec<Typed<Incident>>,
-    /// Not all were read.
+    /// Whether there are more incidents than were fetched.
     more: bool,
 }
 
@@ -223,7 +227,7 @@ impl OpenIncidents {
         if self.incidents.len() == 1 { "it" } else { "them" }
     }
 
-    /// Selects them on a command line: `1 2 5-9`.
+    /// Formats the incidents as command-line arguments, such as `1 2 5-9`.
     fn ranges(&self) -> String {
         let numbers: Vec<_> = self.incidents.iter().map(|incident| incident.incident_number).collect();
         let mut words = Vec::new();

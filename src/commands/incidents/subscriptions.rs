@@ -1,4 +1,4 @@
-//! `pd subscribe` without an incident: standing subscriptions.
+//! `pd subscribe` without an incident: manages ongoing subscriptions to services, teams and reports.
 
 use pd_base::kind::Kind;
 use pd_client::Client;
@@ -13,6 +13,7 @@ use crate::lookup;
 use crate::output::escape;
 use crate::session::Session;
 
+// clap uses this type's name as a group ID, which `update::Subscribe` refers to as a string.
 #[derive(Debug, clap::Args)]
 pub(super) struct Standing {
     /// Subscribe to all of this service's incidents
@@ -42,28 +43,31 @@ impl Standing {
         dry: DryRun,
     ) -> anyhow::Result<Exit> {
         let find = async |kind, name: &Option<String>| match name {
-            Some(name) => lookup::find(client, kind, name).await.map(|it| Some(it.into_inner().head)),
+            Some(name) => lookup::find(client, kind, name).await.map(|object| Some(object.into_inner().head)),
             None => Ok(None),
         };
-        let to = if self.report { Topic::WeeklyReport } else { Topic::StatusUpdates };
+        let topic = if self.report { Topic::WeeklyReport } else { Topic::StatusUpdates };
         let requested = Subscription {
-            to,
+            to: topic,
             service: find(Kind::Service, &self.service).await?,
             team: find(Kind::Team, &self.team).await?,
         };
-        // Without a service or team, all subscriptions to it end.
-        let is_meant = |it: &Subscription| {
-            it.to == to
+        // Removing without a service or team matches every subscription to the topic.
+        let is_match = |subscription: &Subscription| {
+            subscription.to == topic
                 && ((remove && scope(&requested).is_none())
-                    || scope(it).map(|it| &it.id) == scope(&requested).map(|it| &it.id))
+                    || scope(subscription).map(|reference| &reference.id)
+                        == scope(&requested).map(|reference| &reference.id))
         };
         for user in users {
             let name = lookup::find(client, Kind::User, user).await?;
             let mut preferences = client.one(&endpoints::GET_PREFERENCES.call_at(user)).await?.into_inner();
             let before = preferences.subscriptions.clone();
             if !self.list {
-                preferences.subscriptions.retain(|it| !is_meant(it));
-                preferences.subscriptions.extend((!remove).then(|| requested.clone()));
+                preferences.subscriptions.retain(|subscription| !is_match(subscription));
+                if !remove {
+                    preferences.subscriptions.push(requested.clone());
+                }
             }
             if !self.list && !dry.is_set() {
                 preferences = client
@@ -92,9 +96,9 @@ fn scope(subscription: &Subscription) -> Option<&Reference> {
 }
 
 fn describe(subscription: &Subscription) -> String {
-    let what = match subscription.to {
+    let topic = match subscription.to {
         Topic::StatusUpdates => "status updates",
         Topic::WeeklyReport => "the weekly report",
     };
-    format!("{what} for {}", scope(subscription).map_or("all services", Reference::name))
+    format!("{topic} for {}", scope(subscription).map_or("all services", Reference::name))
 }

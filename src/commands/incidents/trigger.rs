@@ -30,7 +30,7 @@ Examples:
   With a runbook link and JSON details:
   $ pd trigger 'queue too long' -d '{\"length\":1200}' --link 'https://wiki.example.com/q Runbook'";
 
-/// Maximum length of a summary from standard input, in characters: PagerDuty's limit.
+/// Maximum number of characters in a summary read from standard input. This is PagerDuty's limit.
 const SUMMARY_CHARS_MAX: usize = 1024;
 
 /// Trigger an incident by sending an event
@@ -80,10 +80,10 @@ pub(crate) struct DeliveryArgs {
 }
 
 impl DeliveryArgs {
-    /// `--routing-key`, or else that of the environment or the context.
+    /// Returns the key from `--routing-key`, falling back to the environment or the context.
     pub(crate) fn routing_key<'a>(&'a self, client: &'a Client) -> Option<&'a str> {
-        let of_target = || client.target().routing_key.as_ref().map(|key| key.reveal());
-        self.routing_key.as_deref().or_else(of_target)
+        let default_key = || client.target().routing_key.as_ref().map(|key| key.reveal());
+        self.routing_key.as_deref().or_else(default_key)
     }
 
     pub(crate) fn require_routing_key<'a>(&'a self, client: &'a Client) -> anyhow::Result<&'a str> {
@@ -100,7 +100,8 @@ impl DeliveryArgs {
 
 /// Sets the event's destination: the named service, or else the routing key.
 ///
-/// A service is looked up only when the event is sent, so that an unreachable server does not stop an alarm.
+/// The service is not looked up until the event is sent, so that an unreachable server does not prevent the alert
+/// from being spooled.
 pub(crate) fn set_destination(
     event: &mut Value,
     service: Option<&str>,
@@ -116,7 +117,7 @@ pub(crate) fn set_destination(
     Ok(())
 }
 
-/// Finding a service by name needs a token.
+/// Fails if there is no API token, which is needed to look up a service by name.
 pub(crate) fn require_token(client: &Client) -> Result<(), CliError> {
     let hint = "pass the service's routing key with --routing-key, or set PD_TOKEN";
     if client.target().token.is_some() { Ok(()) } else { Err(CliError::usage(SERVICE_NEEDS_TOKEN, hint)) }
@@ -129,8 +130,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if let Some(service) = args.service.as_deref().filter(|_| args.dry.is_set()) {
         events::routing_key(&client, service).await?;
     }
-    let what = format!("trigger {}", escape(&EventHead::from_event(&event).payload.summary));
-    if let Some(exit) = args.dry.report(session, "event", &event, &what)? {
+    let action = format!("trigger {}", escape(&EventHead::from_event(&event).payload.summary));
+    if let Some(exit) = args.dry.report(session, "event", &event, &action)? {
         return Ok(exit);
     }
     let (exit, response) = send_or_spool(session, &client, event, &args.delivery).await?;
@@ -144,7 +145,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if exit == Exit::Ok && session.out.is_text() {
         let hint = match &args.service {
             _ if session.saw_buffered() => "",
-            // The event is stored, so a failed lookup is no reason to fail the command.
+            // The event has been accepted, so a failed lookup must not fail the command.
             Some(service) if events::is_disabled(&client, service).await.unwrap_or(false) => {
                 ", but the service is disabled, so no incident opens; see `pd service enable`"
             }
@@ -155,16 +156,17 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     Ok(exit)
 }
 
-/// Sends an event after those spooled for the same server, or spools it behind them.
+/// Sends an event after any that are already spooled for the same server. If it cannot be sent, it is spooled
+/// behind them.
 pub(crate) async fn send_or_spool(
     session: &mut Session,
     client: &Client,
     event: Value,
     delivery: &DeliveryArgs,
 ) -> anyhow::Result<(Exit, Value)> {
-    let clear = session.flush(client).await;
+    let can_send = session.flush(client).await;
     let id = session.fresh_key();
-    let reason = if clear {
+    let reason = if can_send {
         match events::enqueue(client, &id, &event).await {
             Ok(response) => return Ok((Exit::Ok, response)),
             Err(error) if error.is_unavailable() && !delivery.no_spool => escape(&error.to_string()),
@@ -207,7 +209,7 @@ fn build_event(session: &mut Session, args: &Args) -> anyhow::Result<Value> {
             details.entry("text").or_insert_with(|| text.trim_end().into());
         }
         if summary.is_empty() {
-            // A command without output is still a reason for the alarm.
+            // Still send the alert if the command produced no output.
             summary = format!("Alert from {} (no output)", args.problem.source());
             session.out.warn("standard input is empty; sending the alert anyway");
         }
@@ -248,7 +250,7 @@ fn url_and_text(text: &str) -> (&str, Option<&str>) {
     }
 }
 
-/// The Events API allows at most 255 characters.
+/// Validates a dedup key. The Events API allows at most 255 characters.
 pub(crate) fn dedup_key(text: &str) -> Result<String, String> {
     match text.chars().count() {
         1..=255 => Ok(text.to_owned()),
@@ -266,7 +268,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn links_have_a_text_or_none() {
+    fn link_text_is_optional() {
         assert_eq!(url_and_text("https://x Run  book "), ("https://x", Some("Run  book")));
         assert_eq!(url_and_text("https://x"), ("https://x", None));
     }

@@ -15,7 +15,7 @@ use crate::error::{CliError, Exit};
 use crate::output::ColorMode;
 use crate::session::{Session, env};
 
-/// Timeout of the response to the stream's first request.
+/// How long to wait for the response to the stream's first request.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 const EXAMPLES: &str = "\
@@ -66,10 +66,10 @@ fn help() -> String {
     format!("{EXAMPLES}Keys:\n{}", pd_tui::keys::manual())
 }
 
-/// Whether `pd` alone opens the terminal UI: on a terminal, and with a configured server.
+/// Whether `pd` with no arguments opens the TUI. This requires a terminal and a configured server.
 pub fn opens_by_default(session: &Session) -> bool {
-    let sits = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
-    sits && session.has_target()
+    let is_interactive = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
+    is_interactive && session.has_target()
 }
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -84,7 +84,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             ExitReason::Signal => return Ok(Exit::Interrupted),
             ExitReason::SwitchContext(name) => name,
         };
-        // The terminal is restored, so the token command of the other context may prompt for a password.
+        // The terminal has been restored, so the new context's token command can prompt for a password.
         match prepare(session, &args, Some(&name)) {
             Ok(other) => (client, settings) = other,
             Err(error) => settings.startup_error = Some(error.to_string()),
@@ -92,16 +92,17 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
 }
 
-/// The client and the settings; with `name`, those of that context, without a token given for another one.
+/// Builds the client and the settings. If `name` is given, uses that context and ignores any token that was
+/// supplied for the original one.
 fn prepare(session: &mut Session, args: &Args, name: Option<&str>) -> anyhow::Result<(Client, Settings)> {
     let settings = settings(session, args, name)?;
     let target = match name {
         Some(name) => session.contexts()?.get(name)?.resolve()?,
         None => session.target()?,
     };
-    // The terminal UI reconnects forever and shows a banner, so a client makes one attempt at a time.
-    let patience = Timeouts { attempt: CONNECT_TIMEOUT, total: Duration::ZERO };
-    Ok((session.client_with(target, patience)?, settings))
+    // The TUI reconnects indefinitely and shows a banner meanwhile, so the client itself does not retry.
+    let timeouts = Timeouts { attempt: CONNECT_TIMEOUT, total: Duration::ZERO };
+    Ok((session.client_with(target, timeouts)?, settings))
 }
 
 /// Options override the contexts file, which overrides the defaults.
@@ -116,7 +117,7 @@ fn settings(session: &mut Session, args: &Args, name: Option<&str>) -> anyhow::R
         (None, true) => ThemeName::Mono,
         (None, false) => file.theme.unwrap_or_default(),
     };
-    // Sixteen digits; the action's number is the other half of an idempotency key.
+    // These 16 digits are half of each idempotency key. The action's sequence number is the other half.
     let seed: String = session.fresh_key().chars().rev().take(16).collect();
     let links = !plain && supports_hyperlinks::on(supports_hyperlinks::Stream::Stdout);
     let contexts = session.contexts()?.all().map(|context| context.name.clone()).collect();
@@ -138,7 +139,7 @@ fn settings(session: &mut Session, args: &Args, name: Option<&str>) -> anyhow::R
     })
 }
 
-/// The server's display name, whether it is read-only, and its accent colour.
+/// Returns the server's display name, whether it is read-only, and its accent color.
 fn server_info(session: &mut Session, name: Option<&str>) -> anyhow::Result<(String, bool, Option<Color>)> {
     let (context, urls) = match name {
         Some(name) => (Some(name.to_owned()), Vec::new()),

@@ -1,4 +1,4 @@
-//! `pd unack`: cancels an acknowledgement or a snooze.
+//! `pd unack`: cancels an acknowledgment or a snooze.
 
 use super::change_status::{self, IncidentArgs, TargetStatus};
 use crate::error::Exit;

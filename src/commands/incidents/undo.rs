@@ -34,7 +34,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let now = session.now();
     if args.show {
         let last = client.one(&endpoints::GET_LAST_ACTION.call()).await?;
-        session.out.object("last_action", &last, |moment| describe_last(&last, moment), now)?;
+        session.out.object("last_action", &last, |time_format| describe_last(&last, time_format), now)?;
         return Ok(Exit::Ok);
     }
     let undone = client.submit(endpoints::UNDO.call()).await?;
@@ -42,12 +42,12 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     Ok(if undone.left.is_empty() { Exit::Ok } else { Exit::PartlyDone })
 }
 
-fn describe_last(last: &LastAction, moment: &TimeFormat) -> String {
+fn describe_last(last: &LastAction, time_format: &TimeFormat) -> String {
     let until = match &last.undoable_until {
-        Some(until) => format!("can be undone {}", moment.until(until)),
+        Some(until) => format!("can be undone {}", time_format.until(until)),
         None => "cannot be undone".to_owned(),
     };
-    let did = match last.action.as_str() {
+    let verb = match last.action.as_str() {
         "acknowledge" => "acknowledged",
         "assign" => "assigned",
         "escalate" => "escalated",
@@ -64,30 +64,31 @@ fn describe_last(last: &LastAction, moment: &TimeFormat) -> String {
     };
     let mut objects: Vec<_> = last.incidents.iter().map(|incident| escape(incident.name())).collect();
     objects.extend(last.cover.as_ref().map(describe_override));
-    let action = format!("{did} {}", objects.join(", "));
-    format!("you {} ({}); this {until}", action.trim_end(), moment.phrase(&last.at))
+    let action = format!("{verb} {}", objects.join(", "));
+    format!("you {} ({}); this {until}", action.trim_end(), time_format.phrase(&last.at))
 }
 
-/// `Ann in primary from … to …`
+/// Formats an override as `Ann in primary from … to …`.
 fn describe_override(ScheduleOverride { entry, schedule }: &ScheduleOverride) -> String {
-    let (start, end) = (time_args::zoned_time(&entry.start), time_args::zoned_time(&entry.end));
+    let start = time_args::zoned_time(&entry.start);
+    let end = time_args::zoned_time(&entry.end);
     format!("{} in {} from {start} to {end}", escape(entry.user.name()), escape(schedule.name()))
 }
 
 fn describe(undone: &Undo) -> String {
-    let mut told = String::new();
+    let mut text = String::new();
     if let Some(cover) = undone.cover.as_ref().filter(|_| undone.action == "swap") {
-        told += &format!("undid the swap in {}\n", escape(cover.schedule.name()));
+        text += &format!("undid the swap in {}\n", escape(cover.schedule.name()));
     } else if let Some(cover) = &undone.cover {
-        let did = if undone.action == "create_override" { "deleted" } else { "restored" };
-        told += &format!("{did} the override: {}\n", describe_override(cover));
+        let verb = if undone.action == "create_override" { "deleted" } else { "restored" };
+        text += &format!("{verb} the override: {}\n", describe_override(cover));
     }
     for incident in &undone.incidents {
-        told +=
+        text +=
             &format!("undid the {} of {}\n", escape(&action_noun(&undone.action)), escape(incident.name()));
     }
-    for left in &undone.left {
-        told += &format!("left {} unchanged: {}\n", escape(left.incident.name()), escape(&left.reason));
+    for skipped in &undone.left {
+        text += &format!("left {} unchanged: {}\n", escape(skipped.incident.name()), escape(&skipped.reason));
     }
-    told
+    text
 }

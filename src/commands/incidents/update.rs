@@ -1,4 +1,4 @@
-//! `pd update` and `pd subscribe`: status updates for the subscribers of an incident.
+//! `pd update` and `pd subscribe`: send status updates and manage an incident's subscribers.
 
 use pd_base::kind::Kind;
 use pd_client::Request;
@@ -46,14 +46,14 @@ pub async fn update(session: &mut Session, args: Update) -> anyhow::Result<Exit>
     let incident = find_incident(&client, args.incident).await?;
     let body = StatusUpdateCreate { message: message.to_owned(), subject: Some(args.subject) };
     view::warn_if_merged(session, &incident);
-    let mut what = format!("post a status update on {}", view::headline(&incident));
+    let mut action = format!("post a status update on {}", view::headline(&incident));
     if args.dry.is_set()
         && let Some(summary) = notified::summary(&client, &incident).await
     {
         let audience = escape(&summary.audience.describe(notified::NAMES_MAX));
-        what += &format!("\nand notify {}", if audience.is_empty() { "nobody" } else { &audience });
+        action += &format!("\nand notify {}", if audience.is_empty() { "nobody" } else { &audience });
     }
-    if let Some(exit) = args.dry.report(session, "status_update", &body, &what)? {
+    if let Some(exit) = args.dry.report(session, "status_update", &body, &action)? {
         return Ok(exit);
     }
     let update = client.submit(endpoints::CREATE_STATUS_UPDATE.send_to(&incident.head.id, body)).await?;
@@ -115,7 +115,7 @@ pub async fn subscribe(session: &mut Session, args: Subscribe) -> anyhow::Result
     };
     let incident = find_incident(&client, incident).await?;
     let subscriber = |id| Subscriber { subscriber_id: id, subscriber_type: "user".to_owned(), summary: None };
-    let (name, verb, to) = if args.remove {
+    let (name, verb, preposition) = if args.remove {
         ("deleted_count", "unsubscribe", "from")
     } else {
         ("subscriptions", "subscribe", "to")
@@ -123,8 +123,8 @@ pub async fn subscribe(session: &mut Session, args: Subscribe) -> anyhow::Result
     let headline = view::headline(&incident);
 
     let body = Subscribers { subscribers: ids.into_iter().map(subscriber).collect() };
-    let what = format!("{verb} {} {to} {headline}", notified::names(&users));
-    if let Some(exit) = args.dry.report(session, "subscription", &body, &what)? {
+    let action = format!("{verb} {} {preposition} {headline}", notified::names(&users));
+    if let Some(exit) = args.dry.report(session, "subscription", &body, &action)? {
         return Ok(exit);
     }
     let request = if args.remove {
@@ -144,7 +144,7 @@ pub async fn subscribe(session: &mut Session, args: Subscribe) -> anyhow::Result
     let (changed, unchanged): (Vec<_>, Vec<_>) = users.iter().partition(is_changed);
     let mut lines = Vec::new();
     if !changed.is_empty() {
-        lines.push(format!("{verb}d {} {to} {headline}", notified::names(changed)));
+        lines.push(format!("{verb}d {} {preposition} {headline}", notified::names(changed)));
     }
     if !unchanged.is_empty() {
         let state = if args.remove { "not" } else { "already" };

@@ -1,4 +1,4 @@
-//! Formats incidents for people. A missing field is shown as empty.
+//! Formats incidents for human-readable output. Missing fields are shown as empty.
 
 use pd_client::{Typed, times};
 use pd_wire::rest::incident::Incident;
@@ -29,10 +29,10 @@ pub(crate) const INCIDENT_COLUMNS: [Column<Incident>; 13] = [
     wide("LEAD", |incident, _| Cell::new(incident.lead.as_ref().map_or("", Reference::name))),
 ];
 
-/// The columns of a list. On a terminal, the priority follows the number.
-pub(crate) fn list_columns(moment: &TimeFormat) -> Vec<Column<Incident>> {
+/// Returns the columns for an incident list. On a terminal, the priority is moved next to the number.
+pub(crate) fn list_columns(time_format: &TimeFormat) -> Vec<Column<Incident>> {
     let mut columns = Vec::from(INCIDENT_COLUMNS);
-    if moment.relative {
+    if time_format.relative {
         columns.sort_by_key(|column| !matches!(column.title, "NUMBER" | "PRIORITY"));
     }
     columns
@@ -45,18 +45,18 @@ pub(crate) const TIMELINE_COLUMNS: [Column<LogEntry>; 4] = [
     wide("ID", |entry, _| Cell::new(&entry.head.id)),
 ];
 
-/// `#12 disk full`.
+/// Formats the number and title, such as `#12 disk full`.
 pub(crate) fn headline(incident: &Incident) -> String {
     format!("{} {}", number(incident), escape(&incident.title))
 }
 
-/// The incident that this one continues in.
+/// Returns the name of the incident that this one was merged into, if any.
 pub(crate) fn merged_into(incident: &Incident) -> Option<String> {
     let into = incident.resolve_reason.as_ref()?.incident.as_ref()?;
     Some(escape(into.summary.as_ref()?))
 }
 
-/// Why a resolved incident cannot be changed.
+/// Explains why a resolved incident cannot be changed.
 pub(crate) fn already_resolved(incident: &Incident) -> String {
     match merged_into(incident) {
         Some(into) => format!("incident {} was merged into {into}", number(incident)),
@@ -64,14 +64,14 @@ pub(crate) fn already_resolved(incident: &Incident) -> String {
     }
 }
 
-/// For text that is added to an incident which nobody looks at anymore.
+/// Warns that text added to a merged incident will not appear on the incident it was merged into.
 pub(crate) fn warn_if_merged(session: &mut Session, incident: &Incident) {
     if merged_into(incident).is_some() {
         session.out.warn(&format!("{}, which will not show this", already_resolved(incident)));
     }
 }
 
-/// The lead's name, with a remark if they have not answered yet.
+/// Returns the lead's name, with a note if they have not accepted yet.
 pub(crate) fn lead(incident: &Incident) -> Option<String> {
     let name = escape(incident.lead.as_ref()?.name());
     Some(if is_lead_pending(incident) { format!("{name} (has not accepted yet)") } else { name })
@@ -82,17 +82,17 @@ pub(crate) fn is_lead_pending(incident: &Incident) -> bool {
     incident.lead.as_ref().is_some_and(|lead| pending.any(|responder| responder.user.id == lead.id))
 }
 
-/// `#12, #13`.
+/// Formats incident numbers as a list, such as `#12, #13`.
 pub(crate) fn numbers(incidents: &[Typed<Incident>]) -> String {
     incidents.iter().map(|incident| number(incident)).collect::<Vec<_>>().join(", ")
 }
 
 /// The text of a log entry, with its note and the number of repeats.
-pub(crate) fn entry_text(entry: &LogEntry, moment: &TimeFormat) -> String {
+pub(crate) fn entry_text(entry: &LogEntry, time_format: &TimeFormat) -> String {
     let kind = || entry.head.kind.trim_end_matches("_log_entry").replace('_', " ");
     let mut words = match entry.head.name() {
         "" => kind(),
-        summary if moment.local => {
+        summary if time_format.local => {
             times::format_mentioned(summary, &entry.mentioned_times, time_args::sentence_time)
         }
         summary => summary.to_owned(),
@@ -101,7 +101,7 @@ pub(crate) fn entry_text(entry: &LogEntry, moment: &TimeFormat) -> String {
         words = format!("{words}: {note}");
     }
     if let Some(repeats) = &entry.repeats {
-        let latest = moment.phrase(&repeats.last_at);
+        let latest = time_format.phrase(&repeats.last_at);
         words = match repeats.count {
             1 => format!("{words} ({latest})"),
             count => format!("{words} ({count} times, most recently {latest})"),
@@ -110,31 +110,35 @@ pub(crate) fn entry_text(entry: &LogEntry, moment: &TimeFormat) -> String {
     words
 }
 
-/// A hold or a snooze says more than the status itself.
-pub(crate) fn status_text(incident: &Incident, moment: &TimeFormat) -> String {
+/// Returns the status to display. A hold or snooze is shown instead of the plain status because it is more
+/// informative.
+pub(crate) fn status_text(incident: &Incident, time_format: &TimeFormat) -> String {
     match (&incident.hold, &incident.snoozed_until) {
         (Some(hold), _) => hold.kind.clone(),
-        (None, Some(until)) if moment.local => format!("snoozed until {}", moment.short_clock(until)),
-        // Scripts read the status from piped output, and get the flag from JSON.
-        (None, _) if incident.unreached && moment.local => "triggered, unreached".to_owned(),
+        (None, Some(until)) if time_format.local => {
+            format!("snoozed until {}", time_format.short_clock(until))
+        }
+        // Keep the plain status in piped output, which scripts parse. They can get the flag from JSON.
+        (None, _) if incident.unreached && time_format.local => "triggered, unreached".to_owned(),
         (None, _) => incident.status.as_str().to_owned(),
     }
 }
 
-fn status_cell(incident: &Incident, moment: &TimeFormat) -> Cell {
+fn status_cell(incident: &Incident, time_format: &TimeFormat) -> Cell {
     let tone = if incident.hold.is_some() { Tone::Faint } else { status_tone(incident.status.as_str()) };
-    Cell::new(status_text(incident, moment)).tone(tone)
+    Cell::new(status_text(incident, time_format)).tone(tone)
 }
 
-/// The title is only that of the first alert, so people are told how many there are.
-fn title_cell(incident: &Incident, moment: &TimeFormat) -> Cell {
+/// Returns the title cell. The title describes only the first alert, so human-readable output also shows the alert
+/// count.
+fn title_cell(incident: &Incident, time_format: &TimeFormat) -> Cell {
     match incident.alert_counts.all {
-        count @ 2.. if moment.local => Cell::new(format!("[{count} alerts] {}", incident.title)),
+        count @ 2.. if time_format.local => Cell::new(format!("[{count} alerts] {}", incident.title)),
         _ => Cell::new(&incident.title),
     }
 }
 
-/// A bold heading after an empty line, and indented lines, which must be escaped already.
+/// Formats a section as a blank line, a bold heading and indented lines. The lines must already be escaped.
 pub(crate) fn section(heading: &str, lines: &[String]) -> String {
     let bold = anstyle::Style::new().bold();
     let body: String = lines.iter().map(|line| format!("  {line}").trim_end().to_owned() + "\n").collect();
@@ -161,27 +165,27 @@ pub(crate) fn assignees(incident: &Incident) -> String {
     names(incident.assignments.iter().map(|assignment| &*assignment.assignee))
 }
 
-/// The name of who changed the status last.
+/// Returns the name of whoever last changed the status.
 pub(crate) fn changed_by(incident: &Incident) -> Option<&str> {
     incident.last_status_change_by.as_ref()?.summary.as_deref()
 }
 
-/// `ann, bob`
+/// Joins the names with commas, such as `ann, bob`.
 pub(crate) fn names<'a>(references: impl IntoIterator<Item = &'a Reference>) -> String {
     references.into_iter().map(Reference::name).collect::<Vec<_>>().join(", ")
 }
 
-/// `teams a, b`; empty without names.
+/// Formats names after a label, such as `teams a, b`. Returns an empty string if there are no names.
 pub(crate) fn labeled<'a>(label: &str, references: impl IntoIterator<Item = &'a Reference>) -> String {
     let names = names(references);
     if names.is_empty() { names } else { format!("{label} {}", escape(&names)) }
 }
 
-/// `#12`; empty if the answer has no number.
+/// Formats the incident number, such as `#12`. Returns an empty string if the response had no number.
 pub(crate) fn number(incident: &Incident) -> String {
     if incident.incident_number == 0 { String::new() } else { format!("#{}", incident.incident_number) }
 }
 
-pub(crate) fn time_cell(time: &Option<String>, moment: &TimeFormat) -> Cell {
-    time.as_ref().map(|iso| Cell::new(moment.show(iso))).unwrap_or_default()
+pub(crate) fn time_cell(time: &Option<String>, time_format: &TimeFormat) -> Cell {
+    time.as_ref().map(|iso| Cell::new(time_format.show(iso))).unwrap_or_default()
 }

@@ -16,7 +16,7 @@ use crate::error::{CliError, Exit};
 use crate::session::{Session, find_incident};
 use crate::time_args::length;
 
-/// Timeout of one request, as `--timeout` limits the whole wait here.
+/// Timeout for each request, since `--timeout` limits the whole wait in this command.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 const ENTRIES_MAX: usize = 1_000;
@@ -46,12 +46,13 @@ pub struct Args {
     limit: WaitTimeout,
 }
 
-/// `--timeout` of the whole wait, instead of one request as in other commands.
+/// A `--timeout` option that limits the whole wait, rather than each request as it does in other commands.
 #[derive(Debug)]
 pub(super) struct WaitTimeout(Option<Duration>);
 
 impl WaitTimeout {
-    /// Call this before creating a client, which would otherwise wait as long for a single request.
+    /// Restores the per-request timeout. Call this before creating a client, which would otherwise apply the full
+    /// wait timeout to each request.
     pub(super) fn limit_requests(&self, session: &mut Session) {
         if self.0.is_some() {
             session.global.timeout = REQUEST_TIMEOUT;
@@ -59,14 +60,14 @@ impl WaitTimeout {
     }
 }
 
-/// What becomes of timeline entries from before the wait.
+/// Whether to print timeline entries from before the wait started.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum EarlierEntries {
     Shown,
     Skipped,
 }
 
-/// Must be the id of the global option, which this one replaces.
+/// Must match the ID of the global option that this one replaces.
 const TIMEOUT: &str = "timeout";
 
 impl clap::Args for WaitTimeout {
@@ -83,9 +84,9 @@ impl clap::Args for WaitTimeout {
 
 impl clap::FromArgMatches for WaitTimeout {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        // The default and PD_TIMEOUT limit one request.
-        let typed = matches.value_source(TIMEOUT) == Some(ValueSource::CommandLine);
-        Ok(Self(matches.get_one(TIMEOUT).copied().filter(|_| typed)))
+        // Ignore the default and PD_TIMEOUT, which are per-request timeouts.
+        let is_explicit = matches.value_source(TIMEOUT) == Some(ValueSource::CommandLine);
+        Ok(Self(matches.get_one(TIMEOUT).copied().filter(|_| is_explicit)))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -114,7 +115,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     follow(session, &client, &mut known, args.until, (&args.limit, EarlierEntries::Skipped)).await
 }
 
-/// Prints the timeline until the incident has the status, then the result.
+/// Prints the timeline until the incident reaches the status, then prints the result.
 pub(super) async fn follow(
     session: &mut Session,
     client: &Client,
@@ -126,9 +127,10 @@ pub(super) async fn follow(
     let waited =
         within(&*clock, limit.0.unwrap_or(Duration::MAX), wait(session, client, known, until, earlier)).await;
     match waited {
-        Some(done) => done?,
+        Some(result) => result?,
         None => {
-            let (name, status) = (headline(known), known.status.as_str());
+            let name = headline(known);
+            let status = known.status.as_str();
             return Err(CliError::timed_out(format!("timed out: {name} is still {status}")).into());
         }
     }
@@ -141,7 +143,7 @@ pub(super) async fn follow(
     Ok(Exit::Ok)
 }
 
-/// Returns when the incident has the status; keeps its latest state in `known`.
+/// Waits until the incident reaches the status, keeping `known` up to date.
 async fn wait(
     session: &mut Session,
     client: &Client,
@@ -171,7 +173,8 @@ async fn wait(
                 print_entry(session, &mut seen, &entry)?;
                 false
             }
-            // The stream does not repeat incidents that were resolved while disconnected.
+            // Refetch the incident, because the stream does not replay incidents that were resolved while
+            // disconnected.
             Update::Synced => {
                 print_missed(session, client, &id, &mut seen).await?;
                 *known = client.find_incident(&id).await?;
@@ -188,7 +191,7 @@ async fn wait(
             break;
         }
     }
-    // The entries that say who did it may arrive after the incident.
+    // The entries that record who changed the status may arrive after the incident update.
     print_missed(session, client, &id, &mut seen).await
 }
 

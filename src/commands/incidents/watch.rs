@@ -62,7 +62,7 @@ pub struct Args {
 }
 
 const COLUMNS: [Column<Line>; 8] = [
-    column("WHEN", |line, moment| follow::time_cell(&line.at, moment)),
+    column("WHEN", |line, time_format| follow::time_cell(&line.at, time_format)),
     column("EVENT", |Line { event, .. }, _| {
         Cell::new(event).tone(view::status_tone(if *event == "opened" { "triggered" } else { event }))
     }),
@@ -74,7 +74,7 @@ const COLUMNS: [Column<Line>; 8] = [
     wide("ID", |line, _| Cell::new(&line.id)),
 ];
 
-/// What is printed of a change.
+/// One line of output, which describes a change to an incident.
 #[derive(Serialize)]
 struct Line {
     id: String,
@@ -83,7 +83,7 @@ struct Line {
     incident: Typed<Incident>,
 }
 
-/// Who is paged, or who did it.
+/// Returns who is being paged, or who changed the status.
 fn who(line: &Line) -> Cell {
     match line.event {
         "opened" | "triggered" => Cell::new(view::assignees(&line.incident)),
@@ -106,14 +106,14 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         tokio::select! {
             biased;
             failure = Jobs::next_failure(&mut watch.jobs) => session.out.warn(&escape(&failure)),
-            news = changes.next() => watch.handle(session, &client, news?, &changes).await?,
+            update = changes.next() => watch.handle(session, &client, update?, &changes).await?,
         }
     }
 }
 
 struct IncidentWatcher {
     tracker: Tracker,
-    /// Ids of the services to show; empty: all.
+    /// IDs of the services to show. If empty, all services are shown.
     services: Vec<String>,
     urgency: Option<String>,
     notify: bool,
@@ -125,10 +125,10 @@ impl IncidentWatcher {
         &mut self,
         session: &mut Session,
         client: &Client,
-        news: Update,
+        update: Update,
         changes: &Updates,
     ) -> anyhow::Result<()> {
-        match news {
+        match update {
             Update::Reset => self.tracker.start_sync(changes.started_at()),
             Update::Incident(incident) => self.observe(session, &incident)?,
             Update::Synced => {
@@ -140,7 +140,7 @@ impl IncidentWatcher {
                 }
                 for id in self.tracker.finish_sync() {
                     match client.incident(&id).await {
-                        // It no longer exists.
+                        // The incident no longer exists.
                         Err(Error::NotFound { .. }) => {}
                         result => self.observe(session, &result?)?,
                     }
@@ -156,12 +156,12 @@ impl IncidentWatcher {
     }
 
     fn observe(&mut self, session: &mut Session, incident: &Typed<Incident>) -> anyhow::Result<()> {
-        let happened = self.tracker.observe(incident);
+        let changes = self.tracker.observe(incident);
         let matches_filter =
             self.urgency.as_deref().is_none_or(|urgency| urgency == incident.urgency.as_str())
                 && (self.services.is_empty() || self.services.contains(&incident.service.id));
-        for what in happened.into_iter().filter(|_| matches_filter) {
-            self.print(session, what, incident)?;
+        for change in changes.into_iter().filter(|_| matches_filter) {
+            self.print(session, change, incident)?;
         }
         Ok(())
     }
@@ -169,14 +169,14 @@ impl IncidentWatcher {
     fn print(
         &mut self,
         session: &mut Session,
-        what: IncidentChange,
+        change: IncidentChange,
         incident: &Typed<Incident>,
     ) -> anyhow::Result<()> {
-        let opened = what == IncidentChange::Opened;
+        let opened = change == IncidentChange::Opened;
         let at = if opened { &incident.created_at } else { &incident.last_status_change_at };
         let line = Line {
             id: incident.head.id.clone(),
-            event: what.into(),
+            event: change.into(),
             at: at.clone(),
             incident: incident.clone(),
         };

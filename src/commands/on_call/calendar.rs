@@ -1,4 +1,4 @@
-//! `pd calendar`: manages calendars of holidays and leave, which take users off call.
+//! `pd calendar`: manages holiday and time-off calendars, which take users off call.
 
 mod options;
 mod preview;
@@ -27,7 +27,7 @@ use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 use crate::{lookup, time_args};
 
-/// Maximum size of a file in bytes: with what JSON adds, the server's limit.
+/// Maximum file size in bytes. Leaves room for JSON encoding overhead within the server's request size limit.
 const BYTES_MAX: u64 = 15 << 20;
 const IMPORT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
 
@@ -40,9 +40,10 @@ pub struct Args {
     command: Command,
 }
 
-/// How many times are shown in which all users of a layer are absent.
+/// Maximum number of lines that an import summary shows for each of: per-user time off, periods in which all users
+/// of a layer are absent, and warnings.
 const ABSENT_SHOWN: usize = 10;
-/// How many ignored events and unmatched names an import lists.
+/// Maximum number of ignored events, and of unmatched names, that an import summary lists.
 const IGNORED_SHOWN: usize = 20;
 
 const IMPORT_EXAMPLES: &str = "\
@@ -119,12 +120,12 @@ enum Command {
 }
 
 const COLUMNS: [Column<Calendar>; 8] = [
-    shrinking("NAME", |it, _| Cell::new(&it.name)),
-    shrinking("USERS", |it, _| Cell::new(user_names(it))),
-    column("EVENTS", |it, _| Cell::new(event_count(it).to_string())),
-    column("ID", |it, _| Cell::new(&it.head.id)),
-    wide("HOST", |it, _| Cell::optional(&it.host)),
-    wide("PROBLEM", |it, _| Cell::optional(&it.problem).tone(Tone::Bad)),
+    shrinking("NAME", |calendar, _| Cell::new(&calendar.name)),
+    shrinking("USERS", |calendar, _| Cell::new(user_names(calendar))),
+    column("EVENTS", |calendar, _| Cell::new(event_count(calendar).to_string())),
+    column("ID", |calendar, _| Cell::new(&calendar.head.id)),
+    wide("HOST", |calendar, _| Cell::optional(&calendar.host)),
+    wide("PROBLEM", |calendar, _| Cell::optional(&calendar.problem).tone(Tone::Bad)),
     wide("FILTER", |calendar, _| Cell::optional(&describe_filter(calendar))),
     wide("USER-AGENT", |calendar, _| Cell::optional(&calendar.user_agent)),
 ];
@@ -137,20 +138,21 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::Preview(args) => preview::run(session, args).await,
         Command::Set { calendar, name, user, options, consent } => {
             let client = with_import_timeout(&session.client().await?);
-            let found = lookup::find_as::<Calendar>(&client, Kind::Calendar, &calendar).await?;
+            let existing = lookup::find_as::<Calendar>(&client, Kind::Calendar, &calendar).await?;
             let update = CalendarUpdate { name, ..options.request(&client, &user).await? };
-            let request = endpoints::UPDATE_CALENDAR_SETTINGS.send_to(&found.head.id, One(update));
+            let request = endpoints::UPDATE_CALENDAR_SETTINGS.send_to(&existing.head.id, One(update));
             consent
-                .submit(session, &client, request, &format!("update calendar {}", escape(&found.name)))
+                .submit(session, &client, request, &format!("update calendar {}", escape(&existing.name)))
                 .await
         }
         Command::Show(args) => CALENDARS.show_columns(session, &args).await,
         Command::List => CALENDARS.list(session, NamePart::default()).await,
         Command::Delete(args) => {
-            let what = |it: &Calendar| format!("delete the calendar {}", escape(&it.name));
-            match CALENDARS.remove(session, &args, what).await? {
-                Some(gone) => CALENDARS
-                    .print(session, &gone, |_| format!("deleted the calendar {}", escape(&gone.name))),
+            let describe_action =
+                |calendar: &Calendar| format!("delete the calendar {}", escape(&calendar.name));
+            match CALENDARS.remove(session, &args, describe_action).await? {
+                Some(deleted) => CALENDARS
+                    .print(session, &deleted, |_| format!("deleted the calendar {}", escape(&deleted.name))),
                 None => Ok(Exit::Ok),
             }
         }
@@ -167,28 +169,30 @@ async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
         time_zone: args.zone,
         ..args.options.request(&client, &args.user).await?
     };
-    let namesakes = calendars_named(&client, &args.name).await?;
-    let known = namesakes.first();
-    warn_about_dropped_users(session, &namesakes, &calendar);
+    let same_name = calendars_named(&client, &args.name).await?;
+    let existing = same_name.first();
+    warn_about_dropped_users(session, &same_name, &calendar);
     if args.dry.is_set() {
-        let events = preview::dry_run_import(session, &client, known, &calendar).await?;
-        let verb = if known.is_some() { "replace" } else { "create" };
-        let what = format!("{verb} the calendar {} with {}", escape(&args.name), count_of(events, "event"));
-        return Ok(args.dry.report(session, "calendar", &calendar, &what)?.unwrap_or(Exit::Ok));
+        let events = preview::dry_run_import(session, &client, existing, &calendar).await?;
+        let verb = if existing.is_some() { "replace" } else { "create" };
+        let description =
+            format!("{verb} the calendar {} with {}", escape(&args.name), count_of(events, "event"));
+        return Ok(args.dry.report(session, "calendar", &calendar, &description)?.unwrap_or(Exit::Ok));
     }
-    let call = match known {
-        Some(known) => endpoints::UPDATE_CALENDAR.send_to(&known.head.id, One(calendar)),
+    let call = match existing {
+        Some(existing) => endpoints::UPDATE_CALENDAR.send_to(&existing.head.id, One(calendar)),
         None => endpoints::CREATE_CALENDAR.send(One(calendar)),
     };
-    let made = with_import_timeout(&client).submit(call).await?;
-    if namesakes.len() > 1 {
-        delete_replaced(session, &client, &made).await?;
+    let imported = with_import_timeout(&client).submit(call).await?;
+    if same_name.len() > 1 {
+        delete_replaced(session, &client, &imported).await?;
     }
     let now = session.now();
-    CALENDARS.print(session, &made, |_| describe_import(&made, now))
+    CALENDARS.print(session, &imported, |_| describe_import(&imported, now))
 }
 
-/// There are several if an import had users in different time zones.
+/// Returns all calendars with this name. There can be several, because an import creates one per time zone of its
+/// users.
 async fn calendars_named(client: &Client, name: &str) -> anyhow::Result<Vec<Calendar>> {
     let all = client.all(&endpoints::LIST_CALENDARS.call()).await?;
     Ok(all
@@ -198,10 +202,11 @@ async fn calendars_named(client: &Client, name: &str) -> anyhow::Result<Vec<Cale
         .collect())
 }
 
-/// A common name, such as `vacation`, may already be someone else's calendar.
-fn warn_about_dropped_users(session: &mut Session, namesakes: &[Calendar], request: &CalendarUpdate) {
+/// Warns if the import would drop users from an existing calendar. A common name, such as `vacation`, may already
+/// belong to someone else's calendar.
+fn warn_about_dropped_users(session: &mut Session, same_name: &[Calendar], request: &CalendarUpdate) {
     let Some(kept) = &request.users else { return };
-    let users = namesakes.iter().flat_map(|calendar| &calendar.users);
+    let users = same_name.iter().flat_map(|calendar| &calendar.users);
     let dropped: Vec<_> = users.filter(|user| kept.iter().all(|kept| kept.id != user.id)).cloned().collect();
     if !dropped.is_empty() {
         session.out.note(&format!(
@@ -212,26 +217,28 @@ fn warn_about_dropped_users(session: &mut Session, namesakes: &[Calendar], reque
     }
 }
 
-/// Deletes what an earlier import with the same name created for users that this import does not have.
-async fn delete_replaced(session: &mut Session, client: &Client, made: &Calendar) -> anyhow::Result<()> {
-    let others = made.import.iter().flat_map(|import| &import.others);
-    let current: Vec<&str> = others.chain([made]).map(|calendar| calendar.head.id.as_str()).collect();
-    for old in calendars_named(client, &made.name).await? {
+/// Deletes the calendars that an earlier import with the same name created for users who are not part of this
+/// import.
+async fn delete_replaced(session: &mut Session, client: &Client, imported: &Calendar) -> anyhow::Result<()> {
+    let others = imported.import.iter().flat_map(|import| &import.others);
+    let current: Vec<&str> = others.chain([imported]).map(|calendar| calendar.head.id.as_str()).collect();
+    for old in calendars_named(client, &imported.name).await? {
         if current.contains(&old.head.id.as_str()) {
             continue;
         }
-        let what = format!("the earlier calendar {} for {}", escape(&old.name), escape(&user_names(&old)));
+        let description =
+            format!("the earlier calendar {} for {}", escape(&old.name), escape(&user_names(&old)));
         let request = endpoints::DELETE_CALENDAR.call_at(&old.head.id);
         client
             .execute(request)
             .await
-            .with_context(|| format!("imported the file, but cannot delete {what}"))?;
-        session.out.note(&format!("deleted {what}"));
+            .with_context(|| format!("imported the file, but cannot delete {description}"))?;
+        session.out.note(&format!("deleted {description}"));
     }
     Ok(())
 }
 
-/// The server may take its time for a download.
+/// Returns a client with a longer timeout, because the server may have to download the calendar.
 fn with_import_timeout(client: &Client) -> Client {
     client.clone().with_timeouts(Timeouts { attempt: IMPORT_TIMEOUT, ..client.timeouts() })
 }
@@ -251,7 +258,7 @@ fn event_count(calendar: &Calendar) -> usize {
     calendar.absences.len() + calendar.user_absences.iter().map(|entry| entry.absences.len()).sum::<usize>()
 }
 
-/// The filter as the options that would set it.
+/// Formats the filter as the command-line options that would set it.
 fn describe_filter(calendar: &Calendar) -> Option<String> {
     let filter = calendar.filter.as_ref()?;
     let mut options = Vec::new();
@@ -272,23 +279,25 @@ fn describe_filter(calendar: &Calendar) -> Option<String> {
     Some(options.join(" "))
 }
 
-fn describe_import(made: &Calendar, now: Timestamp) -> String {
+fn describe_import(imported: &Calendar, now: Timestamp) -> String {
     let events = |calendar: &Calendar| {
         let events = count_of(event_count(calendar), "event");
         format!("{events} in {} for {}", escape(&calendar.name), escape(&user_names(calendar)))
     };
-    let import = made.import.clone().unwrap_or_default();
-    let mut lines = vec![events(made)];
-    lines.extend(made.host.iter().map(|host| format!("refreshed from {} every hour", escape(host))));
-    // Users in other time zones get a calendar of their own, with other times.
+    let import = imported.import.clone().unwrap_or_default();
+    let mut lines = vec![events(imported)];
+    lines.extend(imported.host.iter().map(|host| format!("refreshed from {} every hour", escape(host))));
+    // Users in other time zones get separate calendars, because the event times differ.
     lines.extend(import.others.iter().map(events));
-    let individual = made.user_absences.iter().map(|entry| {
+    let individual = imported.user_absences.iter().map(|entry| {
         format!("{}: {}", escape(&names(&entry.users)), count_of(entry.absences.len(), "event"))
     });
     lines.extend(shorten(individual, ABSENT_SHOWN, "more; run `pd away` to see all time off"));
-    if let Some(next) = made.absences.iter().find(|it| Timestamp::parse(&it.end).is_some_and(|end| end > now))
+    if let Some(next) =
+        imported.absences.iter().find(|absence| Timestamp::parse(&absence.end).is_some_and(|end| end > now))
     {
-        let (start, end) = (time_args::zoned_time(&next.start), time_args::zoned_time(&next.end));
+        let start = time_args::zoned_time(&next.start);
+        let end = time_args::zoned_time(&next.end);
         lines.push(format!("next time off: from {start} to {end}"));
     }
     let absent = import
@@ -300,7 +309,8 @@ fn describe_import(made: &Calendar, now: Timestamp) -> String {
         import.warnings.iter().map(|text| format!("{}: {}", Tone::Warning.paint("warning"), escape(text)));
     lines.extend(shorten(warnings, ABSENT_SHOWN, "more; run `pd check --weeks 26` to see all"));
     for skipped in import.skipped.iter().take(IGNORED_SHOWN) {
-        let (event, reason) = (escape(&skipped.event), escape(&skipped.reason));
+        let event = escape(&skipped.event);
+        let reason = escape(&skipped.reason);
         lines.push(format!("{}: {event} {reason}", Tone::Warning.paint("ignored")));
     }
     let more = import.more_skipped + import.skipped.len().saturating_sub(IGNORED_SHOWN);
@@ -324,12 +334,13 @@ fn describe_import(made: &Calendar, now: Timestamp) -> String {
 
 fn read_calendar_file(file: &Path) -> anyhow::Result<String> {
     let mut bytes = Vec::new();
-    let read: Box<dyn Read> = if file.as_os_str() == "-" {
+    let reader: Box<dyn Read> = if file.as_os_str() == "-" {
         Box::new(std::io::stdin())
     } else {
         Box::new(std::fs::File::open(file).with_context(|| format!("cannot read {}", file.display()))?)
     };
-    read.take(BYTES_MAX + 1)
+    reader
+        .take(BYTES_MAX + 1)
         .read_to_end(&mut bytes)
         .with_context(|| format!("cannot read {}", file.display()))?;
     if bytes.len() as u64 > BYTES_MAX {

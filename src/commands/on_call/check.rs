@@ -28,7 +28,7 @@ Examples:
 
 Exits with code 0 if the check passes, or 9 if it finds problems (or warnings, with --strict).";
 
-/// Maximum number of times shown per finding.
+/// Maximum number of time spans shown per finding.
 const SPANS_SHOWN: usize = 10;
 
 /// Check that escalation policies always reach someone
@@ -52,14 +52,14 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let request = endpoints::CHECK_COVERAGE.call().with(param::WEEKS, args.weeks);
     let mut check = client.one::<Check>(&request).await?.into_inner();
-    // Without the state of the relays, the rest of the check still holds.
+    // If the relays cannot be tested, the rest of the check is still valid.
     if let Ok(relays) = EmailRelays::test(&client).await {
         relays.add_to(&mut check);
     }
     let now = session.now();
     session.out.object("check", &check, |_| describe(&check, &args), now)?;
-    let found = check.problems > 0 || args.strict && check.warnings > 0;
-    Ok(if found { Exit::ProblemsFound } else { Exit::Ok })
+    let failed = check.problems > 0 || args.strict && check.warnings > 0;
+    Ok(if failed { Exit::ProblemsFound } else { Exit::Ok })
 }
 
 fn describe(check: &Check, args: &Args) -> String {
@@ -82,7 +82,7 @@ fn describe(check: &Check, args: &Args) -> String {
         lines.push(format!("{} more not shown", check.more));
     }
     let weeks = if args.weeks == 1 { "week".to_owned() } else { count_of(args.weeks, "week") };
-    let looked_at = format!(
+    let scope = format!(
         "checked {}, {}, {} and {} for the next {weeks}",
         count_of(check.policies, "policy"),
         count_of(check.services, "service"),
@@ -97,7 +97,7 @@ fn describe(check: &Check, args: &Args) -> String {
     } else {
         format!("{}; {warning_count}", Tone::Good.paint("ok: escalation policies always reach someone"))
     };
-    lines.push(format!("{verdict}; {looked_at}"));
+    lines.push(format!("{verdict}; {scope}"));
     lines.join("\n")
 }
 
@@ -105,14 +105,16 @@ fn is_problem(finding: &Finding) -> bool {
     finding.severity == "problem"
 }
 
-/// The user whose setup a finding is about. The last resort is an account setting, and has its own row.
+/// Returns the user whose setup a finding is about. Findings about the last resort are excluded, because it is an
+/// account setting and gets a separate row.
 fn user_of(finding: &Finding) -> Option<&Reference> {
     let user =
         finding.subject.as_ref().filter(|subject| subject.kind.trim_end_matches("_reference") == "user");
     user.filter(|_| finding.spans.is_empty() && !finding.kind.starts_with("last_resort"))
 }
 
-/// One row for all findings about a user, and one for each other finding.
+/// Groups findings into output rows. All findings about the same user share a row, and every other finding gets its
+/// own.
 fn rows(findings: &[Finding]) -> Vec<Vec<&Finding>> {
     let mut rows: Vec<Vec<&Finding>> = Vec::new();
     let mut row_of_user = BTreeMap::new();
@@ -155,26 +157,27 @@ fn spans(finding: &Finding) -> Vec<String> {
 }
 
 fn format_span(span: &Period, zone: &TimeZone, name: &str) -> String {
-    let (start, end) = (&span.start, &span.end);
+    let start = &span.start;
+    let end = &span.end;
     let (Some(from), Some(until)) = (Timestamp::parse(start), Timestamp::parse(end)) else {
         return escape(&format!("{start} to {end}"));
     };
-    let long = format_duration(until.since(from));
+    let duration = format_duration(until.since(from));
     format!(
-        "{} to {} {} ({long})",
+        "{} to {} {} ({duration})",
         time_args::short_time(from, zone),
         time_args::short_time(until, zone),
         escape(name)
     )
 }
 
-/// `2d 3h`, `45m`
+/// Formats a duration like `2d 3h` or `45m`.
 fn format_duration(span: Duration) -> String {
     let minutes = span.as_secs() / 60;
     let parts = [(minutes / 1440, "d"), (minutes / 60 % 24, "h"), (minutes % 60, "m")];
-    let said: Vec<String> =
+    let formatted: Vec<String> =
         parts.iter().filter(|(n, _)| *n > 0).map(|(n, unit)| format!("{n}{unit}")).collect();
-    if said.is_empty() { format!("{}s", span.as_secs()) } else { said.join(" ") }
+    if formatted.is_empty() { format!("{}s", span.as_secs()) } else { formatted.join(" ") }
 }
 
 #[cfg(test)]
@@ -182,11 +185,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_are_said_in_units_that_people_use() {
-        for (seconds, said) in
+    fn formats_duration_in_days_hours_and_minutes() {
+        for (seconds, expected) in
             [(30, "30s"), (60, "1m"), (5400, "1h 30m"), (86_400, "1d"), (8 * 86_400 + 3600, "8d 1h")]
         {
-            assert_eq!(format_duration(Duration::from_secs(seconds)), said);
+            assert_eq!(format_duration(Duration::from_secs(seconds)), expected);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `pd cover`: offers shifts to the team, and takes them.
+//! `pd cover`: asks teammates to cover shifts, and accepts their requests.
 
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
@@ -97,14 +97,18 @@ struct Ask {
 }
 
 const COLUMNS: [Column<Cover>; 8] = [
-    column("NUMBER", |it, _| Cell::new(&it.id)),
+    column("NUMBER", |request, _| Cell::new(&request.id)),
     column("STATUS", |request, _| Cell::new(status_text(request))),
-    shrinking("USER", |it, _| Cell::new(it.user.name())),
-    shrinking("SCHEDULE", |it, _| Cell::new(it.schedule.name())),
-    column("FROM", |it, at| Cell::new(at.date(it.shifts.first().map_or("", |shift| &shift.start)))),
-    column("UNTIL", |it, at| Cell::new(at.date(it.shifts.last().map_or("", |shift| &shift.end)))),
-    wide("SHIFTS", |it, _| Cell::new(it.shifts.len().to_string())),
-    wide("NOTE", |it, _| Cell::new(&it.note)),
+    shrinking("USER", |request, _| Cell::new(request.user.name())),
+    shrinking("SCHEDULE", |request, _| Cell::new(request.schedule.name())),
+    column("FROM", |request, times| {
+        Cell::new(times.date(request.shifts.first().map_or("", |shift| &shift.start)))
+    }),
+    column("UNTIL", |request, times| {
+        Cell::new(times.date(request.shifts.last().map_or("", |shift| &shift.end)))
+    }),
+    wide("SHIFTS", |request, _| Cell::new(request.shifts.len().to_string())),
+    wide("NOTE", |request, _| Cell::new(&request.note)),
 ];
 
 fn status_text(request: &Cover) -> String {
@@ -147,9 +151,9 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         }
         Command::Withdraw { number, dry } => {
             find(&client, number).await?;
-            let what = format!("withdraw cover request {number}");
+            let description = format!("withdraw cover request {number}");
             if let Some(exit) =
-                dry.report(session, "cover_request", &json!({"id": number.to_string()}), &what)?
+                dry.report(session, "cover_request", &json!({"id": number.to_string()}), &description)?
             {
                 return Ok(exit);
             }
@@ -183,26 +187,26 @@ async fn ask(session: &mut Session, client: &pd_client::Client, args: Ask) -> an
     let user = lookup::find_as::<User>(client, Kind::User, &args.user).await?;
     let now = session.now();
     let clock = WallClock::new(args.zone.as_deref(), Some(&user.time_zone), now)?;
-    let typed = args.when.join(" ");
+    let input = args.when.join(" ");
     let mut within = None;
-    if !typed.is_empty() {
-        within = Some(time_args::parse_range(session, &clock, &typed)?);
+    if !input.is_empty() {
+        within = Some(time_args::parse_range(session, &clock, &input)?);
     }
     let schedule = shifts::find_schedule(client, args.schedule.as_deref(), &user.head.id, within).await?;
-    // Nobody means another zone's Thursday by `thursday`.
+    // Whole days, such as `thursday`, always refer to the user's time zone. Only a time of day can be ambiguous.
     let has_time_of_day = within.is_some_and(|(start, end)| !clock.formatter().is_whole_days(start, end));
-    let may_be_ambiguous = has_time_of_day && clock.parse_days(&typed).is_ok();
+    let may_be_ambiguous = has_time_of_day && clock.parse_days(&input).is_ok();
     let mut zones =
         ZoneChoice::new(clock, WallClock::new(None, Some(&schedule.time_zone), now)?, args.zone.is_some());
     if may_be_ambiguous {
-        within = Some(zones.parse(session, |clock| Ok(clock.parse_days(&typed)?.into()))?.into());
+        within = Some(zones.parse(session, |clock| Ok(clock.parse_days(&input)?.into()))?.into());
     }
-    let asked = lookup::ids(client, Kind::User, &args.to).await?;
+    let recipient_ids = lookup::ids(client, Kind::User, &args.to).await?;
     let new = CoverCreate {
         schedule: ReferenceInput::new(Kind::Schedule, &schedule.head.id),
         user: Some(ReferenceInput::new(Kind::User, &user.head.id)),
         within: within.map(|(start, end)| Period { start: start.to_iso(), end: end.to_iso() }),
-        ask: asked.into_iter().map(|id| ReferenceInput::new(Kind::User, id)).collect(),
+        ask: recipient_ids.into_iter().map(|id| ReferenceInput::new(Kind::User, id)).collect(),
         note: args.note.unwrap_or_default(),
     };
     let request = endpoints::REQUEST_COVER.send(One(new)).with(param::DRY_RUN, args.dry.is_set());

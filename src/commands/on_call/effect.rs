@@ -1,4 +1,4 @@
-//! Shows what a request does to shifts before it is made.
+//! Previews how a request changes shifts before submitting it.
 
 use pd_client::Client;
 use pd_wire::configuration::ShiftChange;
@@ -25,19 +25,21 @@ pub struct Consent {
 }
 
 impl Consent {
-    /// `what` is the heading above the effect: `time off for Ann from … to …`.
+    /// Submits the request, first previewing its effect and asking for confirmation if the session is interactive.
+    /// `heading` is printed above the effect, such as `time off for Ann from … to …`.
     pub(crate) async fn submit(
         self,
         session: &mut Session,
         client: &Client,
         request: Call<One<Effect>>,
-        what: &str,
+        heading: &str,
     ) -> anyhow::Result<Exit> {
-        let (now, asks) = (session.now(), !self.yes && session.out.can_prompt() && session.out.is_text());
+        let now = session.now();
+        let should_confirm = !self.yes && session.out.can_prompt() && session.out.is_text();
         let mut previewed = None;
-        if self.dry.is_set() || asks {
+        if self.dry.is_set() || should_confirm {
             let effect = client.submit(request.clone().with(param::DRY_RUN, true)).await?;
-            session.out.object("effect", &effect, |_| format!("{what}\n{}", describe(&effect)), now)?;
+            session.out.object("effect", &effect, |_| format!("{heading}\n{}", describe(&effect)), now)?;
             if self.dry.is_set() {
                 session.out.note("no changes were made");
                 return Ok(Exit::Ok);
@@ -53,7 +55,7 @@ impl Consent {
         let text = match previewed.filter(|preview| *preview == result) {
             Some(_) if effect.unchanged => "nothing changed".to_owned(),
             Some(_) => "applied the changes above".to_owned(),
-            None => format!("{what}\n{result}"),
+            None => format!("{heading}\n{result}"),
         };
         session.out.object("effect", &effect, |_| text, now)?;
         Ok(Exit::Ok)
@@ -78,7 +80,10 @@ pub fn describe(effect: &Effect) -> String {
         );
     }
     lines.extend(
-        effect.warnings.iter().map(|it| format!("{}: {}", Tone::Warning.paint("warning"), escape(it))),
+        effect
+            .warnings
+            .iter()
+            .map(|warning| format!("{}: {}", Tone::Warning.paint("warning"), escape(warning))),
     );
     lines.join("\n")
 }

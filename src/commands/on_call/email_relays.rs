@@ -1,19 +1,19 @@
-//! Has the server test its mail relays; failures become findings of `pd check` and `pd doctor`.
+//! Asks the server to test its SMTP relays. Failures become findings in `pd check` and `pd doctor`.
 
 use pd_client::{Client, Error, Typed};
 use pd_wire::endpoints;
 use pd_wire::rest::analysis::{Check, Finding};
 use pd_wire::rest::email_relay::MailRelay;
 
-/// The remedy if the server names none.
+/// The fix to suggest if the server does not provide one.
 const DEFAULT_REMEDY: &str = "check the relay and the network connection to it";
 
-/// Test results of the relays.
+/// The test results for the server's SMTP relays.
 pub struct EmailRelays(Vec<MailRelay>);
 
 impl EmailRelays {
-    /// Has the server test its relays. Only administrators may do that; other users get the latest results. A server
-    /// without this API counts as having no relays.
+    /// Asks the server to test its relays. Only administrators may run the test, so other users get the most recent
+    /// results instead. A server without this API is treated as having no relays.
     pub async fn test(client: &Client) -> Result<Self, Error> {
         let test = endpoints::TEST_EMAIL_RELAYS.call();
         let result = match client.many(&test).await {
@@ -33,7 +33,7 @@ impl EmailRelays {
         self.0.len()
     }
 
-    /// Reason and remedy of each relay that accepts no mail.
+    /// Returns the problem and the suggested fix for each relay that is not accepting email.
     pub fn problems(&self) -> Vec<(&str, &str)> {
         let relays = self.0.iter();
         relays
@@ -43,7 +43,7 @@ impl EmailRelays {
             .collect()
     }
 
-    /// Whether all relays fail, so that no mail leaves.
+    /// Whether every relay is failing, which means that no email can be sent.
     pub fn all_fail(&self) -> bool {
         !self.0.is_empty() && self.problems().len() == self.0.len()
     }
@@ -51,24 +51,24 @@ impl EmailRelays {
     /// Adds findings to the result of `GET /check`: a problem if all relays fail, otherwise a warning.
     pub(crate) fn add_to(&self, check: &mut Check) {
         let problems = self.problems();
-        let (severity, count, at) = if self.all_fail() {
+        let (severity, count, index) = if self.all_fail() {
             check.ok = false;
-            // Problems come first.
+            // Problems are listed before warnings.
             ("problem", &mut check.problems, 0)
         } else {
             ("warning", &mut check.warnings, check.findings.len())
         };
         *count += problems.len();
-        let found = problems.iter().map(|(problem, todo)| Finding {
+        let findings = problems.iter().map(|(problem, remedy)| Finding {
             severity: severity.to_owned(),
             kind: "mail_relay_refuses".to_owned(),
-            summary: format!("an SMTP relay is not accepting email: {problem}; {todo}"),
+            summary: format!("an SMTP relay is not accepting email: {problem}; {remedy}"),
             urgencies: vec!["high".to_owned(), "low".to_owned()],
             always: true,
             time_zone: "UTC".to_owned(),
             ..Finding::default()
         });
-        check.findings.splice(at..at, found);
+        check.findings.splice(index..index, findings);
     }
 }
 
@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_relay_that_refuses_is_found_and_the_last_one_is_a_problem() {
+    fn failing_relay_is_a_warning_unless_all_relays_fail() {
         let relay =
             |problem: Option<&str>| MailRelay { problem: problem.map(str::to_owned), ..MailRelay::default() };
         let findings = vec![Finding { severity: "warning".to_owned(), ..Finding::default() }];
@@ -88,10 +88,10 @@ mod tests {
             (vec![relay(None), relay(Some("denied"))], true, 0, 2, "warning"),
             (vec![relay(Some("denied"))], false, 1, 1, "problem"),
         ] {
-            let mut found = check.clone();
-            EmailRelays(relays).add_to(&mut found);
-            assert_eq!((found.ok, found.problems, found.warnings), (ok, problems, warnings), "{found:?}");
-            assert_eq!(found.findings[0].severity, first, "{found:?}");
+            let mut actual = check.clone();
+            EmailRelays(relays).add_to(&mut actual);
+            assert_eq!((actual.ok, actual.problems, actual.warnings), (ok, problems, warnings), "{actual:?}");
+            assert_eq!(actual.findings[0].severity, first, "{actual:?}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `pd feed`: manages secret URLs by which calendar programs read shifts, and screens a board.
+//! `pd feed`: manages the secret URLs that serve shifts to calendar apps and wallboards to displays.
 
 use pd_base::kind::Kind;
 use pd_wire::endpoints;
@@ -68,9 +68,9 @@ enum Command {
 }
 
 const COLUMNS: [Column<Feed>; 3] = [
-    shrinking("OF", |it, _| Cell::new(it.of.name())),
-    column("CREATED", |it, at| Cell::new(at.show(&it.created_at))),
-    column("ID", |it, _| Cell::new(&it.head.id)),
+    shrinking("OF", |feed, _| Cell::new(feed.of.name())),
+    column("CREATED", |feed, times| Cell::new(times.show(&feed.created_at))),
+    column("ID", |feed, _| Cell::new(&feed.head.id)),
 ];
 
 const FEEDS: Object<Feed> = Object::new(Kind::Feed, &COLUMNS);
@@ -81,10 +81,11 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::Show(args) => FEEDS.show_columns(session, &args).await,
         Command::List => FEEDS.list(session, NamePart::default()).await,
         Command::Delete(args) => {
-            let what = |it: &Feed| format!("delete the feed {}", escape(&it.head.id));
-            match FEEDS.remove(session, &args, what).await? {
-                Some(gone) => FEEDS
-                    .print(session, &gone, |_| format!("deleted the feed for {}", escape(gone.of.name()))),
+            let describe_action = |feed: &Feed| format!("delete the feed {}", escape(&feed.head.id));
+            match FEEDS.remove(session, &args, describe_action).await? {
+                Some(deleted) => FEEDS.print(session, &deleted, |_| {
+                    format!("deleted the feed for {}", escape(deleted.of.name()))
+                }),
                 None => Ok(Exit::Ok),
             }
         }
@@ -93,17 +94,19 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    // The parser ensures that one of them is given.
-    let (kind, given, shown) = match (args.of.user, args.of.board, args.of.schedule) {
+    // The argument parser ensures that exactly one of the three options is set.
+    let (kind, name, content) = match (args.of.user, args.of.board, args.of.schedule) {
         (Some(user), ..) => (Kind::User, user, "shifts"),
         (_, Some(team), _) => (Kind::Team, team, "board"),
         (.., schedule) => (Kind::Schedule, schedule.unwrap_or_default(), "shifts"),
     };
-    let of = lookup::find(&client, kind, &given).await?;
-    let new = FeedCreate { of: ReferenceInput::new(kind, &of.head.id) };
-    let what =
-        format!("create a feed showing the {shown} for {}", escape(of.display_name().unwrap_or_default()));
-    if let Some(exit) = args.dry.report(session, "feed", &new, &what)? {
+    let owner = lookup::find(&client, kind, &name).await?;
+    let new = FeedCreate { of: ReferenceInput::new(kind, &owner.head.id) };
+    let description = format!(
+        "create a feed showing the {content} for {}",
+        escape(owner.display_name().unwrap_or_default())
+    );
+    if let Some(exit) = args.dry.report(session, "feed", &new, &description)? {
         return Ok(exit);
     }
     let feed = client.one(&endpoints::CREATE_FEED.send(One(new))).await?;
@@ -111,7 +114,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     if session.out.is_text() {
         session
             .out
-            .note(&format!("anyone with this URL can view the {shown}; the URL will not be shown again"));
+            .note(&format!("anyone with this URL can view the {content}; the URL will not be shown again"));
     }
     Ok(Exit::Ok)
 }

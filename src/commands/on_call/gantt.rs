@@ -1,4 +1,5 @@
-//! The chart of `pd schedule show`. The characters show everything; colour only makes it easier to read.
+//! The chart in `pd schedule show`. The characters carry all of the information, and color only makes it easier to
+//! read.
 
 use jiff::tz::TimeZone;
 use pd_base::time::Timestamp;
@@ -11,7 +12,7 @@ use ratatui::style::{Color, Modifier, Style};
 
 use crate::output::escape;
 
-/// Fewer columns are unreadable.
+/// Minimum width of the chart, below which it is unreadable.
 const COLUMNS_MIN: u16 = 20;
 /// Maximum width of a label.
 const LABEL_MAX: u16 = 24;
@@ -21,9 +22,9 @@ const WIDTH_MAX: u16 = 1000;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Row {
     pub(crate) label: String,
-    /// In order, without overlaps. The names are escaped.
+    /// The shifts in chronological order, without overlaps. User names are already escaped.
     pub(crate) shifts: Vec<Shift>,
-    /// Whether gaps are errors.
+    /// Whether this row is the final schedule, in which gaps are shown as errors.
     pub(crate) is_final: bool,
 }
 
@@ -39,7 +40,7 @@ pub(crate) struct Frame {
 
 /// Draws the chart, with dates above it and a mark for the current time.
 pub(crate) fn draw(rows: &[Row], frame: &Frame) -> String {
-    // Red is for gaps. The indexed colors are readable on light and dark backgrounds.
+    // Red is reserved for gaps. The indexed colors are readable on both light and dark backgrounds.
     const COLORS: [Color; 10] = [
         Color::Cyan,
         Color::Green,
@@ -52,7 +53,8 @@ pub(crate) fn draw(rows: &[Row], frame: &Frame) -> String {
         Color::Indexed(137),
         Color::Indexed(66),
     ];
-    let mut names: Vec<&str> = rows.iter().flat_map(|row| &row.shifts).map(|it| &*it.user.name).collect();
+    let mut names: Vec<&str> =
+        rows.iter().flat_map(|row| &row.shifts).map(|shift| &*shift.user.name).collect();
     names.sort_unstable();
     names.dedup();
     let width = u16::try_from(frame.width).unwrap_or(WIDTH_MAX).min(WIDTH_MAX);
@@ -65,20 +67,20 @@ pub(crate) fn draw(rows: &[Row], frame: &Frame) -> String {
         nobody: Style::new().add_modifier(Modifier::DIM),
         gap: Style::new().fg(Color::Red).add_modifier(Modifier::BOLD),
         user: Box::new(|user| {
-            let place = names.binary_search(&&*user.name).unwrap_or(0);
-            (ICONS.bar, Style::new().fg(COLORS[place % COLORS.len()]))
+            let index = names.binary_search(&&*user.name).unwrap_or(0);
+            (ICONS.bar, Style::new().fg(COLORS[index % COLORS.len()]))
         }),
         is_dense: true,
     };
     let line = |draw: &dyn Fn(&mut Buffer, Rect)| {
-        // The mark of the present may reach beyond the chart.
+        // The "now" marker may extend past the right edge of the chart.
         let mut buffer = Buffer::empty(Rect::new(0, 0, label + 1 + chart.columns + 5, 1));
         draw(&mut buffer, Rect::new(label + 1, 0, chart.columns, 1));
         ansi::row(&buffer, 0) + "\n"
     };
     let mut out = line(&|buffer, area| {
-        for it in chart.labels(&frame.zone, "", None) {
-            buffer.set_string(area.x + it.columns.start, 0, it.text, Style::new());
+        for axis_label in chart.labels(&frame.zone, "", None) {
+            buffer.set_string(area.x + axis_label.columns.start, 0, axis_label.text, Style::new());
         }
     });
     if let Some(column) = chart.column_of_now(frame.now) {
@@ -118,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn shifts_and_gaps_are_seen_without_colour() {
+    fn shifts_and_gaps_are_visible_without_color() {
         let rows = [
             Row {
                 label: "Day".to_owned(),
@@ -148,7 +150,7 @@ mod tests {
         assert_eq!(lines[1], format!("{:18}▼ now", ""));
         assert!(lines[2].starts_with("Day   ········│ann────····"), "{drawn}");
         assert_eq!(lines[2].chars().count(), 54, "{drawn}");
-        // A gap of one minute is shown, too.
+        // Even a one-minute gap is shown.
         assert_eq!(lines[3].chars().count(), 54, "{drawn}");
         assert!(
             lines[3].starts_with("Final bob─────│ann────!nobody!│bob──") && lines[3].ends_with("─!"),
@@ -157,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn any_width_and_any_range_are_drawn() {
+    fn draws_at_any_width_and_time_range() {
         let row = Row {
             label: "a long label \u{1b}[31m that is cut".to_owned(),
             shifts: vec![

@@ -1,4 +1,4 @@
-//! `pd handoff`: what the next user is told, and the note for them.
+//! `pd handoff`: shows the summary for the next on-call user, and sets the handoff note.
 
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
@@ -43,8 +43,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Some(text) => {
             let note =
                 HandoffNoteUpdate { text: if text == "-" { read_stdin()? } else { text }.trim().to_owned() };
-            let what = format!("set the handoff note for {}", escape(&schedule.name));
-            if let Some(exit) = args.dry.report(session, "note", &note, &what)? {
+            let description = format!("set the handoff note for {}", escape(&schedule.name));
+            if let Some(exit) = args.dry.report(session, "note", &note, &description)? {
                 return Ok(exit);
             }
             client.submit(endpoints::SET_HANDOFF_NOTE.send_to(&schedule.head.id, One(note))).await?
@@ -57,21 +57,27 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 fn describe(handoff: &Handoff, time: &TimeFormat) -> String {
     let mut lines = Vec::new();
     if let Some(note) = &handoff.note {
-        let fate = note
+        let status = note
             .passed_on_at
             .as_ref()
             .map_or("for the next shift".to_owned(), |at| format!("handed off {}", time.phrase(at)));
-        lines.push(format!("note from {}, {fate}:\n{}\n", escape(note.by.name()), escape_lines(&note.text)));
+        lines.push(format!(
+            "note from {}, {status}:\n{}\n",
+            escape(note.by.name()),
+            escape_lines(&note.text)
+        ));
     }
-    lines.extend(
-        handoff.incidents.iter().map(|it| escape(&format!("{}: {}", it.standing, it.incident.name()))),
-    );
-    lines.extend((handoff.more > 0).then(|| format!("and {} more", handoff.more)));
     lines.extend(
         handoff
             .incidents
-            .is_empty()
-            .then(|| format!("no open incidents for {}", escape(handoff.schedule.name()))),
+            .iter()
+            .map(|entry| escape(&format!("{}: {}", entry.standing, entry.incident.name()))),
     );
+    if handoff.more > 0 {
+        lines.push(format!("and {} more", handoff.more));
+    }
+    if handoff.incidents.is_empty() {
+        lines.push(format!("no open incidents for {}", escape(handoff.schedule.name())));
+    }
     lines.join("\n")
 }

@@ -1,4 +1,4 @@
-//! `pd oncall`: who is on call.
+//! `pd oncall`: shows who is on call.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -65,15 +65,19 @@ pub struct Args {
 }
 
 const COLUMNS: [Column<Oncall>; 6] = [
-    shrinking("POLICY", |it, _| Cell::new(it.escalation_policy.name())),
-    // A schedule that no policy uses is at no level.
-    column("LEVEL", |it, _| {
-        if it.escalation_level == 0 { Cell::default() } else { Cell::new(it.escalation_level.to_string()) }
+    shrinking("POLICY", |entry, _| Cell::new(entry.escalation_policy.name())),
+    // A schedule that no policy uses has no escalation level.
+    column("LEVEL", |entry, _| {
+        if entry.escalation_level == 0 {
+            Cell::default()
+        } else {
+            Cell::new(entry.escalation_level.to_string())
+        }
     }),
-    column("USER", |it, _| Cell::new(it.user.name())),
-    shrinking("SCHEDULE", |it, _| Cell::new(names(it.schedule.as_deref()))),
-    column("FROM", |it, at| Cell::optional(&it.start.as_ref().map(|start| at.date(start)))),
-    column("UNTIL", |it, at| Cell::optional(&it.end.as_ref().map(|end| at.date(end)))),
+    column("USER", |entry, _| Cell::new(entry.user.name())),
+    shrinking("SCHEDULE", |entry, _| Cell::new(names(entry.schedule.as_deref()))),
+    column("FROM", |entry, times| Cell::optional(&entry.start.as_ref().map(|start| times.date(start)))),
+    column("UNTIL", |entry, times| Cell::optional(&entry.end.as_ref().map(|end| times.date(end)))),
 ];
 
 pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
@@ -83,54 +87,55 @@ pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> 
     let now = session.now();
     let clock = args.clock.clock(now)?;
     let since = clock.parse_start(&args.at)?;
-    let until = args.until.as_deref().map(|typed| clock.parse_end(typed, since)).transpose()?;
+    let until = args.until.as_deref().map(|input| clock.parse_end(input, since)).transpose()?;
     let client = session.client().await?;
     let mut request = endpoints::LIST_ONCALLS.call().with(param::TIME_ZONE, "UTC");
-    // The server decides what now is, so that changes of the last moment count.
+    // For "now", let the server pick the time, so that very recent changes are included.
     if since != now {
         request =
             request.with(param::SINCE, since.to_iso()).with(param::UNTIL, until.unwrap_or(since).to_iso());
     } else if let Some(until) = until {
         request = request.with(param::UNTIL, until.to_iso());
     }
-    for (name, kind, given) in [
+    for (name, kind, names) in [
         (param::POLICY_IDS, Kind::Policy, &args.policy),
         (param::SCHEDULE_IDS, Kind::Schedule, &args.schedule),
         (param::USER_IDS, Kind::User, &args.user),
     ] {
-        for id in lookup::ids(&client, kind, given).await? {
+        for id in lookup::ids(&client, kind, names).await? {
             request = request.with(name, id);
         }
     }
     let mut listed = client.list::<Oncall>(&request, args.limit as usize).await?;
     if args.policy.is_empty() {
         for id in lookup::ids(&client, Kind::Schedule, &args.schedule).await? {
-            let unasked = unused_schedule(&client, &id, since, until).await?;
-            if let Some((name, _)) = unasked.as_ref().filter(|_| session.out.is_text()) {
+            let unused = unused_schedule(&client, &id, since, until).await?;
+            if let Some((name, _)) = unused.as_ref().filter(|_| session.out.is_text()) {
                 let name = escape(name);
                 session.out.note(&format!(
                     "schedule {name} is not used by any escalation policy, so it pages no one"
                 ));
             }
-            listed.items.extend(unasked.into_iter().flat_map(|(_, serving)| serving));
+            listed.items.extend(unused.into_iter().flat_map(|(_, entries)| entries));
         }
         let users = lookup::ids(&client, Kind::User, &args.user).await?;
-        listed.items.retain(|it| users.is_empty() || users.contains(&it.user.id));
+        listed.items.retain(|entry| users.is_empty() || users.contains(&entry.user.id));
     }
     if session.out.is_quiet() || session.out.format() == Format::Name {
-        // An on-call entry has no id; its user has one.
-        let users: BTreeMap<_, _> = listed.items.iter().map(|it| (&it.user.id, json!(it.user))).collect();
+        // On-call entries have no ID, so list their users instead.
+        let users: BTreeMap<_, _> =
+            listed.items.iter().map(|entry| (&entry.user.id, json!(entry.user))).collect();
         listed.items = users.into_values().map(Typed::read).collect::<Result<_, _>>()?;
     }
     session.out.list("user", &listed.items, &COLUMNS, now)?;
     super::shifts::note_zone(session, listed.items.iter().any(|entry| entry.start.is_some()));
     if listed.items.is_empty() && session.out.is_text() {
-        let none = match args.user.as_slice() {
+        let message = match args.user.as_slice() {
             [] => "nobody is on call",
             [only] if only == "me" => "you are not on call",
             _ => "none of these users is on call",
         };
-        session.out.note(none);
+        session.out.note(message);
     }
     if listed.more {
         session
@@ -140,14 +145,15 @@ pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> 
     Ok(Exit::Ok)
 }
 
-/// The name and the on-call users of a schedule that no policy uses: `/oncalls` lists schedules by policy only.
+/// Returns the name and on-call entries of a schedule that no policy uses, or `None` if a policy uses it. This is
+/// needed because `/oncalls` only includes schedules that belong to a policy.
 async fn unused_schedule(
     client: &Client,
     id: &str,
     since: Timestamp,
     until: Option<Timestamp>,
 ) -> anyhow::Result<Option<(String, Vec<Typed<Oncall>>)>> {
-    // A range of one second is the shortest that contains a shift.
+    // Query at least one second, the shortest range that can contain a shift.
     let end = until.unwrap_or(since).max(since.plus(Duration::from_secs(1)));
     let request = endpoints::GET_SCHEDULE
         .call_at(id)
@@ -161,15 +167,15 @@ async fn unused_schedule(
         return Ok(None);
     }
     let reference = Reference { kind: "schedule_reference".to_owned(), summary: Some(name.clone()), ..head };
-    let begun = |entry: &&Entry| {
+    let is_in_range = |entry: &&Entry| {
         until.is_some() || Timestamp::parse(&entry.start).is_some_and(|start| start <= since)
     };
     let entries = final_schedule.unwrap_or_default().rendered_schedule_entries;
-    let serving = entries.iter().filter(begun).map(|entry| {
+    let on_call = entries.iter().filter(is_in_range).map(|entry| {
         Typed::read(json!({
             "escalation_policy": null, "escalation_level": null, "schedule": reference,
             "user": entry.user, "start": entry.start, "end": entry.end,
         }))
     });
-    Ok(Some((name, serving.collect::<Result<_, _>>()?)))
+    Ok(Some((name, on_call.collect::<Result<_, _>>()?)))
 }

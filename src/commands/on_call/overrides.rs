@@ -1,4 +1,4 @@
-//! `pd override`: schedule overrides.
+//! `pd override`: manages schedule overrides.
 
 mod swap;
 
@@ -23,10 +23,10 @@ use crate::session::Session;
 use crate::time_args::{self, Direction, ZoneChoice, length};
 use pd_wire::rest::shifts::Effect;
 
-/// The range of `list` without `--until`.
+/// The time range that `list` covers if `--until` is not given.
 const DEFAULT_RANGE: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 
-/// How far ahead an override is searched by its ID: the longest range that the server lists.
+/// How far ahead to search for an override by ID. This is the longest range that the server will list.
 const SEARCH_RANGE: Duration = Duration::from_secs(400 * 24 * 60 * 60);
 
 /// Manage schedule overrides
@@ -150,10 +150,10 @@ struct Delete {
 }
 
 const COLUMNS: [Column<Override>; 4] = [
-    shrinking("USER", |it, _| Cell::new(it.user.name())),
-    column("FROM", |it, at| Cell::new(at.date(&it.start))),
-    column("UNTIL", |it, at| Cell::new(at.date(&it.end))),
-    column("ID", |it, _| Cell::new(&it.id)),
+    shrinking("USER", |entry, _| Cell::new(entry.user.name())),
+    column("FROM", |entry, times| Cell::new(times.date(&entry.start))),
+    column("UNTIL", |entry, times| Cell::new(times.date(&entry.end))),
+    column("ID", |entry, _| Cell::new(&entry.id)),
 ];
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -175,7 +175,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let [start, end] = zones.parse(session, |clock| {
         let start = clock.parse_start(&args.start)?;
         let end = match &args.end {
-            Some(typed) => clock.parse_end(typed, start)?,
+            Some(input) => clock.parse_end(input, start)?,
             None => start.plus(args.length.unwrap_or_default()),
         };
         Ok([start, end])
@@ -184,7 +184,8 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         let message = "the override would end before it starts";
         return Err(CliError::usage(message, "use a later --end, or set a duration with --for").into());
     }
-    let (who, name) = (escape(&user.name), escape(&schedule.name));
+    let who = escape(&user.name);
+    let name = escape(&schedule.name);
     let shift = |start: Timestamp, end: Timestamp| format!("in {name} {}", zones.format_span(start, end));
     let cover = new_override(&user, start, end);
     let preview = OverridesCreate { one: Some(cover.clone()), many: None };
@@ -198,11 +199,13 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     }
     let call = endpoints::CREATE_OVERRIDES
         .send_to(&schedule.head.id, OverridesCreate { one: Some(cover), many: None });
-    let made = Typed::<Override>::read(client.execute(call).await?.field(Override::ONE)?)?;
-    // The server may have changed the times: a start in the past becomes now.
-    let shift =
-        shift(Timestamp::parse(&made.start).unwrap_or(start), Timestamp::parse(&made.end).unwrap_or(end));
-    session.out.object("override", &made, |_| format!("{who} is on call {shift}"), now)?;
+    let created = Typed::<Override>::read(client.execute(call).await?.field(Override::ONE)?)?;
+    // The server may have adjusted the times. For example, it moves a start time in the past to the present.
+    let shift = shift(
+        Timestamp::parse(&created.start).unwrap_or(start),
+        Timestamp::parse(&created.end).unwrap_or(end),
+    );
+    session.out.object("override", &created, |_| format!("{who} is on call {shift}"), now)?;
     if session.out.is_text() && schedule.escalation_policies.is_empty() {
         session
             .out
@@ -218,7 +221,8 @@ async fn preview_overrides(
     schedule: &str,
     new: OverridesCreate,
 ) -> Effect {
-    // PagerDuty and older servers have no previews. If the change is invalid, making it reports why.
+    // PagerDuty and older servers do not support previews. Errors can be ignored, because the real request reports
+    // why a change is invalid.
     let Ok(effect) = client.one(&endpoints::PREVIEW_OVERRIDES.send_to(schedule, new)).await else {
         return Effect::default();
     };
@@ -243,7 +247,7 @@ async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {
     let clock = args.clock.zones(&schedule, now)?.clock;
     let since = clock.parse(&args.since, Direction::Near)?;
     let until = match &args.until {
-        Some(typed) => clock.parse_end(typed, since)?,
+        Some(input) => clock.parse_end(input, since)?,
         None => since.plus(DEFAULT_RANGE),
     };
     let overrides = fetch(&client, &schedule, since, until).await?;
@@ -296,33 +300,36 @@ async fn delete(session: &mut Session, args: Delete) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let now = session.now();
     let schedule = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
-    let gone = json!({"id": args.id, "type": "override"});
+    let deleted = json!({"id": args.id, "type": "override"});
     let found = match find(&client, &schedule, &args.id, now).await {
         Ok(None) if args.dry.is_set() => return Err(not_found(&args.id).into()),
-        // Only for the messages: the server also finds overrides that are further ahead.
+        // The lookup only adds detail to the messages. The server can also delete overrides that lie beyond the
+        // search range.
         found => found.ok().flatten(),
     };
     let details = found.map_or_else(String::new, |entry| {
-        let (start, end) = (time_args::zoned_time(&entry.start), time_args::zoned_time(&entry.end));
+        let start = time_args::zoned_time(&entry.start);
+        let end = time_args::zoned_time(&entry.end);
         format!(": {} from {start} to {end}", escape(entry.user.name()))
     });
-    let what = format!("delete override {} from {}{details}", escape(&args.id), escape(&schedule.name));
-    if let Some(exit) = args.dry.report(session, "override", &gone, &what)? {
+    let description =
+        format!("delete override {} from {}{details}", escape(&args.id), escape(&schedule.name));
+    if let Some(exit) = args.dry.report(session, "override", &deleted, &description)? {
         return Ok(exit);
     }
-    args.confirmation.ask(session, &what)?;
+    args.confirmation.ask(session, &description)?;
     let response = client.execute(endpoints::DELETE_OVERRIDE.call_at((&schedule.head.id, &args.id))).await?;
     let ended = response.status == 200;
-    let gone =
-        response.field("override").ok().filter(|shortened| ended && !shortened.is_null()).unwrap_or(gone);
+    let deleted =
+        response.field("override").ok().filter(|shortened| ended && !shortened.is_null()).unwrap_or(deleted);
     let name = escape(&schedule.name);
-    let said = |_: &TimeFormat| {
+    let message = |_: &TimeFormat| {
         if ended {
             format!("ended the override in {name} now (was{details})")
         } else {
             format!("deleted the override in {name}{details}")
         }
     };
-    session.out.object("override", &gone, said, now)?;
+    session.out.object("override", &deleted, message, now)?;
     Ok(Exit::Ok)
 }

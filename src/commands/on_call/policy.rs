@@ -1,4 +1,4 @@
-//! `pd policy`: escalation policies, level by level.
+//! `pd policy`: manages escalation policies and their levels.
 
 mod level;
 
@@ -91,12 +91,12 @@ enum Command {
 }
 
 const COLUMNS: [Column<EscalationPolicy>; 6] = [
-    shrinking("NAME", |it, _| Cell::new(&it.name)),
-    column("LEVELS", |it, _| Cell::new(it.escalation_rules.len().to_string())),
-    shrinking("SERVICES", |it, _| Cell::new(names(it.services.iter().map(Deref::deref)))),
-    column("ID", |it, _| Cell::new(&it.head.id)),
-    wide("TEAMS", |it, _| Cell::new(names(&it.teams))),
-    wide("DESCRIPTION", |it, _| Cell::optional(&it.description)),
+    shrinking("NAME", |policy, _| Cell::new(&policy.name)),
+    column("LEVELS", |policy, _| Cell::new(policy.escalation_rules.len().to_string())),
+    shrinking("SERVICES", |policy, _| Cell::new(names(policy.services.iter().map(Deref::deref)))),
+    column("ID", |policy, _| Cell::new(&policy.head.id)),
+    wide("TEAMS", |policy, _| Cell::new(names(&policy.teams))),
+    wide("DESCRIPTION", |policy, _| Cell::optional(&policy.description)),
 ];
 
 const POLICIES: Object<EscalationPolicy> =
@@ -119,23 +119,23 @@ fn describe(policy: &EscalationPolicy, _: &TimeFormat) -> String {
         labeled("services", policy.services.iter().map(Deref::deref)),
         labeled("teams", &policy.teams),
     ];
-    let mut told = head(&policy.head.id, &policy.name, None, about);
+    let mut output = head(&policy.head.id, &policy.name, None, about);
     for (n, rule) in policy.escalation_rules.iter().enumerate() {
         let targets: Vec<String> = rule.targets.iter().map(target_name).collect();
         let minutes = rule.escalation_delay_in_minutes;
-        told += &format!("  level {}  {}; escalates after {minutes} min\n", n + 1, targets.join(", "));
+        output += &format!("  level {}  {}; escalates after {minutes} min\n", n + 1, targets.join(", "));
         if !rule.channels.is_empty() {
-            told += &format!("           posts to {}\n", escape(&names(&rule.channels)));
+            output += &format!("           posts to {}\n", escape(&names(&rule.channels)));
         }
     }
     match policy.num_loops {
-        0 => told,
-        1 => told + "  repeats once\n",
-        loops => told + &format!("  repeats {loops} times\n"),
+        0 => output,
+        1 => output + "  repeats once\n",
+        loops => output + &format!("  repeats {loops} times\n"),
     }
 }
 
-/// `schedule primary`, `team ops`, `ann`
+/// Formats a target like `schedule primary`, `team ops` or `ann`.
 fn target_name(target: &TargetLink) -> String {
     let name = escape(target.summary.as_ref().unwrap_or(&target.id));
     match target.kind.trim_end_matches("_reference") {
@@ -147,7 +147,8 @@ fn target_name(target: &TargetLink) -> String {
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     lookup::check_new(&client, Kind::Policy, &args.name).await?;
-    let teams = Some(lookup::file_names(&client, Kind::Team, &args.team).await?).filter(|it| !it.is_empty());
+    let teams =
+        Some(lookup::file_names(&client, Kind::Team, &args.team).await?).filter(|teams| !teams.is_empty());
     let mut policy = Policy { name: args.name, num_loops: args.repeat, teams, ..Policy::default() };
     for names in &args.levels {
         let targets =

@@ -1,4 +1,4 @@
-//! `pd report`: what people carried, how services were answered, which alerts are noise, and the promise.
+//! `pd report`: reports on on-call load, response times per service, alert noise and SLOs.
 
 mod slo;
 
@@ -24,7 +24,7 @@ use crate::output::{Cell, Column, column, escape, shrinking};
 use crate::session::{Session, find_incident};
 use crate::time_args::{self, Direction, ZoneArgs};
 
-/// The server reads every incident of that time.
+/// Reports get a long timeout, because the server reads every incident in the period.
 const TIMEOUTS: Timeouts = Timeouts { attempt: Duration::from_secs(120), total: Duration::ZERO };
 
 const PEOPLE_EXAMPLES: &str = "\
@@ -118,62 +118,63 @@ pub(crate) struct Period {
 }
 
 const PEOPLE: [Column<PersonRow>; 11] = [
-    column("MONTH", |it, _| Cell::new(&it.month)),
-    shrinking("USER", |it, _| Cell::new(&it.user)),
-    column("HOURS", |it, _| number_cell(it.hours)),
-    column("NIGHT", |it, _| number_cell(it.night_hours)),
-    column("WEEKEND", |it, _| number_cell(it.weekend_hours)),
-    column("HOLIDAY", |it, _| number_cell(it.holiday_hours)),
-    column("PAGES", |it, _| number_cell(it.pages)),
-    column("INTERRUPTIONS", |it, _| number_cell(it.interruptions)),
-    column("AT NIGHT", |it, _| number_cell(it.night_interruptions)),
-    column("ON WEEKENDS", |it, _| number_cell(it.weekend_interruptions)),
-    column("ON HOLIDAYS", |it, _| number_cell(it.holiday_interruptions)),
+    column("MONTH", |row, _| Cell::new(&row.month)),
+    shrinking("USER", |row, _| Cell::new(&row.user)),
+    column("HOURS", |row, _| number_cell(row.hours)),
+    column("NIGHT", |row, _| number_cell(row.night_hours)),
+    column("WEEKEND", |row, _| number_cell(row.weekend_hours)),
+    column("HOLIDAY", |row, _| number_cell(row.holiday_hours)),
+    column("PAGES", |row, _| number_cell(row.pages)),
+    column("INTERRUPTIONS", |row, _| number_cell(row.interruptions)),
+    column("AT NIGHT", |row, _| number_cell(row.night_interruptions)),
+    column("ON WEEKENDS", |row, _| number_cell(row.weekend_interruptions)),
+    column("ON HOLIDAYS", |row, _| number_cell(row.holiday_interruptions)),
 ];
 
 const SERVICES: [Column<ServiceRow>; 8] = [
-    shrinking("SERVICE", |it, _| Cell::new(&it.service)),
-    column("INCIDENTS", |it, _| number_cell(it.incidents)),
-    column("PAGES", |it, _| number_cell(it.pages)),
-    column("ACKED", |it, _| number_cell(it.acknowledged)),
-    column("ACK MEDIAN", |it, _| duration_cell(it.median_seconds_to_acknowledge)),
-    column("ACK P90", |it, _| duration_cell(it.p90_seconds_to_acknowledge)),
-    column("RESOLVE MEDIAN", |it, _| duration_cell(it.median_seconds_to_resolve)),
-    column("RESOLVE P90", |it, _| duration_cell(it.p90_seconds_to_resolve)),
+    shrinking("SERVICE", |row, _| Cell::new(&row.service)),
+    column("INCIDENTS", |row, _| number_cell(row.incidents)),
+    column("PAGES", |row, _| number_cell(row.pages)),
+    column("ACKED", |row, _| number_cell(row.acknowledged)),
+    column("ACK MEDIAN", |row, _| duration_cell(row.median_seconds_to_acknowledge)),
+    column("ACK P90", |row, _| duration_cell(row.p90_seconds_to_acknowledge)),
+    column("RESOLVE MEDIAN", |row, _| duration_cell(row.median_seconds_to_resolve)),
+    column("RESOLVE P90", |row, _| duration_cell(row.p90_seconds_to_resolve)),
 ];
 
 const NOISE: [Column<NoiseRow>; 8] = [
-    shrinking("ALERT", |it, _| Cell::new(&it.alert)),
-    shrinking("SERVICE", |it, _| Cell::new(&it.service)),
-    column("INCIDENTS", |it, _| number_cell(it.incidents)),
-    column("PAGES", |it, _| number_cell(it.pages)),
-    column("AGAIN", |it, _| number_cell(it.fired_again)),
-    column("NO STEP", |it, _| number_cell(it.without_step)),
-    column("WORTH IT", |it, _| number_cell(it.worth_it)),
-    column("NOT WORTH IT", |it, _| number_cell(it.not_worth_it)),
+    shrinking("ALERT", |row, _| Cell::new(&row.alert)),
+    shrinking("SERVICE", |row, _| Cell::new(&row.service)),
+    column("INCIDENTS", |row, _| number_cell(row.incidents)),
+    column("PAGES", |row, _| number_cell(row.pages)),
+    column("AGAIN", |row, _| number_cell(row.fired_again)),
+    column("NO STEP", |row, _| number_cell(row.without_step)),
+    column("WORTH IT", |row, _| number_cell(row.worth_it)),
+    column("NOT WORTH IT", |row, _| number_cell(row.not_worth_it)),
 ];
 
-/// A number as JSON writes it: hours keep their `.0`.
+/// Formats a number as JSON does, so that whole hours keep their `.0`.
 pub(crate) fn number_cell(number: impl Into<Value>) -> Cell {
     Cell::new(number.into().to_string())
 }
 
-/// `1:05:09`, which spreadsheets can count with.
+/// Formats a duration like `1:05:09`, which spreadsheets can use in calculations.
 fn duration_cell(seconds: Option<u64>) -> Cell {
-    Cell::optional(&seconds.map(|it| format!("{}:{:02}:{:02}", it / 3600, it / 60 % 60, it % 60)))
+    Cell::optional(&seconds.map(|total| format!("{}:{:02}:{:02}", total / 3600, total / 60 % 60, total % 60)))
 }
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     match args.command {
-        Command::Services(of) => {
-            of.print(session, &client, endpoints::REPORT_SERVICES.call(), &SERVICES).await
+        Command::Services(scope) => {
+            scope.print(session, &client, endpoints::REPORT_SERVICES.call(), &SERVICES).await
         }
         Command::Promise(period) => slo::run(session, &client, period.or_this_month()).await,
-        Command::Noise(of) => of.print(session, &client, endpoints::REPORT_NOISE.call(), &NOISE).await,
+        Command::Noise(scope) => scope.print(session, &client, endpoints::REPORT_NOISE.call(), &NOISE).await,
         Command::People(People { mut of, schedule, night, holidays }) => {
-            let read =
-                |it: String| if it.parse::<Date>().is_ok() { Ok(it) } else { file_or_stdin(Path::new(&it)) };
+            let read = |value: String| {
+                if value.parse::<Date>().is_ok() { Ok(value) } else { file_or_stdin(Path::new(&value)) }
+            };
             let holidays = holidays.into_iter().map(read).collect::<Result<_, _>>()?;
             let times = WorkingTimes { night: Some(time_args::hours(&night)?), holidays };
             let mut request = endpoints::REPORT_PEOPLE.send(times);
@@ -185,13 +186,14 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             of.print(session, &client, request, &PEOPLE).await
         }
         Command::Rate { incident, worth_it } => {
-            let (incident, now) = (find_incident(&client, incident).await?, session.now());
+            let incident = find_incident(&client, incident).await?;
+            let now = session.now();
             let rating = client
                 .submit(endpoints::RATE_INCIDENT.send_to(&incident.head.id, One(Rating { worth_it })))
                 .await?;
             let not = if worth_it { "" } else { "not " };
-            let said = format!("#{} was {not}worth a page", incident.incident_number);
-            session.out.object("rating", &rating, |_| said, now)?;
+            let message = format!("#{} was {not}worth a page", incident.incident_number);
+            session.out.object("rating", &rating, |_| message, now)?;
             Ok(Exit::Ok)
         }
     }
@@ -207,9 +209,9 @@ impl Period {
 
     fn add_to<R>(&self, session: &Session, mut request: Call<R>) -> anyhow::Result<Call<R>> {
         let clock = self.zone.clock(session.now())?;
-        for (name, typed) in [(param::SINCE, &self.since), (param::UNTIL, &self.until)] {
-            if let Some(typed) = typed {
-                request = request.with(name, clock.parse(typed, Direction::Back)?.to_iso());
+        for (name, input) in [(param::SINCE, &self.since), (param::UNTIL, &self.until)] {
+            if let Some(input) = input {
+                request = request.with(name, clock.parse(input, Direction::Back)?.to_iso());
             }
         }
         if let Some(month) = &self.month {
@@ -262,9 +264,9 @@ pub(crate) async fn print<Row: DeserializeOwned>(
 }
 
 fn print_notes(session: &mut Session, notes: &[String]) {
-    let moment = session.out.time_format(session.now());
+    let times = session.out.time_format(session.now());
     for note in notes {
-        session.out.note(&escape(&pd_client::times::format_times(note, |at| moment.date(&at.to_iso()))));
+        session.out.note(&escape(&pd_client::times::format_times(note, |at| times.date(&at.to_iso()))));
     }
 }
 

@@ -102,10 +102,10 @@ enum Command {
 }
 
 const COLUMNS: [Column<Schedule>; 4] = [
-    shrinking("NAME", |it, _| Cell::new(&it.name)),
-    column("ZONE", |it, _| Cell::new(&it.time_zone)),
-    shrinking("USERS", |it, _| Cell::new(names(&it.users))),
-    column("ID", |it, _| Cell::new(&it.head.id)),
+    shrinking("NAME", |schedule, _| Cell::new(&schedule.name)),
+    column("ZONE", |schedule, _| Cell::new(&schedule.time_zone)),
+    shrinking("USERS", |schedule, _| Cell::new(names(&schedule.users))),
+    column("ID", |schedule, _| Cell::new(&schedule.head.id)),
 ];
 
 const SCHEDULES: Object<Schedule> =
@@ -126,57 +126,59 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 async fn show(session: &mut Session, args: Show) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let now = session.now();
-    let known = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
-    let clock = WallClock::new(Some(&args.zone), Some(&known.time_zone), now)?;
+    let found = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
+    let clock = WallClock::new(Some(&args.zone), Some(&found.time_zone), now)?;
     let from = clock.parse(args.since.as_deref().unwrap_or("today"), Direction::Near)?;
     let zone = clock.zone;
     let until = from.plus(Duration::from_secs(u64::from(args.days) * 86_400));
     let request = endpoints::GET_SCHEDULE
-        .call_at(&known.head.id)
+        .call_at(&found.head.id)
         .with(param::SINCE, from.to_iso())
         .with(param::UNTIL, until.to_iso())
         .with(param::TIME_ZONE, "UTC");
     let response = client.one::<Schedule>(&request).await?;
     let mut schedule = Schedule::clone(&response);
-    let began = if args.since.is_none() { skip_time_before_start(&mut schedule, now, until) } else { None };
-    let from = began.unwrap_or(from);
+    let schedule_start =
+        if args.since.is_none() { skip_time_before_start(&mut schedule, now, until) } else { None };
+    let from = schedule_start.unwrap_or(from);
     let width = args.width.map_or_else(|| session.out.width(), usize::from);
-    let chart = |moment: &TimeFormat| {
+    let chart = |times: &TimeFormat| {
         let frame = Frame { from, until, now, zone, width };
-        if moment.relative || args.width.is_some() {
+        if times.relative || args.width.is_some() {
             describe(&schedule, &frame)
         } else {
-            shift_lines(&schedule, moment)
+            shift_lines(&schedule, times)
         }
     };
     SCHEDULES.print(session, &response, chart)
 }
 
-/// The hours of today before a schedule began are not a gap in its coverage. Removes them, and returns when it began.
+/// Removes the part of today before the schedule started, which is not a gap in coverage, and returns the start
+/// time. Returns `None` if there is nothing to remove.
 fn skip_time_before_start(schedule: &mut Schedule, now: Timestamp, until: Timestamp) -> Option<Timestamp> {
     let layers = schedule.schedule_layers.iter().flatten().map(|layer| &layer.start);
     let overrides = entries(schedule.overrides_subschedule.as_ref()).iter().map(|entry| &entry.start);
-    let began = layers
+    let schedule_start = layers
         .chain(overrides)
         .filter_map(|start| Timestamp::parse(start))
         .min()
-        .filter(|began| *began <= now)?;
-    let last = schedule.final_schedule.as_mut()?;
-    let first_gap = last
+        .filter(|start| *start <= now)?;
+    let final_schedule = schedule.final_schedule.as_mut()?;
+    let first_gap = final_schedule
         .gaps
         .first_mut()
-        .filter(|gap| Timestamp::parse(&gap.start).is_some_and(|start| start < began))?;
-    first_gap.start = began.to_iso();
+        .filter(|gap| Timestamp::parse(&gap.start).is_some_and(|start| start < schedule_start))?;
+    first_gap.start = schedule_start.to_iso();
     let length = |gap: &Gap| Some(Timestamp::parse(&gap.end)?.since(Timestamp::parse(&gap.start)?));
-    last.gaps.retain(|gap| length(gap).is_none_or(|length| !length.is_zero()));
-    let uncovered: Duration = last.gaps.iter().filter_map(length).sum();
+    final_schedule.gaps.retain(|gap| length(gap).is_none_or(|length| !length.is_zero()));
+    let uncovered: Duration = final_schedule.gaps.iter().filter_map(length).sum();
     // Rounded down, so that a short gap never shows as 100%.
-    let permille = ((1.0 - uncovered.div_duration_f64(until.since(began))) * 1000.0).floor();
-    last.rendered_coverage_percentage = Some(permille / 10.0);
-    Some(began)
+    let permille = ((1.0 - uncovered.div_duration_f64(until.since(schedule_start))) * 1000.0).floor();
+    final_schedule.rendered_coverage_percentage = Some(permille / 10.0);
+    Some(schedule_start)
 }
 
-/// The rows from the highest to the lowest, then the final schedule.
+/// Returns the chart rows, from highest to lowest precedence, followed by the final schedule.
 fn rows(schedule: &Schedule) -> Vec<Row> {
     let row = |label: &str, entries: &[Entry], is_final: bool| Row {
         label: label.to_owned(),
@@ -186,8 +188,8 @@ fn rows(schedule: &Schedule) -> Vec<Row> {
     let overrides = row("Overrides", entries(schedule.overrides_subschedule.as_ref()), false);
     let layers = schedule.schedule_layers.iter().flatten();
     let layers = layers.map(|layer| row(&layer.name, &layer.rendered_schedule_entries, false));
-    let last = row("Final", entries(schedule.final_schedule.as_ref()), true);
-    std::iter::once(overrides).chain(layers).chain([last]).collect()
+    let final_row = row("Final", entries(schedule.final_schedule.as_ref()), true);
+    std::iter::once(overrides).chain(layers).chain([final_row]).collect()
 }
 
 fn entries(part: Option<&Subschedule>) -> &[Entry] {
@@ -204,21 +206,25 @@ fn shift(entry: &Entry) -> Option<Shift> {
 fn describe(schedule: &Schedule, frame: &Frame) -> String {
     let bold = anstyle::Style::new().bold();
     let zone = frame.zone.iana_name().unwrap_or("local time");
-    let last = schedule.final_schedule.as_ref();
-    let covered = last.and_then(|it| it.rendered_coverage_percentage).unwrap_or_default();
+    let final_schedule = schedule.final_schedule.as_ref();
+    let covered =
+        final_schedule.and_then(|subschedule| subschedule.rendered_coverage_percentage).unwrap_or_default();
     let mut out =
         format!("{bold}{}{bold:#}, {covered}% covered, times in {zone}\n\n", escape(&schedule.name));
     out += &draw(&rows(schedule), frame);
     out += "\n";
-    if let Some(now) = describe_current(schedule, frame) {
-        out += &now;
+    if let Some(current) = describe_current(schedule, frame) {
+        out += &current;
     }
     let at = |iso: &str| format_time(iso, &frame.zone);
-    let gaps = last.iter().flat_map(|it| &it.gaps);
+    let gaps = final_schedule.iter().flat_map(|subschedule| &subschedule.gaps);
     let gaps = gaps.map(|gap| {
         format!("{} from {} to {}", Tone::Bad.paint("nobody on call"), at(&gap.start), at(&gap.end))
     });
-    let absent = last.iter().flat_map(|it| &it.absent_layers).map(|layer| describe_absence(layer, at));
+    let absent = final_schedule
+        .iter()
+        .flat_map(|subschedule| &subschedule.absent_layers)
+        .map(|layer| describe_absence(layer, at));
     let gaps = shorten(gaps, GAPS_MAX, "more gaps");
     for line in gaps.into_iter().chain(shorten(absent, GAPS_MAX, "more periods")) {
         out += &format!("{line}\n");
@@ -226,58 +232,61 @@ fn describe(schedule: &Schedule, frame: &Frame) -> String {
     out
 }
 
-/// Says when all users of a layer are absent, and who replaces them.
-pub(crate) fn describe_absence(layer: &AbsentLayer, told: impl Fn(&str) -> String) -> String {
-    let of = names(&layer.schedule);
-    let of = if of.is_empty() { String::new() } else { format!(" of {}", escape(&of)) };
-    let (start, end) = (told(&layer.start), told(&layer.end));
+/// Describes a period in which all users of a layer are absent, and who covers for them.
+pub(crate) fn describe_absence(layer: &AbsentLayer, show_time: impl Fn(&str) -> String) -> String {
+    let schedule_name = names(&layer.schedule);
+    let of_schedule =
+        if schedule_name.is_empty() { String::new() } else { format!(" of {}", escape(&schedule_name)) };
+    let start = show_time(&layer.start);
+    let end = show_time(&layer.end);
     let who = escape(layer.stands_in.name());
-    let then = if layer.although_absent {
+    let coverage = if layer.although_absent {
         format!("{who} stays in the schedule, but is paged only if nobody else in the policy can be")
     } else {
         format!("{who} covers")
     };
     let everybody = Tone::Warning.paint("everyone is on time off");
-    format!("{everybody} in {}{of} from {start} to {end}: {then}", escape(&layer.layer))
+    format!("{everybody} in {}{of_schedule} from {start} to {end}: {coverage}", escape(&layer.layer))
 }
 
 fn format_time(iso: &str, zone: &TimeZone) -> String {
     Timestamp::parse(iso).map_or_else(|| escape(iso), |at| time_args::short_time(at, zone))
 }
 
-/// Who is on call now, and who is next.
+/// Describes who is on call now and who is next.
 fn describe_current(schedule: &Schedule, frame: &Frame) -> Option<String> {
     let shifts: Vec<Shift> = entries(schedule.final_schedule.as_ref()).iter().filter_map(shift).collect();
     let index = shifts.iter().position(|shift| shift.start <= frame.now && frame.now < shift.end)?;
-    let now = &shifts[index];
-    let until = if now.end >= frame.until {
+    let current = &shifts[index];
+    let until = if current.end >= frame.until {
         String::new()
     } else {
-        format!(" until {}", time_args::short_time(now.end, &frame.zone))
+        format!(" until {}", time_args::short_time(current.end, &frame.zone))
     };
-    let then = shifts.get(index + 1).filter(|next| next.start == now.end);
+    let then = shifts.get(index + 1).filter(|next| next.start == current.end);
     let then = then.map(|next| format!(", then {}", next.user.name)).unwrap_or_default();
-    Some(format!("on call now: {}{until}{then}\n", now.user.name))
+    Some(format!("on call now: {}{until}{then}\n", current.user.name))
 }
 
-/// Each shift on a line: the row, start, end, who.
-fn shift_lines(schedule: &Schedule, moment: &TimeFormat) -> String {
+/// Formats one tab-separated line per shift, with the row name, start, end and user.
+fn shift_lines(schedule: &Schedule, times: &TimeFormat) -> String {
     let mut out = String::new();
-    let mut part = |name: &str, entries: &[Entry]| {
+    let mut add_lines = |name: &str, entries: &[Entry]| {
         for entry in entries {
-            let (start, end) =
-                (moment.show(&entry.start), moment.show(entry.end.as_deref().unwrap_or_default()));
+            let start = times.show(&entry.start);
+            let end = times.show(entry.end.as_deref().unwrap_or_default());
             let who = escape(entry.user.name());
             out += &format!("{}\t{start}\t{end}\t{who}\n", escape(name));
         }
     };
-    part("overrides", entries(schedule.overrides_subschedule.as_ref()));
+    add_lines("overrides", entries(schedule.overrides_subschedule.as_ref()));
     for layer in schedule.schedule_layers.iter().flatten() {
-        part(&format!("layer {}", layer.name), &layer.rendered_schedule_entries);
+        add_lines(&format!("layer {}", layer.name), &layer.rendered_schedule_entries);
     }
-    part("final", entries(schedule.final_schedule.as_ref()));
-    for gap in schedule.final_schedule.iter().flat_map(|it| &it.gaps) {
-        let (start, end) = (moment.show(&gap.start), moment.show(&gap.end));
+    add_lines("final", entries(schedule.final_schedule.as_ref()));
+    for gap in schedule.final_schedule.iter().flat_map(|subschedule| &subschedule.gaps) {
+        let start = times.show(&gap.start);
+        let end = times.show(&gap.end);
         out += &format!("final\t{start}\t{end}\t\n");
     }
     out

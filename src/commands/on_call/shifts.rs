@@ -91,12 +91,12 @@ pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> 
     if args.clock.zone.is_some() {
         request = request.with(param::TIME_ZONE, zone.name());
     }
-    for (filter, kind, given) in [
+    for (filter, kind, names) in [
         (param::USER_IDS, Kind::User, &args.user),
         (param::SCHEDULE_IDS, Kind::Schedule, &args.schedule),
         (param::TEAM_IDS, Kind::Team, &args.team),
     ] {
-        for id in ids_during(&client, kind, given, &unfiltered).await? {
+        for id in ids_during(&client, kind, names, &unfiltered).await? {
             request = request.with(filter, id);
         }
     }
@@ -105,7 +105,7 @@ pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> 
         entries.retain(|entry| Timestamp::parse(&entry.end).is_none_or(|end| end > now));
     }
     if session.out.is_quiet() || session.out.format() == Format::Name {
-        // An entry has no ID, so the users on call are listed, as by `pd oncall`.
+        // Agenda entries have no ID, so list the on-call users instead, as `pd oncall` does.
         let on_call = entries.iter().filter(|entry| entry.kind.is_on_call());
         let users = on_call.filter_map(|entry| entry.user.as_ref()).map(|user| (&user.id, user.clone()));
         let users = Vec::from_iter(BTreeMap::from_iter(users).into_values());
@@ -130,7 +130,8 @@ pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> 
     Ok(Exit::Ok)
 }
 
-/// The IDs of the named objects. Offboarded users and deleted schedules are found among the results of `shifts`.
+/// Resolves names to IDs. Offboarded users and deleted schedules cannot be looked up directly, so they are matched
+/// against the results of the `shifts` request.
 pub(super) async fn ids_during(
     client: &Client,
     kind: Kind,
@@ -166,7 +167,7 @@ fn range(session: &mut Session, clock: &WallClock, args: &Args) -> anyhow::Resul
     let since = clock.parse(args.since.as_deref().unwrap_or("today"), Direction::Near)?;
     let zone = clock.formatter();
     let until = match &args.until {
-        Some(typed) => clock.parse_end(typed, since)?,
+        Some(input) => clock.parse_end(input, since)?,
         None => zone.instant(zone.civil(since).saturating_add(DEFAULT_DAYS.days())),
     };
     Ok((since, until))
@@ -185,14 +186,15 @@ fn agenda(
     let mut text = String::new();
     for day in by_day(zone, &periods, until, now) {
         let heading = if day.includes_today { format!("{} (today)", day.label) } else { day.label };
-        let lines =
-            Vec::from_iter(day.items.iter().map(|(hours, what)| format!("{hours:HOURS_WIDTH$}  {what}")));
+        let lines = Vec::from_iter(
+            day.items.iter().map(|(hours, description)| format!("{hours:HOURS_WIDTH$}  {description}")),
+        );
         text += &view::section(&heading, &lines);
     }
     text
 }
 
-/// `primary: ann (override, for bob)`
+/// Formats an entry like `primary: ann (override, for bob)`.
 fn describe(entry: &AgendaEntry, is_own: bool) -> String {
     let user = entry.user.as_ref().filter(|_| !is_own);
     let subject = Vec::from_iter(entry.schedule.iter().chain(user).map(Reference::name)).join(": ");
@@ -213,8 +215,8 @@ fn name(reference: Option<&Reference>) -> &str {
     reference.map_or("", Reference::name)
 }
 
-/// The named schedule. Without a name, the one in which the user has a shift in `range`, or without a range, their
-/// current or next shift.
+/// Returns the named schedule. If no name is given, returns the schedule in which the user has a shift during
+/// `range`, or their current or next shift if `range` is `None`.
 pub(super) async fn find_schedule(
     client: &Client,
     name: Option<&str>,
@@ -229,7 +231,7 @@ pub(super) async fn find_schedule(
     if let Some((start, end)) = range {
         request = request.with(param::SINCE, start.to_iso()).with(param::UNTIL, end.to_iso());
     }
-    // Older servers do not list shifts. For them, the user must be in only one schedule.
+    // Older servers cannot list shifts, in which case the user must be in exactly one schedule.
     let mut shifts = client.many::<AgendaEntry>(&request).await.unwrap_or_default();
     shifts.retain(|shift| shift.kind.is_on_call());
     if let Some(first_start) = shifts.first().map(|shift| shift.start.clone()).filter(|_| range.is_none()) {
@@ -245,7 +247,7 @@ pub(super) async fn find_schedule(
     lookup::schedule_or_own(client, schedules.into_values().next(), user).await
 }
 
-/// Names the time zone below a table whose times have none.
+/// Prints the time zone below a table whose times are shown without one.
 pub(super) fn note_zone(session: &mut Session, has_rows: bool) {
     let now = session.now();
     if has_rows && session.out.time_format(now).relative {

@@ -1,4 +1,4 @@
-//! `pd team`: teams and their members.
+//! `pd team`: manages teams and their members.
 
 use pd_base::kind::Kind;
 use pd_client::Typed;
@@ -63,9 +63,9 @@ enum Command {
 }
 
 const COLUMNS: [Column<Team>; 3] = [
-    shrinking("NAME", |it, _| Cell::new(&it.name)),
-    column("ID", |it, _| Cell::new(&it.head.id)),
-    wide("DESCRIPTION", |it, _| Cell::optional(&it.description)),
+    shrinking("NAME", |team, _| Cell::new(&team.name)),
+    column("ID", |team, _| Cell::new(&team.head.id)),
+    wide("DESCRIPTION", |team, _| Cell::optional(&team.description)),
 ];
 
 const TEAMS: Object<Team> = Object::new(Kind::Team, &COLUMNS);
@@ -100,11 +100,11 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 fn describe(team: &Team, members: &[Typed<Member>]) -> String {
     let about =
         [escape(team.description.as_deref().unwrap_or_default()), labeled("parent team", &team.parent)];
-    let mut told = head(&team.head.id, &team.name, None, about);
+    let mut output = head(&team.head.id, &team.name, None, about);
     for member in members {
-        told += &format!("  {}, {}\n", escape(member.user.name()), escape(&member.role));
+        output += &format!("  {}, {}\n", escape(member.user.name()), escape(&member.role));
     }
-    told
+    output
 }
 
 pub fn new_team(name: String, emails: Vec<String>) -> file::Team {

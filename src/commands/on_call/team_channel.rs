@@ -1,4 +1,4 @@
-//! `pd channel`: team channels, in which levels of escalation policies post.
+//! `pd channel`: manages team channels, which escalation levels post to.
 
 use pd_base::kind::Kind;
 use pd_wire::endpoints;
@@ -80,23 +80,23 @@ enum Command {
 }
 
 const COLUMNS: [Column<TeamChannel>; 6] = [
-    shrinking("NAME", |it, _| Cell::new(&it.name)),
-    column("TYPE", |it, _| Cell::new(&it.channel)),
-    shrinking("ADDRESS", |it, _| Cell::new(&it.address)),
-    shrinking("POLICIES", |it, _| Cell::new(names(&it.escalation_policies))),
-    column("LAST POST", |it, _| Cell::optional(&it.health.last_result)),
-    column("ID", |it, _| Cell::new(&it.head.id)),
+    shrinking("NAME", |channel, _| Cell::new(&channel.name)),
+    column("TYPE", |channel, _| Cell::new(&channel.channel)),
+    shrinking("ADDRESS", |channel, _| Cell::new(&channel.address)),
+    shrinking("POLICIES", |channel, _| Cell::new(names(&channel.escalation_policies))),
+    column("LAST POST", |channel, _| Cell::optional(&channel.health.last_result)),
+    column("ID", |channel, _| Cell::new(&channel.head.id)),
 ];
 
 const CHANNELS: Object<TeamChannel> = Object { describe, ..Object::new(Kind::TeamChannel, &COLUMNS) };
 const SINGULAR: &str = Kind::TeamChannel.names().singular;
 
-fn describe(channel: &TeamChannel, moment: &TimeFormat) -> String {
+fn describe(channel: &TeamChannel, times: &TimeFormat) -> String {
     let about = [
         escape(&format!("{} {}", channel.channel, channel.address)),
         labeled("policies", &channel.escalation_policies),
         labeled("handoffs", &channel.handoffs),
-        describe_health(&channel.health, moment),
+        describe_health(&channel.health, times),
     ];
     head(&channel.head.id, &channel.name, None, about)
 }
@@ -109,9 +109,12 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::Show(args) => CHANNELS.show(session, &args).await,
         Command::Test(args) => test(session, &args).await,
         Command::Delete(args) => {
-            let what = |it: &TeamChannel| format!("delete the team channel {}", escape(&it.name));
-            let Some(gone) = CHANNELS.remove(session, &args, what).await? else { return Ok(Exit::Ok) };
-            CHANNELS.print(session, &gone, |_| format!("deleted {}", escape(&gone.name)))
+            let describe_action =
+                |channel: &TeamChannel| format!("delete the team channel {}", escape(&channel.name));
+            let Some(deleted) = CHANNELS.remove(session, &args, describe_action).await? else {
+                return Ok(Exit::Ok);
+            };
+            CHANNELS.print(session, &deleted, |_| format!("deleted {}", escape(&deleted.name)))
         }
     }
 }
@@ -136,18 +139,18 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     {
         return Ok(exit);
     }
-    let made = client.submit(endpoints::CREATE_TEAM_CHANNEL.send(One(new))).await?;
-    if let Some(reason) = &made.health.blocked_reason {
+    let created = client.submit(endpoints::CREATE_TEAM_CHANNEL.send(One(new))).await?;
+    if let Some(reason) = &created.health.blocked_reason {
         session.out.warn(&format!("nothing can be posted to this channel yet: {}", escape(reason)));
     }
-    if let Some(warning) = &made.health.address_warning {
+    if let Some(warning) = &created.health.address_warning {
         session.out.warn(&escape(warning));
     }
-    CHANNELS.print(session, &made, |_| {
-        if made.handoffs.is_empty() {
+    CHANNELS.print(session, &created, |_| {
+        if created.handoffs.is_empty() {
             format!("created {name}; to post to it, add `channels = [\"{name}\"]` to an escalation level")
         } else {
-            format!("created {name}; it announces the handoffs of {}", escape(&names(&made.handoffs)))
+            format!("created {name}; it announces the handoffs of {}", escape(&names(&created.handoffs)))
         }
     })
 }
@@ -156,8 +159,8 @@ async fn test(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let id = lookup::id(&client, Kind::TeamChannel, &args.name).await?;
     let before = client.submit(endpoints::TEST_TEAM_CHANNEL.call_at(&id)).await?;
-    let began = session.clock().monotonic();
-    while session.clock().monotonic().saturating_sub(began) < RESULT_TIMEOUT {
+    let started = session.clock().monotonic();
+    while session.clock().monotonic().saturating_sub(started) < RESULT_TIMEOUT {
         session.clock().sleep(POLL_INTERVAL).await;
         let after = client.one(&endpoints::GET_TEAM_CHANNEL.call_at(&id)).await?;
         if has_new_result(&before.health, &after.health) {

@@ -1,4 +1,4 @@
-//! `pd away`: says when a user is away, and lists who is.
+//! `pd away`: adds, lists and cancels time off.
 
 use std::time::Duration;
 
@@ -54,14 +54,15 @@ pub struct Args {
 }
 
 const COLUMNS: [Column<TimeAway>; 3] = [
-    shrinking("USER", |it, _| Cell::new(it.user.name())),
-    column("FROM", |it, at| Cell::new(format_range(it, at).0)),
-    column("UNTIL", |it, at| Cell::new(format_range(it, at).1)),
+    shrinking("USER", |absence, _| Cell::new(absence.user.name())),
+    column("FROM", |absence, times| Cell::new(format_range(absence, times).0)),
+    column("UNTIL", |absence, times| Cell::new(format_range(absence, times).1)),
 ];
 
-/// On a terminal, whole days are shown as the first and last day, the way they were typed.
+/// Formats the start and end of an absence. On a terminal, a range of whole days is shown as its first and last
+/// day, the way the user entered it.
 fn format_range(absence: &TimeAway, times: &TimeFormat) -> (String, String) {
-    // The server's times are in the absent user's zone, in which the days are whole.
+    // The server returns times in the absent user's time zone, so whole days start and end at midnight.
     let midnight = |iso: &str| Timestamp::parse(iso.split_once("T00:00:00")?.0);
     match midnight(&absence.start).zip(midnight(&absence.end)).filter(|_| times.relative) {
         Some((first, end)) => {
@@ -76,13 +77,13 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     if args.when.is_empty() && !args.cancel {
         session.out.check_columns(&COLUMNS)?;
-        let mut all = client.all(&endpoints::LIST_TIME_OFF.call()).await?;
+        let mut absences = client.all(&endpoints::LIST_TIME_OFF.call()).await?;
         if let Some(user) = &args.user {
             let id = lookup::id(&client, Kind::User, user).await?;
-            all.retain(|it| it.user.id == id);
+            absences.retain(|absence| absence.user.id == id);
         }
-        let exit = session.list("absence", &all, &COLUMNS, "no time off scheduled")?;
-        super::shifts::note_zone(session, !all.is_empty());
+        let exit = session.list("absence", &absences, &COLUMNS, "no time off scheduled")?;
+        super::shifts::note_zone(session, !absences.is_empty());
         return Ok(exit);
     }
     let user = lookup::find_as::<User>(&client, Kind::User, args.user.as_deref().unwrap_or("me")).await?;
@@ -95,11 +96,11 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             .submit(session, &client, cancel, &format!("cancel all remaining time off for {name}"))
             .await;
     }
-    let typed = args.when.join(" ");
+    let input = args.when.join(" ");
     let (start, end) = if args.consent.yes {
-        clock.parse_days(&typed)?
+        clock.parse_days(&input)?
     } else {
-        time_args::parse_range(session, &clock, &typed)?
+        time_args::parse_range(session, &clock, &input)?
     };
     let zone = clock.formatter();
     let span = if zone.is_whole_days(start, end) {
@@ -107,16 +108,18 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     } else {
         clock.format_span(start, end)
     };
-    let (start, end) = (start.to_iso(), end.to_iso());
-    let (request, what) = match args.cancel {
-        true => (
+    let start = start.to_iso();
+    let end = end.to_iso();
+    let (request, description) = if args.cancel {
+        (
             cancel.with(param::SINCE, start).with(param::UNTIL, end),
             format!("cancel time off for {name} {span}"),
-        ),
-        false => (
+        )
+    } else {
+        (
             endpoints::ADD_TIME_OFF.send_to(&user.head.id, One(Absence { start, end })),
             format!("time off for {name} {span}"),
-        ),
+        )
     };
-    args.consent.submit(session, &client, request, &what).await
+    args.consent.submit(session, &client, request, &description).await
 }

@@ -1,4 +1,4 @@
-//! `pd user`: users and their contact methods.
+//! `pd user`: manages users and their contact methods.
 
 pub mod contact;
 mod contact_rules;
@@ -80,13 +80,13 @@ enum Command {
 }
 
 const COLUMNS: [Column<User>; 7] = [
-    shrinking("NAME", |it, _| Cell::new(&it.name)),
-    shrinking("EMAIL", |it, _| Cell::new(&it.email)),
-    column("ROLE", |it, _| Cell::new(it.role.as_str())),
-    column("ID", |it, _| Cell::new(&it.head.id)),
-    wide("ZONE", |it, _| Cell::new(&it.time_zone)),
-    wide("TITLE", |it, _| Cell::optional(&it.job_title)),
-    wide("TEAMS", |it, _| Cell::new(names(&it.teams))),
+    shrinking("NAME", |user, _| Cell::new(&user.name)),
+    shrinking("EMAIL", |user, _| Cell::new(&user.email)),
+    column("ROLE", |user, _| Cell::new(user.role.as_str())),
+    column("ID", |user, _| Cell::new(&user.head.id)),
+    wide("ZONE", |user, _| Cell::new(&user.time_zone)),
+    wide("TITLE", |user, _| Cell::optional(&user.job_title)),
+    wide("TEAMS", |user, _| Cell::new(names(&user.teams))),
 ];
 
 const USERS: Object<User> = Object {
@@ -117,31 +117,32 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
 }
 
-fn describe(user: &User, moment: &TimeFormat) -> String {
+fn describe(user: &User, times: &TimeFormat) -> String {
     let mut about = format!("{}, time zone {}", user.role.as_str().replace('_', " "), user.time_zone);
     for (label, value) in [("", user.job_title.clone().unwrap_or_default()), ("teams ", names(&user.teams))] {
         if !value.is_empty() {
             about += &format!(", {label}{value}");
         }
     }
-    let mut told = head(&user.head.id, &user.name, Some(&user.email), [escape(&about)]);
-    told += &format!("{}\n", title("Contact methods"));
+    let mut output = head(&user.head.id, &user.name, Some(&user.email), [escape(&about)]);
+    output += &format!("{}\n", title("Contact methods"));
     for method in &user.contact_methods {
-        told += &format!("  {}\n", describe_linked(method));
-        let health = method.object().map(|it| describe_health(&it.health, moment)).unwrap_or_default();
+        output += &format!("  {}\n", describe_linked(method));
+        let health = method.object().map(|method| describe_health(&method.health, times)).unwrap_or_default();
         if !health.is_empty() {
-            told += &format!("    {}\n", Tone::Faint.paint(&health));
+            output += &format!("    {}\n", Tone::Faint.paint(&health));
         }
     }
-    told += &format!("\n{}\n", title("Notification rules"));
-    for (occasion, method) in rules(user) {
-        let method = user.contact_methods.iter().find(|it| it.id == method.id).unwrap_or(method);
-        told += &format!("  {}: {}\n", escape(&occasion), describe_linked(method));
+    output += &format!("\n{}\n", title("Notification rules"));
+    for (trigger, method) in rules(user) {
+        let method =
+            user.contact_methods.iter().find(|candidate| candidate.id == method.id).unwrap_or(method);
+        output += &format!("  {}: {}\n", escape(&trigger), describe_linked(method));
     }
-    told
+    output
 }
 
-/// When each of a user's notification rules notifies, and by which contact method.
+/// Returns a description of when each of the user's notification rules applies, along with its contact method.
 fn rules(user: &User) -> Vec<(String, &Linked<ContactMethod>)> {
     let pages = user.notification_rules.iter().filter_map(Linked::object);
     let pages = pages.map(|rule| {
@@ -155,7 +156,7 @@ fn rules(user: &User) -> Vec<(String, &Linked<ContactMethod>)> {
     pages.chain(changes).chain(handoffs).collect()
 }
 
-/// `high urgency, after 5 min`
+/// Describes a paging rule, such as `high urgency, after 5 min`.
 fn describe_page_trigger(urgency: &str, delay_minutes: u64) -> String {
     match delay_minutes {
         0 => format!("{urgency} urgency, immediately"),
@@ -163,37 +164,37 @@ fn describe_page_trigger(urgency: &str, delay_minutes: u64) -> String {
     }
 }
 
-/// `60 min before a shift starts`
+/// Describes a handoff rule, such as `60 min before a shift starts`.
 fn describe_handoff_trigger(rule: &HandoffRule) -> String {
-    let what = match rule.handoff_type.known() {
+    let event = match rule.handoff_type.known() {
         Some(HandoffType::Oncall) => "starts",
         Some(HandoffType::Offcall) => "ends",
         Some(HandoffType::Both) | None => "starts or ends",
     };
     match rule.notify_advance_in_minutes {
-        0 => format!("when a shift {what}"),
-        minutes => format!("{minutes} min before a shift {what}"),
+        0 => format!("when a shift {event}"),
+        minutes => format!("{minutes} min before a shift {event}"),
     }
 }
 
 const NO_SIGN_IN_CODES: &str =
     "receives pages but not sign-in codes; to enable codes, sign in again and verify it";
 
-/// `sent successfully 2 min ago; last failed 3 h ago: no balance`. Successes are recorded only hourly, so there may have
-/// been later ones.
-pub(crate) fn describe_health(health: &ContactHealth, moment: &TimeFormat) -> String {
-    let sent = health.last_sent_at.as_ref().map(|at| format!("sent successfully {}", moment.show(at)));
+/// Describes a contact method's health, such as `sent successfully 2 min ago; last failed 3 h ago: no balance`.
+/// Successes are recorded only once an hour, so there may have been more recent ones.
+pub(crate) fn describe_health(health: &ContactHealth, times: &TimeFormat) -> String {
+    let sent = health.last_sent_at.as_ref().map(|at| format!("sent successfully {}", times.show(at)));
     let why = health.last_failure.as_ref().map(|why| format!(": {}", escape(why))).unwrap_or_default();
     let unconfirmed = health.last_result.as_deref() == Some("unconfirmed");
     let failed = if unconfirmed { "last unconfirmed" } else { "last failed" };
-    let failed = health.last_failed_at.as_ref().map(|at| format!("{failed} {}{why}", moment.show(at)));
+    let failed = health.last_failed_at.as_ref().map(|at| format!("{failed} {}{why}", times.show(at)));
     let unverified = health.unverified.then(|| "not verified (run `pd user test` to send a code)".to_owned());
     let acknowledged =
-        health.test_answered_at.as_ref().map(|at| format!("test page acknowledged {}", moment.show(at)));
+        health.test_answered_at.as_ref().map(|at| format!("test page acknowledged {}", times.show(at)));
     let opted_out = health
         .opted_out_at
         .as_ref()
-        .map(|at| format!("opted out with STOP {} (text START to opt back in)", moment.show(at)));
+        .map(|at| format!("opted out with STOP {} (text START to opt back in)", times.show(at)));
     let blocked = health.sign_in_blocked.then(|| NO_SIGN_IN_CODES.to_owned());
     [opted_out, sent, acknowledged, failed, unverified, blocked]
         .into_iter()
@@ -211,18 +212,18 @@ fn describe_linked(method: &Linked<ContactMethod>) -> String {
     }
 }
 
-/// `email ann@example.org (work)`
+/// Describes a contact method, such as `email ann@example.org (work)`.
 fn describe_contact_method(method: &ContactMethod) -> String {
     let kind = method.head.kind.trim_end_matches("_reference").trim_end_matches("_contact_method");
     let address = if method.address.is_empty() { method.head.name() } else { &method.address };
-    // PagerDuty stores the country code apart from the number.
+    // PagerDuty stores the country code separately from the number.
     let code = method.country_code.filter(|_| !address.starts_with('+'));
     let address = code.map_or_else(|| address.to_owned(), |code| format!("+{code} {address}"));
     let kind = kind.replace('_', " ");
-    let adds_nothing = |text: &str| text.is_empty() || text.eq_ignore_ascii_case(&kind);
-    let address = if adds_nothing(&address) { String::new() } else { format!(" {}", escape(&address)) };
+    let is_redundant = |text: &str| text.is_empty() || text.eq_ignore_ascii_case(&kind);
+    let address = if is_redundant(&address) { String::new() } else { format!(" {}", escape(&address)) };
     let label =
-        if adds_nothing(&method.label) { String::new() } else { format!(" ({})", escape(&method.label)) };
-    let off = if method.enabled == Some(false) { " (no provider configured)" } else { "" };
-    format!("{}{address}{label}{off}", escape(&kind))
+        if is_redundant(&method.label) { String::new() } else { format!(" ({})", escape(&method.label)) };
+    let disabled = if method.enabled == Some(false) { " (no provider configured)" } else { "" };
+    format!("{}{address}{label}{disabled}", escape(&kind))
 }

@@ -11,7 +11,7 @@ use super::escape::escape;
 use super::table::{FilledColumn, heading};
 use super::time::TimeFormat;
 
-/// A column to sort by, as it was typed: `-` before it reverses the order.
+/// The column to sort by, as the user entered it. A leading `-` reverses the order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Sort {
     column: String,
@@ -22,7 +22,7 @@ impl Sort {
     /// Parses `COLUMN` or `-COLUMN`.
     ///
     /// # Errors
-    /// The expected form.
+    /// Returns a description of the expected syntax if the column name is empty.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let (column, descending) = match text.strip_prefix('-') {
             Some(column) => (column, true),
@@ -35,10 +35,10 @@ impl Sort {
     }
 }
 
-/// The columns called `names`, in that order.
+/// Returns the columns with the given names, in that order.
 ///
 /// # Errors
-/// An unknown name; the hint lists the known ones.
+/// Returns an error if a name is unknown. Its hint lists the available names.
 pub(super) fn choose<'c, 'a>(
     columns: &'c [FilledColumn<'a>],
     names: &[String],
@@ -46,10 +46,10 @@ pub(super) fn choose<'c, 'a>(
     names.iter().map(|name| find(columns, name)).collect()
 }
 
-/// Checks names before anything is done.
+/// Validates the column names up front, before the command does any work.
 ///
 /// # Errors
-/// As [`choose`].
+/// Returns an error in the same cases as [`choose`].
 pub(super) fn check(
     columns: &[FilledColumn<'_>],
     names: &[String],
@@ -62,10 +62,11 @@ pub(super) fn check(
     Ok(())
 }
 
-/// `rows` sorted by a column. Times and numbers sort as such; empty cells come last either way.
+/// Sorts `rows` by a column. Times sort chronologically and numbers numerically. Empty cells come last in either
+/// direction.
 ///
 /// # Errors
-/// As [`choose`].
+/// Returns an error in the same cases as [`choose`].
 pub(super) fn sorted(
     rows: Vec<usize>,
     columns: &[FilledColumn<'_>],
@@ -73,41 +74,42 @@ pub(super) fn sorted(
     now: Timestamp,
 ) -> Result<Vec<usize>, CliError> {
     let column = find(columns, &sort.column)?;
-    // Exact times: `3m ago` does not sort.
-    let moment = TimeFormat { now, relative: false, local: false };
-    let texts: Vec<String> = rows.iter().map(|&row| (column.cell)(row, &moment).to_string()).collect();
+    // Use exact times, because relative ones such as `3m ago` cannot be sorted.
+    let times = TimeFormat { now, relative: false, local: false };
+    let texts: Vec<String> = rows.iter().map(|&row| (column.cell)(row, &times).to_string()).collect();
     let kind = ColumnType::infer(&texts);
     let mut keyed: Vec<(Key, usize)> = texts.iter().map(|text| kind.key(text)).zip(rows).collect();
     keyed.sort_by(|(a, _), (b, _)| a.compare(b, sort.descending));
     Ok(keyed.into_iter().map(|(_, row)| row).collect())
 }
 
-/// The `rows` whose columns contain the texts, in any letter case.
+/// Returns the `rows` in which each filtered column contains its text, ignoring case.
 ///
 /// # Errors
-/// As [`choose`].
+/// Returns an error in the same cases as [`choose`].
 pub(super) fn filtered(
     mut rows: Vec<usize>,
     columns: &[FilledColumn<'_>],
     filter: &[(String, String)],
     now: Timestamp,
 ) -> Result<Vec<usize>, CliError> {
-    let moment = TimeFormat { now, relative: false, local: false };
+    let times = TimeFormat { now, relative: false, local: false };
     for (name, text) in filter {
         let column = find(columns, name)?;
         let text = text.to_lowercase();
-        rows.retain(|&row| (column.cell)(row, &moment).to_string().to_lowercase().contains(&text));
+        rows.retain(|&row| (column.cell)(row, &times).to_string().to_lowercase().contains(&text));
     }
     Ok(rows)
 }
 
-/// The fields called `names` of an object, as its columns; `service.summary` is a nested one.
+/// Returns the named fields of an object as column values. A dotted name such as `service.summary` selects a nested
+/// field.
 ///
 /// # Errors
-/// An unknown name.
+/// Returns an error if a field does not exist.
 pub(super) fn fields(object: &Value, names: &[String]) -> Result<Vec<String>, CliError> {
     let field = |name: &String| {
-        let found = name.split('.').try_fold(object, |at, part| at.get(part));
+        let found = name.split('.').try_fold(object, |value, part| value.get(part));
         found.map(plain).ok_or_else(|| {
             let known: Vec<&str> =
                 object.as_object().into_iter().flatten().map(|(key, _)| key.as_str()).collect();
@@ -117,7 +119,7 @@ pub(super) fn fields(object: &Value, names: &[String]) -> Result<Vec<String>, Cl
     names.iter().map(field).collect()
 }
 
-/// A JSON value as text; empty for null.
+/// Converts a JSON value to text. Null becomes an empty string.
 pub(super) fn plain(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
@@ -127,12 +129,12 @@ pub(super) fn plain(value: &Value) -> String {
 }
 
 fn find<'c, 'a>(columns: &'c [FilledColumn<'a>], name: &str) -> Result<&'c FilledColumn<'a>, CliError> {
-    let plain = name.replace(['_', ' '], "-");
-    let is_meant = |column: &&FilledColumn<'_>| {
-        column.name().eq_ignore_ascii_case(&plain)
-            || heading(column.title).replace(' ', "-").eq_ignore_ascii_case(&plain)
+    let normalized = name.replace(['_', ' '], "-");
+    let is_match = |column: &&FilledColumn<'_>| {
+        column.name().eq_ignore_ascii_case(&normalized)
+            || heading(column.title).replace(' ', "-").eq_ignore_ascii_case(&normalized)
     };
-    columns.iter().find(is_meant).ok_or_else(|| {
+    columns.iter().find(is_match).ok_or_else(|| {
         let known: Vec<String> = columns.iter().map(FilledColumn::name).collect();
         unknown("column", name, &known.iter().map(String::as_str).collect::<Vec<_>>())
     })
@@ -167,12 +169,12 @@ enum Key {
 }
 
 impl ColumnType {
-    /// Times or numbers, if all values of the column are.
+    /// Infers a column's type. It holds times or numbers only if all of its non-empty values parse as such.
     fn infer(texts: &[String]) -> Self {
-        let filled = || texts.iter().filter(|text| !text.is_empty());
-        if filled().all(|text| Timestamp::parse(text).is_some()) {
+        let non_empty = || texts.iter().filter(|text| !text.is_empty());
+        if non_empty().all(|text| Timestamp::parse(text).is_some()) {
             Self::Times
-        } else if filled().all(|text| number(text).is_some()) {
+        } else if non_empty().all(|text| number(text).is_some()) {
             Self::Numbers
         } else {
             Self::Texts
@@ -192,7 +194,7 @@ impl ColumnType {
     }
 }
 
-/// `#12`, `7`, `99.5 %`.
+/// Parses a number such as `#12`, `7` or `99.5 %`.
 fn number(text: &str) -> Option<f64> {
     let digits = text.trim_start_matches('#').trim_end_matches('%').trim();
     digits.parse().ok().filter(|number: &f64| number.is_finite())
@@ -215,7 +217,7 @@ impl Key {
 }
 
 impl FilledColumn<'_> {
-    /// Name for `--columns`.
+    /// Returns the name that selects this column in `--columns`.
     fn name(&self) -> String {
         self.title.to_lowercase().replace(' ', "-")
     }
@@ -242,8 +244,8 @@ mod tests {
     }
 
     #[test]
-    fn sorts_as_what_it_is() {
-        for (values, up, down) in [
+    fn sorts_numbers_times_and_text_by_type() {
+        for (values, ascending, descending) in [
             (["#9", "", "#12", "#10"], ["#9", "#10", "#12", ""], ["#12", "#10", "#9", ""]),
             (["b", "A", "", "10"], ["10", "A", "b", ""], ["b", "A", "10", ""]),
             (
@@ -252,17 +254,17 @@ mod tests {
                 ["2026-01-05T07:00:00Z", "2026-01-05T08:30:00+02:00", "2025-12-31T23:00:00Z", ""],
             ),
         ] {
-            assert_eq!(order(&values, ""), up);
-            assert_eq!(order(&values, "-"), down);
+            assert_eq!(order(&values, ""), ascending);
+            assert_eq!(order(&values, "-"), descending);
         }
     }
 
     #[test]
-    fn columns_have_names() {
-        let names = |given: &[&str]| -> Result<Vec<String>, String> {
-            let given: Vec<_> = given.iter().map(|&name| name.to_owned()).collect();
+    fn column_names_ignore_case_and_separators() {
+        let names = |input: &[&str]| -> Result<Vec<String>, String> {
+            let input: Vec<_> = input.iter().map(|&name| name.to_owned()).collect();
             let columns = fill(&COLUMNS, &[] as &[String]);
-            let chosen = choose(&columns, &given).map_err(|error| error.full_text())?;
+            let chosen = choose(&columns, &input).map_err(|error| error.full_text())?;
             Ok(chosen.iter().map(|column| column.name()).collect())
         };
         assert_eq!(names(&["OTHER", "the one", "The_One"]).unwrap(), ["other", "the-one", "the-one"]);
@@ -274,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn filters_by_what_a_column_has() {
+    fn filters_rows_by_case_insensitive_substring() {
         let items = ["Disk full", "disk slow", "net"].map(str::to_owned);
         let filter = |text: &str| {
             let filter =
@@ -282,8 +284,8 @@ mod tests {
             filtered(vec![0, 1, 2], &fill(&COLUMNS, &items), &filter, Timestamp::EPOCH).unwrap().len()
         };
         assert_eq!((filter("DISK"), filter("slow"), filter("net")), (2, 1, 0));
-        let nope = [("nope".to_owned(), String::new())];
-        assert!(filtered(vec![0, 1, 2], &fill(&COLUMNS, &items), &nope, Timestamp::EPOCH).is_err());
+        let unknown_column = [("nope".to_owned(), String::new())];
+        assert!(filtered(vec![0, 1, 2], &fill(&COLUMNS, &items), &unknown_column, Timestamp::EPOCH).is_err());
     }
 
     #[test]
@@ -302,12 +304,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_is_lost_by_sorting(mut values in prop::collection::vec("[#0-9a-c]{0,3}", 0..20), down: bool) {
-            let given: Vec<&str> = values.iter().map(String::as_str).collect();
-            let mut came = order(&given, if down { "-" } else { "" });
-            came.sort();
+        fn sorting_preserves_all_rows(mut values in prop::collection::vec("[#0-9a-c]{0,3}", 0..20), down: bool) {
+            let input: Vec<&str> = values.iter().map(String::as_str).collect();
+            let mut actual = order(&input, if down { "-" } else { "" });
+            actual.sort();
             values.sort();
-            prop_assert_eq!(came, values);
+            prop_assert_eq!(actual, values);
         }
     }
 }

@@ -1,4 +1,5 @@
-//! CSV: without formulas, since most of it ends in a spreadsheet; exact on request.
+//! CSV output. Formulas are neutralized by default, because most CSV ends up in a spreadsheet. Exact output is
+//! available on request.
 
 use std::borrow::Cow;
 use std::io;
@@ -12,15 +13,16 @@ use super::time::TimeFormat;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Audience {
-    /// Every cell is exact.
+    /// Cells are written unchanged.
     Program,
-    /// A cell that would start a formula gets a `'` before it, which spreadsheets take for text.
+    /// A cell that would start a formula is prefixed with `'`, which makes spreadsheets treat it as text.
     Spreadsheet,
-    /// The same, with control characters escaped.
+    /// Like `Spreadsheet`, but control characters are also escaped.
     Terminal,
 }
 
-/// Characters that start a formula; a spreadsheet skips tabs and line ends before them.
+/// Characters that start a formula. Tab and carriage return are included because spreadsheets skip them at the
+/// start of a cell.
 const FORMULA_PREFIXES: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 
 impl Audience {
@@ -30,7 +32,7 @@ impl Audience {
         if self == Self::Terminal { escape(&safe).into() } else { safe }
     }
 
-    /// Rows of cells as CSV.
+    /// Formats rows of cells as CSV.
     fn lines<R: IntoIterator<Item = String>>(self, rows: impl IntoIterator<Item = R>) -> io::Result<String> {
         let mut writer = csv::Writer::from_writer(Vec::new());
         for row in rows {
@@ -41,48 +43,48 @@ impl Audience {
     }
 }
 
-/// Rows of cells, for a file that will be opened in a spreadsheet.
+/// Formats rows of cells as CSV that is safe to open in a spreadsheet.
 pub fn spreadsheet_csv<R: IntoIterator<Item = String>>(rows: Vec<R>) -> io::Result<String> {
     Audience::Spreadsheet.lines(rows)
 }
 
 /// Whether a spreadsheet would evaluate `text`. Numbers are harmless.
 fn is_formula(text: &str) -> bool {
-    // Some keyboards type these signs in full width, and some spreadsheets accept them.
-    let begins = text
+    // Some keyboards produce the full-width forms of these characters, and some spreadsheets accept them.
+    let has_formula_prefix = text
         .trim_start_matches([' ', '\n'])
         .starts_with(|c| FORMULA_PREFIXES.contains(&c) || "＝＋－＠".contains(c));
-    begins && !text.parse::<f64>().is_ok_and(f64::is_finite)
+    has_formula_prefix && !text.parse::<f64>().is_ok_and(f64::is_finite)
 }
 
 pub(super) fn columns(
     rows: &[usize],
     columns: &[&FilledColumn<'_>],
-    moment: &TimeFormat,
+    times: &TimeFormat,
     header: bool,
-    reader: Audience,
+    audience: Audience,
 ) -> io::Result<String> {
     let head = header.then(|| columns.iter().map(|column| column.title.to_lowercase()).collect::<Vec<_>>());
-    let cells = |&row: &usize| columns.iter().map(|column| (column.cell)(row, moment).into_text()).collect();
-    reader.lines(head.into_iter().chain(rows.iter().map(cells)))
+    let cells = |&row: &usize| columns.iter().map(|column| (column.cell)(row, times).into_text()).collect();
+    audience.lines(head.into_iter().chain(rows.iter().map(cells)))
 }
 
-/// An object's fields, without lists and nested objects.
-pub(super) fn object(object: &Value, header: bool, reader: Audience) -> io::Result<String> {
+/// Formats an object's scalar fields as CSV, omitting arrays and nested objects.
+pub(super) fn object(object: &Value, header: bool, audience: Audience) -> io::Result<String> {
     let simple = object.as_object().into_iter().flatten();
     let simple = simple.filter(|(_, value)| !value.is_array() && !value.is_object());
     let (names, fields): (Vec<_>, Vec<_>) = simple.map(|(name, value)| (name.clone(), plain(value))).unzip();
-    fields_of(&names, &fields, header, reader)
+    fields_of(&names, &fields, header, audience)
 }
 
 pub(super) fn fields_of(
     names: &[String],
     fields: &[String],
     header: bool,
-    reader: Audience,
+    audience: Audience,
 ) -> io::Result<String> {
     let head = header.then(|| names.to_vec());
-    reader.lines(head.into_iter().chain([fields.to_vec()]))
+    audience.lines(head.into_iter().chain([fields.to_vec()]))
 }
 
 #[cfg(test)]
@@ -98,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn formulas_are_text_in_spreadsheets() {
+    fn formulas_are_neutralized_for_spreadsheets() {
         for (text, safe) in [
             ("=1+2", "'=1+2"),
             ("=cmd|' /C calc'!A0", "'=cmd|' /C calc'!A0"),
@@ -121,9 +123,9 @@ mod tests {
     }
 
     proptest! {
-        /// Programs read back what was there; spreadsheets find no formula.
+        /// Exact output parses back to the original cells, and spreadsheet output contains no formulas.
         #[test]
-        fn cells_are_read_back(rows in prop::collection::vec(prop::collection::vec("[\\PC=+@,\"'\r\n\t\u{1b}\u{202e}-]{0,8}", 3), 1..4)) {
+        fn cells_round_trip_and_spreadsheets_get_no_formulas(rows in prop::collection::vec(prop::collection::vec("[\\PC=+@,\"'\r\n\t\u{1b}\u{202e}-]{0,8}", 3), 1..4)) {
             let exact = Audience::Program.lines(rows.clone()).unwrap();
             prop_assert_eq!(read(&exact), rows.clone());
             for row in read(&Audience::Spreadsheet.lines(rows).unwrap()) {

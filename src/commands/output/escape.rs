@@ -1,6 +1,6 @@
-//! Escapes control characters, so that others' text cannot control the terminal.
+//! Escapes control characters so that untrusted text cannot control the terminal.
 //!
-//! JSON and YAML are escaped in their own syntax, so that programs read the same value.
+//! JSON and YAML are escaped using their own syntax, so that they still parse to the same value.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -8,22 +8,22 @@ use std::io;
 use pd_base::text::is_control;
 use serde_json::{Map, Value};
 
-/// `text` on one line, with control characters as `\n`, `\x1b` and so on.
+/// Returns `text` as a single line, with control characters escaped as `\n`, `\x1b` and so on.
 pub fn escape(text: &str) -> String {
     escape_with(text, |_| false)
 }
 
-/// The same, but line ends and tabs stay. JSON keeps its value: the characters that its writers leave unescaped get
-/// JSON's own escapes.
+/// Like `escape`, but keeps newlines and tabs. JSON input still parses to the same value, because the control
+/// characters that JSON serializers leave unescaped are written as JSON escapes.
 pub fn escape_lines(text: &str) -> String {
     escape_with(text, |c| matches!(c, '\n' | '\t'))
 }
 
-/// Escapes the control characters that JSON allows unescaped; the value stays the same.
+/// Escapes the control characters that JSON allows to appear unescaped, without changing the value.
 pub fn escape_json(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());
     for c in json.chars() {
-        // In JSON, characters below space occur only as line ends between values.
+        // In serialized JSON, the only characters below U+0020 are the newlines between values.
         if c != '\n' && is_control(c) {
             escaped.push_str(&format!("\\u{:04x}", u32::from(c)));
         } else {
@@ -33,10 +33,10 @@ pub fn escape_json(json: &str) -> String {
     escaped
 }
 
-/// `value` as YAML without control characters, which reads back as the same value.
+/// Serializes `value` as YAML that contains no control characters and parses back to the same value.
 ///
 /// # Errors
-/// It is nested too deeply.
+/// Returns an error if the value is nested too deeply.
 pub(super) fn yaml(value: &Value) -> io::Result<String> {
     let write = |value: &Value| serde_saphyr::to_string(value).map_err(io::Error::other);
     let mut marked = BTreeSet::new();
@@ -44,16 +44,17 @@ pub(super) fn yaml(value: &Value) -> io::Result<String> {
     if marked.is_empty() {
         return write(value);
     }
-    // The library leaves these characters unescaped. So each text that has some is replaced by a placeholder that
-    // occurs nowhere in the data, and the placeholder by the text in quotes, as in JSON: YAML reads that, too.
+    // The YAML library leaves these characters unescaped. To work around that, replace each affected string with a
+    // placeholder that does not occur in the data, serialize, and then replace the placeholder with the JSON-quoted
+    // string, which is also valid YAML.
     let json = value.to_string();
-    let mut name = "marked".to_owned();
-    while json.contains(&name) {
-        name.push('x');
+    let mut placeholder = "marked".to_owned();
+    while json.contains(&placeholder) {
+        placeholder.push('x');
     }
     let marked: Vec<&str> = marked.into_iter().collect();
-    let text = write(&with_placeholders(value, &marked, &name))?;
-    let mut parts = text.split(&name);
+    let text = write(&with_placeholders(value, &marked, &placeholder))?;
+    let mut parts = text.split(&placeholder);
     let mut yaml = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let (number, rest) = part.split_once('z').unwrap_or_default();
@@ -64,35 +65,37 @@ pub(super) fn yaml(value: &Value) -> io::Result<String> {
     Ok(yaml)
 }
 
-/// Collects the texts with control characters, including the names of fields.
+/// Collects the strings that contain control characters, including field names.
 fn collect<'v>(value: &'v Value, marked: &mut BTreeSet<&'v str>) {
-    let mut look = |text: &'v str| {
+    let mut check = |text: &'v str| {
         if text.contains(|c| c != '\n' && is_control(c)) {
             marked.insert(text);
         }
     };
     match value {
-        Value::String(text) => look(text),
+        Value::String(text) => check(text),
         Value::Array(items) => items.iter().for_each(|item| collect(item, marked)),
         Value::Object(fields) => {
-            fields.keys().for_each(|name| look(name));
+            fields.keys().for_each(|name| check(name));
             fields.values().for_each(|value| collect(value, marked));
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }
 
-fn with_placeholders(value: &Value, marked: &[&str], name: &str) -> Value {
+fn with_placeholders(value: &Value, marked: &[&str], placeholder: &str) -> Value {
     let text = |text: &str| match marked.binary_search(&text) {
-        Ok(n) => format!("{name}{n}z"),
+        Ok(n) => format!("{placeholder}{n}z"),
         Err(_) => text.to_owned(),
     };
     match value {
-        Value::String(it) => Value::String(text(it)),
-        Value::Array(items) => items.iter().map(|item| with_placeholders(item, marked, name)).collect(),
+        Value::String(string) => Value::String(text(string)),
+        Value::Array(items) => {
+            items.iter().map(|item| with_placeholders(item, marked, placeholder)).collect()
+        }
         Value::Object(fields) => {
             let fields =
-                fields.iter().map(|(key, value)| (text(key), with_placeholders(value, marked, name)));
+                fields.iter().map(|(key, value)| (text(key), with_placeholders(value, marked, placeholder)));
             Value::Object(fields.collect::<Map<_, _>>())
         }
         other => other.clone(),
@@ -123,7 +126,7 @@ pub(super) mod tests {
     use super::*;
 
     #[test]
-    fn shows_what_would_steer_the_terminal() {
+    fn escapes_terminal_control_characters() {
         for (text, expected) in [
             ("plain ü 漢", "plain ü 漢"),
             ("a\x1b[31mb", "a\\x1b[31mb"),
@@ -138,7 +141,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn json_keeps_its_value() {
+    fn escaped_json_parses_to_same_value() {
         let value = serde_json::json!({"a": "x\u{9b}y\u{202e}\x7f\x1b\n"});
         let text = escape_json(&format!("{value:#}"));
         assert!(text.is_ascii());
@@ -146,7 +149,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn yaml_keeps_its_value() {
+    fn escaped_yaml_parses_to_same_value() {
         for value in [
             json!("\u{202e}"),
             json!([{"a\u{200f}": "x\u{9b}: y\u{202e}\x7f\x1b\n", "marked0z": "marked1z", "b": ["\u{2066}\"\\"]}]),
@@ -158,7 +161,7 @@ pub(super) mod tests {
         }
     }
 
-    /// Values of all kinds, with texts that look like something else in one of the formats.
+    /// Generates arbitrary JSON values, including strings that have a special meaning in one of the output formats.
     pub(in crate::output) fn values() -> impl Strategy<Value = Value> {
         let text = prop_oneof![
             "[ -~]{0,12}",
@@ -194,9 +197,9 @@ pub(super) mod tests {
     }
 
     proptest! {
-        /// What a program reads back is what was there, and a terminal may show it.
+        /// Escaped output parses back to the original value and is safe to show on a terminal.
         #[test]
-        fn programs_read_what_was_written(value in values()) {
+        fn escaped_json_and_yaml_round_trip(value in values()) {
             let json = value.to_string();
             for text in [escape_json(&json), escape_json(&format!("{value:#}")), escape_lines(&json)] {
                 prop_assert!(!text.contains(|c| c != '\n' && is_control(c)), "{:?}", text);

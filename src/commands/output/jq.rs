@@ -1,4 +1,4 @@
-//! `--jq`: applies a jq filter, in this process, to the output of `-o json`.
+//! `--jq`: applies a jq filter to the output of `-o json`, using an embedded jq implementation.
 
 use std::sync::mpsc;
 use std::thread;
@@ -15,12 +15,12 @@ use serde_json::Value;
 use super::escape::{escape_json, escape_lines};
 use super::sandbox::{STACK_SIZE, TIMEOUT, with_deep_stack};
 
-/// Maximum length of a filter: each character may open a bracket, and so use stack.
+/// Maximum filter length in characters. This bounds stack use, because every character could open a nested bracket.
 pub(super) const CHARS_MAX: usize = 20_000;
-/// Maximum output in bytes.
+/// Maximum output size in bytes.
 const OUTPUT_MAX: usize = 64 << 20;
 
-/// Formats of jq that the library leaves to the program.
+/// Definitions of the jq formats that the library does not provide.
 const FORMATS: &str = r#"
 def @tsv: map(
     if type == "string" then
@@ -42,30 +42,32 @@ impl Filter {
     /// Parses a filter.
     ///
     /// # Errors
-    /// What is wrong, and where.
+    /// Returns a description of the error and its position if the filter is invalid.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         if text.chars().count() > CHARS_MAX {
             return Err(format!("the filter exceeds {CHARS_MAX} characters; pipe the output to jq instead"));
         }
-        let wrong = with_deep_stack(|| compile_filter(text).err()).map_err(|error| error.to_string())?;
-        wrong.map_or_else(|| Ok(Self(text.to_owned())), Err)
+        let error = with_deep_stack(|| compile_filter(text).err()).map_err(|error| error.to_string())?;
+        error.map_or_else(|| Ok(Self(text.to_owned())), Err)
     }
 
-    /// Applies the filter to `input`. Each result is on lines of its own, strings without quotes. For a terminal, JSON
-    /// is indented and control characters are escaped; programs get exact strings.
+    /// Applies the filter to `input`. Each result starts on a new line, and strings are printed without quotes. On
+    /// a terminal, JSON is indented and control characters are escaped. Otherwise, strings are printed exactly.
     ///
     /// # Errors
-    /// The filter fails, takes too long, or prints too much.
+    /// Returns an error if the filter fails, times out or produces too much output.
     pub(super) fn run(&self, input: &Value, terminal: bool) -> Result<String, String> {
         self.run_with_timeout(input, terminal, TIMEOUT)
     }
 
-    /// Runs in a thread of its own: an endless filter cannot be stopped, only abandoned.
-    fn run_with_timeout(&self, input: &Value, terminal: bool, patience: Duration) -> Result<String, String> {
-        let (text, input) = (self.0.clone(), input.to_string());
+    /// Runs the filter on a separate thread, because a filter that never terminates cannot be stopped, only
+    /// abandoned.
+    fn run_with_timeout(&self, input: &Value, terminal: bool, timeout: Duration) -> Result<String, String> {
+        let text = self.0.clone();
+        let input = input.to_string();
         let (sender, receiver) = mpsc::sync_channel(1);
         let work = move || {
-            // After a timeout there is no receiver.
+            // The receiver is gone if the filter timed out.
             let _ = sender.send(evaluate(&text, &input, terminal));
         };
         thread::Builder::new()
@@ -73,10 +75,10 @@ impl Filter {
             .stack_size(STACK_SIZE)
             .spawn(work)
             .map_err(|error| format!("cannot start the filter: {error}"))?;
-        match receiver.recv_timeout(patience) {
-            Ok(done) => done,
+        match receiver.recv_timeout(timeout) {
+            Ok(result) => result,
             Err(mpsc::RecvTimeoutError::Timeout) => {
-                Err(format!("timed out after {} s", patience.as_secs_f32()))
+                Err(format!("timed out after {} s", timeout.as_secs_f32()))
             }
             Err(mpsc::RecvTimeoutError::Disconnected) => Err("evaluation failed unexpectedly".to_owned()),
         }
@@ -98,20 +100,20 @@ fn evaluate(text: &str, input: &str, terminal: bool) -> Result<String, String> {
     Ok(out)
 }
 
-/// An error message without the middle of the value that it quotes.
-fn shorten_error(complaint: &str) -> String {
+/// Shortens a long error message by eliding the middle, where it quotes the offending value.
+fn shorten_error(message: &str) -> String {
     const BEGIN: usize = 100;
     const END: usize = 60;
-    let count = complaint.chars().count();
+    let count = message.chars().count();
     if count <= BEGIN + END {
-        return complaint.to_owned();
+        return message.to_owned();
     }
-    let begin: String = complaint.chars().take(BEGIN).collect();
-    let end: String = complaint.chars().skip(count - END).collect();
+    let begin: String = message.chars().take(BEGIN).collect();
+    let end: String = message.chars().skip(count - END).collect();
     format!("{begin} … {end}")
 }
 
-/// A string as it is, anything else as JSON.
+/// Formats a result: strings are printed without quotes, and all other values as JSON.
 fn result_text(value: &Val, terminal: bool) -> Result<String, String> {
     if let Val::TStr(text) = value {
         let text = String::from_utf8_lossy(text);
@@ -170,7 +172,7 @@ fn describe_undefined(code: &str, found: &str, what: &compile::Undefined) -> Str
     format!("{}: undefined {} `{found}{arity}`", position(code, found), what.as_str())
 }
 
-/// `column 5`, or `line 2, column 5`.
+/// Formats the position of `part` within `code`, such as `column 5` or `line 2, column 5`.
 fn position(code: &str, part: &str) -> String {
     let before = &code[..load::span(code, part).start.min(code.len())];
     let line = before.matches('\n').count() + 1;
@@ -192,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn filters_what_is_printed() {
+    fn applies_filters_to_json_output() {
         let list = json!([
             {"id": "Q1", "n": 2, "title": "disk \"full\"\u{1b}[31m", "s": null},
             {"id": "Q2", "n": 1.5, "title": "b\tc"},
@@ -216,9 +218,10 @@ mod tests {
         assert_eq!(terminal(".[0].title"), "disk \"full\"\\x1b[31m\n");
     }
 
-    /// The words of a line as a shell reads them.
+    /// Splits a line into words the way a shell does.
     fn words(line: &str) -> Vec<String> {
-        let (mut words, mut quoted) = (vec![String::new()], false);
+        let mut words = vec![String::new()];
+        let mut quoted = false;
         let mut rest = line.chars();
         while let Some(c) = rest.next() {
             match c {
@@ -233,11 +236,11 @@ mod tests {
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(12))]
-        /// Each of jq's formats is read back by whoever speaks it; on a terminal JSON stays JSON.
+        /// The output of each jq format parses back to its input, and JSON stays valid when escaped for a terminal.
         #[test]
-        fn programs_read_what_a_filter_writes(value in values(), texts in prop::collection::vec("[\\PC\"',\\\\\t\n\r\u{1b}\u{202e}]{1,9}", 1..4)) {
+        fn jq_formats_round_trip(value in values(), texts in prop::collection::vec("[\\PC\"',\\\\\t\n\r\u{1b}\u{202e}]{1,9}", 1..4)) {
             for (terminal, filter) in [(false, "@json"), (true, "@json"), (true, "tojson"), (false, "."), (true, ".")] {
-                // A text alone is printed without quotes.
+                // Wrap the value in an array, because a top-level string is printed without quotes.
                 let text = Filter::parse(&format!("[.] | {filter}")).unwrap().run(&value, terminal).unwrap();
                 prop_assert_eq!(serde_json::from_str::<Value>(&text).unwrap(), json!([value]), "{}", text);
             }
@@ -260,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_have_a_place() {
+    fn errors_report_their_position() {
         for (filter, expected) in [
             (".[", "column 3: expected closing bracket"),
             (".a |", "column 5: expected term"),
@@ -275,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn a_complaint_is_no_longer_than_a_line_or_two() {
+    fn long_error_messages_are_shortened() {
         let long: Vec<u32> = (0..1_000).collect();
         let error = run(".a", &json!(long)).unwrap_err();
         assert!(error.chars().count() < 170 && error.starts_with("cannot index [0,1,2"), "{error}");
@@ -283,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn it_ends() {
+    fn infinite_filter_times_out() {
         let endless = Filter::parse("last(repeat(1))").unwrap();
         let error = endless.run_with_timeout(&json!(null), false, Duration::from_millis(50)).unwrap_err();
         assert_eq!(error, "timed out after 0.05 s");

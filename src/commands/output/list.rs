@@ -1,4 +1,4 @@
-//! Lists, in all formats.
+//! Writes lists in every output format.
 
 use pd_base::time::Timestamp;
 use pd_client::Typed;
@@ -9,10 +9,10 @@ use super::{Column, Format, Item, Output, columns, csv, escape_json, id_of, pret
 use crate::error::CliError;
 
 impl Output {
-    /// Checks the names of columns before anything is done.
+    /// Validates the requested column names up front, before the command does any work.
     ///
     /// # Errors
-    /// An unknown name.
+    /// Returns an error if a column name is unknown.
     pub(crate) fn check_columns<T>(&self, columns: &[Column<T>]) -> Result<(), CliError> {
         let columns = fill(columns, &[] as &[Typed<T>]);
         columns::check(&columns, &self.options.columns, self.options.sort.as_ref(), &self.options.filter)
@@ -21,7 +21,7 @@ impl Output {
     /// Writes a list of objects of one kind.
     ///
     /// # Errors
-    /// The stream fails, a column is unknown, or a filter or template fails.
+    /// Returns an error if writing fails, a column is unknown, or a filter or template fails.
     pub fn list<T>(
         &mut self,
         kind: &str,
@@ -52,11 +52,11 @@ impl Output {
             let lines = rows.iter().map(|&row| json_of_row(row).map(|json| line(&json)));
             lines.collect::<Result<Vec<_>, _>>().map(|lines| lines.join("\n"))
         };
-        if let Some(shape) = &self.options.transformation {
-            let text = self.transform(shape, &array()?, now)?;
+        if let Some(transformation) = &self.options.transformation {
+            let text = self.transform(transformation, &array()?, now)?;
             return Ok(self.write_exact(&text)?);
         }
-        let moment = self.time_format(now);
+        let times = self.time_format(now);
         let text = match self.format() {
             _ if self.options.quiet => lines(&id_of)?,
             Format::Name => lines(&|json| format!("{kind}/{}", id_of(json)))?,
@@ -65,22 +65,22 @@ impl Output {
             Format::Yaml => yaml(&array()?)?,
             Format::Csv => {
                 let columns = self.select_columns(columns, true)?;
-                let text = csv::columns(&rows, &columns, &moment, self.options.header, self.csv_audience())?;
+                let text = csv::columns(&rows, &columns, &times, self.options.header, self.csv_audience())?;
                 return Ok(self.write_exact(&text)?);
             }
             format @ (Format::Table | Format::Wide) => {
                 let columns = self.select_columns(columns, format == Format::Wide)?;
                 if self.terminal {
-                    table::fitted(&rows, &columns, &moment, self.options.header, None)
+                    table::fitted(&rows, &columns, &times, self.options.header, None)
                 } else {
-                    table::tabbed(&rows, &columns, &moment)
+                    table::tabbed(&rows, &columns, &times)
                 }
             }
         };
         Ok(self.text(&text)?)
     }
 
-    /// The rows after `--filter` and `--sort`, of `count` in all.
+    /// Applies `--filter` and `--sort` to `count` rows, and returns the indexes of the remaining rows in order.
     pub(super) fn filter_and_sort(
         &self,
         count: usize,
@@ -94,7 +94,7 @@ impl Output {
         }
     }
 
-    /// The selected columns, or the default ones.
+    /// Returns the columns that the user selected, or the default columns.
     pub(super) fn select_columns<'c, 'a>(
         &self,
         columns: &'c [FilledColumn<'a>],

@@ -1,7 +1,8 @@
-//! All output of the command line: data go to standard output, messages to standard error.
+//! All CLI output. Data goes to standard output, and messages go to standard error.
 //!
-//! On a terminal: relative times, fitted columns, a header, colour. Piped: tabs, no header, exact times, nothing cut.
-//! Formats for programs are exact; on a terminal, and in tables, control characters are escaped.
+//! On a terminal, output has relative times, columns fitted to the width, a header and color. When piped, it has
+//! tab-separated columns, exact times, no header and no truncation. Machine-readable formats preserve values
+//! exactly. Control characters are escaped on a terminal and in tables.
 
 mod columns;
 mod csv;
@@ -67,7 +68,7 @@ pub enum ColorMode {
     Never,
 }
 
-/// A transformation of the data, instead of a format.
+/// A `--jq` filter or `--template`, which is used instead of an output format.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(super) enum Transformation {
     Jq(Filter),
@@ -78,20 +79,20 @@ pub(super) enum Transformation {
 pub struct OutputOptions {
     pub(super) format: Option<Format>,
     pub(super) transformation: Option<Transformation>,
-    /// Columns of lists, or fields of an object; the default ones if empty.
+    /// The list columns or object fields to print. If empty, the defaults are used.
     pub(super) columns: Vec<String>,
     pub(super) sort: Option<Sort>,
-    /// Columns of lists, and the text that they must contain.
+    /// Pairs of a column name and the text that the column must contain for a row to be listed.
     pub(super) filter: Vec<(String, String)>,
-    /// Whether text that is longer than the terminal may go through a pager.
+    /// Whether text that does not fit on the terminal may be shown in a pager.
     pub(super) pager: bool,
     /// Whether prompts are allowed.
     pub(super) prompts: bool,
-    /// Print ids only.
+    /// Whether to print only IDs.
     pub(super) quiet: bool,
-    /// Whether columns have a header, on a terminal and in CSV.
+    /// Whether to print column headers on a terminal and in CSV.
     pub(super) header: bool,
-    /// Leave cells of CSV as they are, also those that start a formula.
+    /// Whether to write CSV cells unchanged, even if a spreadsheet would treat them as formulas.
     pub(super) csv_exact: bool,
     pub(super) color: ColorMode,
 }
@@ -105,20 +106,20 @@ pub struct Output {
     terminal: bool,
     /// Whether the header of live output was written.
     is_header_written: bool,
-    /// Whether the next text may go through a pager.
+    /// Whether the next text that is written may be shown in a pager.
     may_page: bool,
 }
 
 impl Output {
-    pub fn new(wishes: OutputOptions) -> Self {
-        let choice = match wishes.color {
+    pub fn new(options: OutputOptions) -> Self {
+        let choice = match options.color {
             ColorMode::Auto => ColorChoice::Auto,
             ColorMode::Always => ColorChoice::Always,
             ColorMode::Never => ColorChoice::Never,
         };
         let terminal = io::stdout().is_terminal();
         Self {
-            options: wishes,
+            options,
             data: AutoStream::new(io::stdout(), choice),
             messages: AutoStream::new(io::stderr(), choice),
             terminal,
@@ -127,23 +128,23 @@ impl Output {
         }
     }
 
-    /// The data's format, by default a table. Filters and templates work on JSON.
+    /// Returns the output format, which defaults to a table. With a filter or template, it is always JSON.
     pub fn format(&self) -> Format {
-        let usual = if self.options.transformation.is_some() { Format::Json } else { Format::Table };
-        self.options.format.filter(|_| self.options.transformation.is_none()).unwrap_or(usual)
+        let default_format = if self.options.transformation.is_some() { Format::Json } else { Format::Table };
+        self.options.format.filter(|_| self.options.transformation.is_none()).unwrap_or(default_format)
     }
 
-    /// For a command whose output is meant for a spreadsheet.
+    /// Makes CSV the default format, for commands whose output is meant for a spreadsheet.
     pub(super) fn default_to_csv(&mut self) {
         self.options.format.get_or_insert(Format::Csv);
     }
 
-    /// Whether output is text for people, not a format for programs.
+    /// Whether the output is human-readable text rather than a machine-readable format.
     pub fn is_text(&self) -> bool {
         !self.options.quiet && matches!(self.format(), Format::Table | Format::Wide)
     }
 
-    /// Whether output has complete objects, for programs.
+    /// Whether the output contains complete objects in a machine-readable format.
     pub(super) fn has_whole_objects(&self) -> bool {
         let whole = matches!(self.format(), Format::Json | Format::Jsonl | Format::Yaml);
         !self.options.quiet && (whole || self.options.transformation.is_some())
@@ -154,7 +155,7 @@ impl Output {
         self.is_text() && self.options.transformation.is_none()
     }
 
-    /// Whether output is sentences for people: text, without columns of the user's choice.
+    /// Whether the output is human-readable prose, meaning text with no columns selected by the user.
     pub(super) fn is_prose(&self) -> bool {
         self.is_text() && self.options.columns.is_empty()
     }
@@ -168,7 +169,7 @@ impl Output {
         self.options.transformation.is_none() && self.options.columns.is_empty() && !self.sorts_or_filters()
     }
 
-    /// The next text may be long: on a terminal it goes through the user's pager if it does not fit.
+    /// Allows the next text to be shown in the user's pager if it does not fit on the terminal.
     pub fn allow_pager(&mut self) {
         self.may_page = true;
     }
@@ -185,15 +186,15 @@ impl Output {
         self.messages.current_choice() != ColorChoice::Never
     }
 
-    /// Characters per line of the terminal.
+    /// Returns the terminal width in characters.
     pub(super) fn width(&self) -> usize {
         terminal_size().0
     }
 
-    /// Writes lines of text, which may have colour; control characters must be escaped already.
+    /// Writes lines of text, which may contain color codes. The caller must have escaped any control characters.
     ///
     /// # Errors
-    /// The stream fails.
+    /// Returns an error if writing to standard output fails.
     pub fn text(&mut self, text: &str) -> io::Result<()> {
         if text.is_empty() {
             return self.data.flush();
@@ -206,7 +207,7 @@ impl Output {
         self.data.flush()
     }
 
-    /// Shows `text` in a pager if it does not fit; returns whether it did.
+    /// Shows `text` in a pager if it does not fit on the terminal. Returns whether a pager was used.
     fn paged(&mut self, text: &str) -> io::Result<bool> {
         let (_, height) = terminal_size();
         if !self.terminal || !self.options.pager || !self.is_text() || text.lines().count() < height {
@@ -218,10 +219,10 @@ impl Output {
         pager::show(&line, &format!("{text}\n"))
     }
 
-    /// Writes output for programs: exact, unless it goes to a terminal.
+    /// Writes machine-readable output byte for byte, unless it is going to a terminal.
     ///
     /// # Errors
-    /// The stream fails.
+    /// Returns an error if writing to standard output fails.
     fn write_exact(&mut self, text: &str) -> io::Result<()> {
         if self.terminal { self.text(text) } else { self.raw(text.as_bytes()) }
     }
@@ -234,51 +235,58 @@ impl Output {
         }
     }
 
-    /// Writes others' text: exact, unless it goes to a terminal.
+    /// Writes untrusted text byte for byte, or with control characters escaped if it is going to a terminal.
     pub(super) fn write_untrusted(&mut self, bytes: &[u8]) -> io::Result<()> {
         let shown = || escape::escape_lines(&String::from_utf8_lossy(bytes).replace("\r\n", "\n"));
         if self.terminal { self.text(&shown()) } else { self.raw(bytes) }
     }
 
-    /// Writes bytes as they are.
+    /// Writes bytes unchanged.
     ///
     /// # Errors
-    /// The stream fails.
+    /// Returns an error if writing to standard output fails.
     pub fn raw(&mut self, bytes: &[u8]) -> io::Result<()> {
-        // Bypasses the stream that strips colour: a page or a script is not text for a terminal.
+        // Bypass the stream that strips color codes, because content such as an HTML page or a script is not
+        // terminal text.
         let mut stdout = io::stdout().lock();
         stdout.write_all(bytes)?;
         stdout.flush()
     }
 
-    /// The output has keys: if it goes to a file, only the file's owner may read it.
+    /// If standard output is a file, makes it accessible only to its owner. Used for output that contains secret
+    /// keys.
     pub fn restrict_file(&self) {
         let out = io::stdout();
-        let is_file = fstat(&out).is_ok_and(|found| FileType::from_raw_mode(found.st_mode).is_file());
+        let is_file = fstat(&out).is_ok_and(|stat| FileType::from_raw_mode(stat.st_mode).is_file());
         if is_file {
-            // Another user's file cannot be changed, and keeps its mode.
+            // This fails if another user owns the file, in which case it keeps its mode.
             let _ = fchmod(&out, Mode::RUSR | Mode::WUSR);
         }
     }
 
     /// Applies a filter or template to the data.
-    fn transform(&self, shape: &Transformation, value: &Value, now: Timestamp) -> anyhow::Result<String> {
-        let option = match shape {
+    fn transform(
+        &self,
+        transformation: &Transformation,
+        value: &Value,
+        now: Timestamp,
+    ) -> anyhow::Result<String> {
+        let option = match transformation {
             Transformation::Jq(_) => "--jq",
             Transformation::Template(_) => "--template",
         };
         let color = self.data.current_choice() != ColorChoice::Never;
-        let reader = template::Audience { terminal: self.terminal, color };
-        sandbox::transform(shape, value, reader, now).map_err(|why| {
+        let audience = template::Audience { terminal: self.terminal, color };
+        sandbox::transform(transformation, value, audience, now).map_err(|why| {
             let hint = "use `-o json` to see the input, or `pd help formatting` for examples";
             CliError::usage(format!("{option}: {}", escape(&why)), hint).into()
         })
     }
 
-    /// Writes one object: in a format for programs, or as the text of `describe`.
+    /// Writes one object, either in a machine-readable format or as the text that `describe` returns.
     ///
     /// # Errors
-    /// As [`Output::list`].
+    /// Returns an error in the same cases as [`Output::list`].
     pub fn object(
         &mut self,
         kind: &str,
@@ -296,8 +304,8 @@ impl Output {
         describe: Box<dyn FnOnce(&TimeFormat) -> String + '_>,
         now: Timestamp,
     ) -> anyhow::Result<()> {
-        if let Some(shape) = &self.options.transformation {
-            let text = self.transform(shape, object, now)?;
+        if let Some(transformation) = &self.options.transformation {
+            let text = self.transform(transformation, object, now)?;
             return Ok(self.write_exact(&text)?);
         }
         let id = id_of(object);
@@ -312,8 +320,8 @@ impl Output {
             format if !self.options.columns.is_empty() => {
                 let fields = columns::fields(object, &self.options.columns)?;
                 if format == Format::Csv {
-                    let reader = self.csv_audience();
-                    let text = csv::fields_of(&self.options.columns, &fields, self.options.header, reader)?;
+                    let audience = self.csv_audience();
+                    let text = csv::fields_of(&self.options.columns, &fields, self.options.header, audience)?;
                     return Ok(self.write_exact(&text)?);
                 } else {
                     fields.iter().map(|field| escape(field)).collect::<Vec<_>>().join("\t")
@@ -328,20 +336,20 @@ impl Output {
         Ok(self.text(&text)?)
     }
 
-    /// A progress bar for slow work.
+    /// Returns a progress bar for a long-running operation.
     pub fn progress(&self) -> Bar {
         Bar::new(self.is_text())
     }
 
-    /// Whether there is a terminal for prompts.
+    /// Whether prompts are enabled and a terminal is available for them.
     pub fn can_prompt(&self) -> bool {
         self.options.prompts && io::stdin().is_terminal() && io::stderr().is_terminal()
     }
 
-    /// Asks a question that is answered with yes or no. Without a terminal the answer is yes.
+    /// Asks a yes/no question. Returns `true` without asking if there is no terminal.
     ///
     /// # Errors
-    /// Standard input fails, or prompts are disabled.
+    /// Returns an error if reading standard input fails or prompts are disabled.
     pub fn confirm(&mut self, question: &str) -> anyhow::Result<bool> {
         if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
             return Ok(true);
@@ -357,10 +365,10 @@ impl Output {
         Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
     }
 
-    /// Asks for a line of text. Without a terminal it is empty.
+    /// Prompts for a line of text. Returns an empty string if there is no terminal.
     ///
     /// # Errors
-    /// Standard input fails.
+    /// Returns an error if reading standard input fails.
     pub(super) fn prompt(&mut self, question: &str) -> io::Result<String> {
         let mut answer = String::new();
         if io::stdin().is_terminal() && io::stderr().is_terminal() {
@@ -373,7 +381,7 @@ impl Output {
 
     /// Prints a message.
     pub fn note(&mut self, text: &str) {
-        // A closed standard error is no reason to fail.
+        // Do not fail just because standard error is closed.
         let _ = writeln!(self.messages, "{text}");
     }
 
@@ -383,7 +391,7 @@ impl Output {
         let _ = writeln!(self.messages, "{style}warning:{style:#} {text}");
     }
 
-    /// Prints an error, and perhaps how to solve it.
+    /// Prints an error, with an optional hint on how to fix it.
     pub fn error(&mut self, code: &str, exit: u8, message: &str, hint: Option<&str>) {
         if matches!(self.options.format, Some(Format::Json | Format::Jsonl)) {
             let mut error = serde_json::json!({"code": code, "exit": exit, "message": message});
@@ -400,7 +408,7 @@ impl Output {
         let bold = anstyle::Style::new().bold();
         let red = bold.fg_color(Some(anstyle::AnsiColor::Red.into()));
         for line in message.lines() {
-            // An indented line continues the one before.
+            // An indented line is a continuation of the previous line.
             let _ = match line.strip_prefix(' ') {
                 Some(_) => writeln!(self.messages, "{}", escape(line)),
                 None => writeln!(self.messages, "{red}error:{red:#} {}", escape(line)),
@@ -412,17 +420,17 @@ impl Output {
     }
 }
 
-/// The id that `-q` and `-o name` print, of an object of any kind.
+/// Returns the ID that `-q` and `-o name` print for an object of any kind.
 fn id_of(object: &Value) -> String {
     escape(object["id"].as_str().unwrap_or_default())
 }
 
-/// Indented JSON.
+/// Formats a value as indented JSON.
 pub fn pretty(value: &Value) -> String {
     escape_json(&format!("{value:#}"))
 }
 
-/// Columns and lines of the terminal; 80 and 24 if they are unknown.
+/// Returns the terminal's width and height, or 80 by 24 if they are unknown.
 fn terminal_size() -> (usize, usize) {
     // Some terminals report a size of zero.
     let size = crossterm::terminal::size().ok().filter(|(columns, lines)| *columns > 0 && *lines > 0);

@@ -1,33 +1,34 @@
-//! The user's pager, for text that is longer than the terminal.
+//! Shows text that does not fit on the terminal in the user's pager.
 
 use std::io::{self, Write as _};
 use std::process::{Command, Stdio};
 
-/// Default pager: it exits if everything fits, and keeps colours.
+/// The default pager. The flags make it exit if the text fits on one screen, and preserve colors.
 const DEFAULT_PAGER: &str = "less -FIRX";
 
-/// Command line of the pager; `None` if it is disabled.
+/// Returns the pager's command line, or `None` if paging is disabled.
 pub(super) fn command_line(variable: impl Fn(&str) -> Option<String>) -> Option<String> {
-    let named = variable("PD_PAGER").or_else(|| variable("PAGER"));
-    let line = named.unwrap_or_else(|| DEFAULT_PAGER.to_owned());
+    let configured = variable("PD_PAGER").or_else(|| variable("PAGER"));
+    let line = configured.unwrap_or_else(|| DEFAULT_PAGER.to_owned());
     let line = line.trim();
     (!line.is_empty() && line != "cat").then(|| line.to_owned())
 }
 
-/// Shows `text` with the pager `line`; `false` if there is no such pager and nothing was shown.
+/// Shows `text` in the pager with the command line `line`. Returns `false` if the pager could not be run and
+/// nothing was shown.
 ///
 /// # Errors
-/// Waiting for the pager fails.
+/// Returns an error if waiting for the pager fails.
 pub(super) fn show(line: &str, text: &str) -> io::Result<bool> {
     let started = Command::new("sh").args(["-c", line]).stdin(Stdio::piped()).spawn();
     let Ok(mut pager) = started else { return Ok(false) };
     if let Some(mut pipe) = pager.stdin.take() {
-        // The user may quit before the end: no error.
+        // Ignore errors, because the user may quit the pager before reading everything.
         let _ = pipe.write_all(text.as_bytes());
     }
-    let ended = pager.wait()?;
-    // A shell's exit codes for a command that is missing or cannot be run.
-    Ok(!matches!(ended.code(), Some(126 | 127)))
+    let status = pager.wait()?;
+    // The shell exits with these codes if the command cannot be executed or is not found.
+    Ok(!matches!(status.code(), Some(126 | 127)))
 }
 
 #[cfg(test)]
@@ -36,10 +37,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_environment_says_which() {
-        let check = |own: Option<&str>, common: Option<&str>, expected: Option<&str>| {
+    fn pager_is_chosen_from_environment() {
+        let check = |pd_pager: Option<&str>, pager: Option<&str>, expected: Option<&str>| {
             let variable = |name: &str| {
-                let value = if name == "PD_PAGER" { own } else { common };
+                let value = if name == "PD_PAGER" { pd_pager } else { pager };
                 value.map(str::to_owned)
             };
             assert_eq!(command_line(variable).as_deref(), expected);
@@ -53,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_missing_or_quits_is_no_error() {
+    fn missing_pager_or_early_exit_is_not_an_error() {
         let long = "a line\n".repeat(100_000);
         assert!(!show("/nowhere/pager 2>/dev/null", &long).unwrap());
         assert!(show("true", &long).unwrap(), "it has quit early");

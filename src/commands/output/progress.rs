@@ -1,4 +1,4 @@
-//! A progress bar, on a terminal only.
+//! A progress bar that is shown only on a terminal.
 
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
@@ -10,12 +10,12 @@ const BAR_TEMPLATE: &str = "{msg} [{wide_bar}] {human_pos}/{human_len} {eta}";
 /// Polling interval for work that does not report its progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A bar; without a terminal it draws nothing.
+/// A progress bar. It draws nothing if there is no terminal.
 #[derive(Debug)]
 pub struct Bar(ProgressBar);
 
 impl Bar {
-    /// Draws on standard error if that is a terminal and `enabled` is set.
+    /// Creates a bar that draws on standard error if that is a terminal and `enabled` is set.
     pub(super) fn new(enabled: bool) -> Self {
         let bar = if enabled { ProgressBar::new(0) } else { ProgressBar::hidden() };
         let style =
@@ -23,9 +23,9 @@ impl Bar {
         Self(bar.with_style(style.progress_chars("=> ")))
     }
 
-    pub fn show(&self, what: &'static str, done: u64, total: u64) {
-        if self.0.message() != what {
-            self.0.set_message(what);
+    pub fn show(&self, label: &'static str, done: u64, total: u64) {
+        if self.0.message() != label {
+            self.0.set_message(label);
             self.0.reset_eta();
         }
         self.0.set_length(total);
@@ -34,24 +34,25 @@ impl Bar {
 }
 
 impl Bar {
-    /// Runs `work` and polls its progress by `look`, for work that does not report it.
+    /// Runs `work`, updating the bar by polling `progress`. Use this for work that does not report its own
+    /// progress.
     pub fn poll<T>(
         &self,
-        what: &'static str,
-        look: impl Fn() -> (u64, u64) + Send,
+        label: &'static str,
+        progress: impl Fn() -> (u64, u64) + Send,
         work: impl FnOnce() -> T,
     ) -> T {
         std::thread::scope(|scope| {
-            let (done, ended) = channel::<()>();
+            let (done_tx, done_rx) = channel::<()>();
             scope.spawn(move || {
-                while ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                    let (done, total) = look();
-                    self.show(what, done.min(total), total);
+                while done_rx.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                    let (done, total) = progress();
+                    self.show(label, done.min(total), total);
                 }
             });
-            let came = work();
-            drop(done);
-            came
+            let result = work();
+            drop(done_tx);
+            result
         })
     }
 }
@@ -67,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_look_is_valid_and_shows_where_it_is() {
+    fn template_is_valid_and_bar_tracks_progress() {
         assert!(ProgressStyle::with_template(BAR_TEMPLATE).is_ok());
         let bar = Bar::new(false);
         bar.show("copying", 3, 10);
@@ -75,9 +76,9 @@ mod tests {
     }
 
     #[test]
-    fn work_that_does_not_tell_is_looked_at() {
+    fn poll_updates_bar_while_work_runs() {
         let bar = Bar::new(false);
-        let came = bar.poll(
+        let result = bar.poll(
             "copying",
             || (7, 5),
             || {
@@ -87,6 +88,6 @@ mod tests {
                 42
             },
         );
-        assert_eq!((came, bar.0.position(), bar.0.length()), (42, 5, Some(5)));
+        assert_eq!((result, bar.0.position(), bar.0.length()), (42, 5, Some(5)));
     }
 }

@@ -1,5 +1,5 @@
-//! Runs users' filters and templates in a process of their own, with limits on memory and time; exceeding one is an
-//! ordinary error.
+//! Runs user-supplied filters and templates in a helper process with memory and time limits. Exceeding a limit is
+//! reported as an ordinary error.
 
 use std::io::{self, Read as _, Write as _};
 use std::process::{Command, ExitCode, Stdio};
@@ -15,22 +15,23 @@ use serde_json::Value;
 use super::Transformation;
 use super::template::Audience;
 
-/// Time limit of a filter or template.
+/// Time limit for a filter or template.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
-/// Memory limit in bytes, without the stack.
+/// Memory limit in bytes, excluding the stack.
 pub(super) const MEMORY_MAX: u64 = 1 << 30;
-/// Memory that this program itself maps, generously.
+/// A generous estimate of the memory that the binary itself maps.
 const BINARY_MEMORY: u64 = 512 << 20;
-/// For deep recursion and nesting. Unused stack takes no memory.
+/// Stack size, large enough for deep recursion and nesting. Unused stack space consumes no memory.
 pub(super) const STACK_SIZE: usize = 512 << 20;
 
 /// The only argument of the helper process.
 const HELPER_ARGUMENT: &str = "__shape";
-/// First byte of the helper's output.
+/// The first byte of the helper's output is one of these two status markers.
 const DONE: u8 = b'+';
 const FAILED: u8 = b'-';
 
-/// The value follows on the next line: within this it would be nested one level deeper.
+/// A task for the helper process. The input value is sent separately on the next line, because embedding it here
+/// would add a level of nesting.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct Work {
     shape: Transformation,
@@ -43,9 +44,9 @@ impl Work {
         match &self.shape {
             Transformation::Jq(filter) => filter.run(value, self.reader.terminal),
             Transformation::Template(template) => {
-                let made = with_deep_stack(|| template.render(value, self.now, self.reader));
-                let made = made.unwrap_or_else(|error| Err(error.to_string()))?;
-                let text = made.trim_end_matches('\n');
+                let rendered = with_deep_stack(|| template.render(value, self.now, self.reader));
+                let rendered = rendered.unwrap_or_else(|error| Err(error.to_string()))?;
+                let text = rendered.trim_end_matches('\n');
                 Ok(if text.is_empty() { String::new() } else { format!("{text}\n") })
             }
         }
@@ -55,99 +56,102 @@ impl Work {
 /// Applies a filter or a template to a value.
 ///
 /// # Errors
-/// It fails, or exceeds a limit.
+/// Returns an error if the filter or template fails or exceeds a limit.
 pub(super) fn transform(
-    shape: &Transformation,
+    transformation: &Transformation,
     value: &Value,
-    reader: Audience,
+    audience: Audience,
     now: Timestamp,
 ) -> Result<String, String> {
-    let work = Work { shape: shape.clone(), reader, now };
+    let work = Work { shape: transformation.clone(), reader: audience, now };
     match run_in_helper(&work, value) {
-        Ok(done) => done,
-        // If this program cannot be started again, such as after an update, do it in this process.
+        Ok(result) => result,
+        // If the binary cannot be launched again, for example after an update, fall back to running in this
+        // process.
         Err(_) => work.run(value),
     }
 }
 
 fn run_in_helper(work: &Work, value: &Value) -> io::Result<Result<String, String>> {
-    let given = format!("{}\n{value}", serde_json::to_string(work)?);
+    let input = format!("{}\n{value}", serde_json::to_string(work)?);
     let mut helper = Command::new(std::env::current_exe()?)
         .arg(HELPER_ARGUMENT)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()?;
-    let (stdin, stdout) = (helper.stdin.take(), helper.stdout.take());
+    let stdin = helper.stdin.take();
+    let stdout = helper.stdout.take();
     let (sender, receiver) = mpsc::sync_channel(1);
     thread::spawn(move || {
-        let mut said = Vec::new();
+        let mut output = Vec::new();
         // If the helper exits early, its output shows why.
-        let _ = stdin.map(|mut stdin| stdin.write_all(given.as_bytes()));
-        let _ = stdout.map(|mut stdout| stdout.read_to_end(&mut said));
-        // After a timeout there is no receiver.
-        let _ = sender.send(said);
+        let _ = stdin.map(|mut stdin| stdin.write_all(input.as_bytes()));
+        let _ = stdout.map(|mut stdout| stdout.read_to_end(&mut output));
+        // The receiver is gone if the helper timed out.
+        let _ = sender.send(output);
     });
-    let said = receiver.recv_timeout(TIMEOUT);
-    // Its output is complete, or it has timed out.
+    let output = receiver.recv_timeout(TIMEOUT);
+    // The helper has either finished writing or timed out, so it is safe to kill.
     let _ = helper.kill();
     helper.wait()?;
-    let Ok(said) = said else {
+    let Ok(output) = output else {
         return Ok(Err(format!("timed out after {} s", TIMEOUT.as_secs())));
     };
     let text = |text: &[u8]| String::from_utf8_lossy(text).into_owned();
-    match said.split_first() {
-        Some((&DONE, made)) => Ok(Ok(text(made))),
+    match output.split_first() {
+        Some((&DONE, output_bytes)) => Ok(Ok(text(output_bytes))),
         Some((&FAILED, why)) => Ok(Err(text(why))),
         None => {
-            let most = MEMORY_MAX >> 20;
-            Ok(Err(format!("exceeded the {most} MiB memory limit or the recursion limit")))
+            let limit_mib = MEMORY_MAX >> 20;
+            Ok(Err(format!("exceeded the {limit_mib} MiB memory limit or the recursion limit")))
         }
         Some(_) => Err(io::ErrorKind::InvalidData.into()),
     }
 }
 
-/// Runs the helper if this process was started as one; else `None`.
+/// Runs the helper and returns its exit code if this process was started as one. Otherwise, returns `None`.
 pub fn run_if_helper(args: &[std::ffi::OsString]) -> Option<ExitCode> {
-    let [_, word] = args else { return None };
-    (word == HELPER_ARGUMENT).then(|| match serve_task() {
+    let [_, argument] = args else { return None };
+    (argument == HELPER_ARGUMENT).then(|| match serve_task() {
         Ok(()) => ExitCode::SUCCESS,
         Err(_) => ExitCode::FAILURE,
     })
 }
 
 fn serve_task() -> io::Result<()> {
-    for (resource, most) in [
+    for (resource, limit) in [
         (Resource::As, MEMORY_MAX + BINARY_MEMORY + STACK_SIZE as u64),
         (Resource::Core, 0),
         (Resource::Cpu, 2 * TIMEOUT.as_secs()),
     ] {
         let maximum = getrlimit(resource).maximum;
-        let current = Some(maximum.map_or(most, |maximum| maximum.min(most)));
-        // Not every system has each of these limits.
+        let current = Some(maximum.map_or(limit, |maximum| maximum.min(limit)));
+        // Not every platform supports all of these limits.
         let _ = setrlimit(resource, Rlimit { current, maximum });
     }
-    let given = io::read_to_string(io::stdin())?;
-    let (work, value) = given.split_once('\n').ok_or(io::ErrorKind::UnexpectedEof)?;
-    let (work, value): (Work, Value) = (serde_json::from_str(work)?, serde_json::from_str(value)?);
-    let (mark, said) = match work.run(&value) {
-        Ok(made) => (DONE, made),
+    let input = io::read_to_string(io::stdin())?;
+    let (work, value) = input.split_once('\n').ok_or(io::ErrorKind::UnexpectedEof)?;
+    let work: Work = serde_json::from_str(work)?;
+    let value: Value = serde_json::from_str(value)?;
+    let (status, output) = match work.run(&value) {
+        Ok(text) => (DONE, text),
         Err(why) => (FAILED, why),
     };
     let mut out = io::stdout().lock();
-    out.write_all(&[mark])?;
-    out.write_all(said.as_bytes())?;
+    out.write_all(&[status])?;
+    out.write_all(output.as_bytes())?;
     out.flush()
 }
 
-/// Runs `work` with a deep stack.
+/// Runs `work` on a thread with a large stack.
 ///
 /// # Errors
-/// The thread cannot be started, or panics.
+/// Returns an error if the thread cannot be started or panics.
 pub(super) fn with_deep_stack<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
     thread::scope(|scope| {
         let thread = thread::Builder::new().name("shape".to_owned()).stack_size(STACK_SIZE);
-        let done = thread.spawn_scoped(scope, work)?.join();
-        done.map_err(|_| io::Error::other("evaluation failed unexpectedly"))
+        let result = thread.spawn_scoped(scope, work)?.join();
+        result.map_err(|_| io::Error::other("evaluation failed unexpectedly"))
     })
 }

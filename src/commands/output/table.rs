@@ -1,4 +1,4 @@
-//! Columns: fitted to the terminal, or separated by tabs.
+//! Table output, either fitted to the terminal or separated by tabs.
 
 use anstyle::{AnsiColor, Style};
 use comfy_table::{ColumnConstraint, ContentArrangement, Row, Table, Width};
@@ -8,10 +8,10 @@ use serde::Serialize;
 use super::escape::escape;
 use super::time::TimeFormat;
 
-/// A name keeps at least this part of the terminal's width.
+/// A name column is never truncated to less than the terminal width divided by this number.
 const NAME_SHARE: u16 = 8;
 
-/// Meaning of a colour, which only adds to the text.
+/// The meaning of a color. Color only reinforces what the text already says.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Tone {
     #[default]
@@ -45,7 +45,7 @@ impl Tone {
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Cell {
-    /// Not escaped.
+    /// The raw text, with control characters not yet escaped.
     text: String,
     tone: Tone,
 }
@@ -56,12 +56,12 @@ impl Cell {
         Self { text: text.as_ref().to_owned(), tone: Tone::Plain }
     }
 
-    /// Empty without a text.
+    /// Creates a cell that is empty if `text` is `None`.
     pub(crate) fn optional(text: &Option<String>) -> Self {
         text.as_ref().map(Self::new).unwrap_or_default()
     }
 
-    /// The text without escapes.
+    /// Returns the raw, unescaped text.
     pub(super) fn into_text(self) -> String {
         self.text
     }
@@ -76,29 +76,29 @@ impl Cell {
 }
 
 impl std::fmt::Display for Cell {
-    /// Without colour.
+    /// Writes the escaped text without color.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.escaped())
     }
 }
 
-/// A column of a list of `T`.
+/// A column in a list of `T`.
 pub struct Column<T> {
     pub title: &'static str,
-    /// Whether only `-o wide` and CSV have it.
+    /// Whether the column appears only in `-o wide` and CSV output.
     pub wide: bool,
     pub fit: Fit,
     pub cell: fn(&T, &TimeFormat) -> Cell,
 }
 
-/// What becomes of a column on a narrow terminal.
+/// How a column adapts to a narrow terminal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fit {
     Whole,
     Shrinks,
-    /// Names are known by their beginnings, so they are cut before a text is.
+    /// Truncated before other columns. Used for names, which are still recognizable from a prefix.
     ShrinksFirst,
-    /// The text continues on further lines. Only for tables without colors.
+    /// The text wraps onto further lines. Use this only in tables without colors.
     Wraps,
 }
 
@@ -112,17 +112,17 @@ pub const fn shrinking<T>(title: &'static str, cell: fn(&T, &TimeFormat) -> Cell
     Column { fit: Fit::Shrinks, ..column(title, cell) }
 }
 
-/// A column of names, which leave their room to a text beside them.
+/// A column of names that is truncated first, to leave room for the text in other columns.
 pub const fn yielding<T>(title: &'static str, cell: fn(&T, &TimeFormat) -> Cell) -> Column<T> {
     Column { fit: Fit::ShrinksFirst, ..column(title, cell) }
 }
 
-/// A column of the wide format only.
+/// A column that is shown only in the wide format.
 pub const fn wide<T>(title: &'static str, cell: fn(&T, &TimeFormat) -> Cell) -> Column<T> {
     Column { wide: true, ..column(title, cell) }
 }
 
-/// An item of a list: columns read its fields, and programs get its JSON.
+/// A list item. Columns read its fields, and machine-readable formats use its JSON.
 pub trait Item<T>: Serialize {
     fn fields(&self) -> &T;
 }
@@ -139,7 +139,8 @@ impl<T> Item<T> for Typed<T> {
     }
 }
 
-/// A column with the items of a list, which it knows by their rows: what prints lists exists once for all types.
+/// A column bound to the items of a list, which it accesses by row index. This erases the item type, so the code
+/// that prints lists is compiled only once.
 pub(super) struct FilledColumn<'a> {
     pub(super) title: &'static str,
     pub(super) wide: bool,
@@ -154,7 +155,7 @@ pub(super) fn fill<'a, T>(columns: &'a [Column<T>], items: &'a [impl Item<T>]) -
         title: column.title,
         wide: column.wide,
         fit: column.fit,
-        cell: Box::new(move |row, moment| (column.cell)(items[row].fields(), moment)),
+        cell: Box::new(move |row, times| (column.cell)(items[row].fields(), times)),
     };
     columns.iter().map(fill_one).collect()
 }
@@ -169,11 +170,12 @@ pub(super) fn heading(title: &str) -> &str {
     }
 }
 
-/// Lines as wide as the terminal, or as `width`; longer cells are cut with `…`.
+/// Renders a table that fits `width`, or the terminal if `width` is `None`. Cells that are too long are truncated
+/// with `…`.
 pub(super) fn fitted(
     rows: &[usize],
     columns: &[&FilledColumn<'_>],
-    moment: &TimeFormat,
+    times: &TimeFormat,
     header: bool,
     width: Option<u16>,
 ) -> String {
@@ -190,7 +192,7 @@ pub(super) fn fitted(
     }
     let mut tones = Vec::new();
     for &row in rows {
-        let cells: Vec<_> = columns.iter().map(|column| (column.cell)(row, moment)).collect();
+        let cells: Vec<_> = columns.iter().map(|column| (column.cell)(row, times)).collect();
         tones.push(cells.iter().map(|cell| cell.tone).collect::<Vec<_>>());
         let mut row = Row::from(cells.iter().map(Cell::escaped));
         if columns.iter().all(|column| column.fit != Fit::Wraps) {
@@ -199,14 +201,14 @@ pub(super) fn fitted(
         table.add_row(row);
     }
     let widths = truncated_widths(&table, columns);
-    for (n, (shape, column)) in table.column_iter_mut().zip(columns).enumerate() {
-        shape.set_padding(if n == 0 { (0, 1) } else { (1, 1) });
-        shape.set_constraint(match column.fit {
+    for (n, (table_column, column)) in table.column_iter_mut().zip(columns).enumerate() {
+        table_column.set_padding(if n == 0 { (0, 1) } else { (1, 1) });
+        table_column.set_constraint(match column.fit {
             Fit::Whole => ColumnConstraint::ContentWidth,
             Fit::Shrinks | Fit::Wraps => ColumnConstraint::LowerBoundary(Width::Fixed(12)),
-            Fit::ShrinksFirst => {
-                ColumnConstraint::Absolute(Width::Fixed(widths[n].saturating_add(shape.padding_width())))
-            }
+            Fit::ShrinksFirst => ColumnConstraint::Absolute(Width::Fixed(
+                widths[n].saturating_add(table_column.padding_width()),
+            )),
         });
     }
     table
@@ -216,45 +218,46 @@ pub(super) fn fitted(
         .collect()
 }
 
-/// The widths of the columns' texts, with names cut as far as the table is too wide.
+/// Returns the content width of each column, with name columns narrowed by as much as the table exceeds the
+/// available width.
 fn truncated_widths(table: &Table, columns: &[&FilledColumn<'_>]) -> Vec<u16> {
     let mut widths = table.column_max_content_widths();
     let Some(room) = table.width() else { return widths };
-    // Each column has a space on both sides, but the first on one only.
+    // Each column has a space of padding on both sides, except the first, which has only one.
     let needed = widths.iter().fold(0_u16, |sum, width| sum.saturating_add(*width).saturating_add(2));
     let mut excess = needed.saturating_sub(1).saturating_sub(room);
     for (width, column) in
         widths.iter_mut().zip(columns).filter(|(_, column)| column.fit == Fit::ShrinksFirst)
     {
-        // A heading that wraps would take the lines of the last rows.
+        // Keep the heading on one line. If it wrapped, it would use up the lines meant for the last rows.
         let width_min = (room / NAME_SHARE).max(u16::try_from(column.title.len()).unwrap_or(u16::MAX));
         let cut = excess.min(width.saturating_sub(width_min));
-        (*width, excess) = (*width - cut, excess - cut);
+        *width -= cut;
+        excess -= cut;
     }
     widths
 }
 
-/// The tone of each line: that of its first cell with one.
+/// Returns the tone of each line, which is taken from its first cell that is not plain.
 fn line_tones(rows: Vec<Vec<Tone>>, header: bool) -> impl Iterator<Item = Tone> {
     let lines = rows.into_iter().map(|row| {
-        let tells = |tone: &Tone| matches!(tone, Tone::Bad | Tone::Warning | Tone::Good | Tone::Faint);
-        row.into_iter().find(tells).unwrap_or_default()
+        let is_colored = |tone: &Tone| matches!(tone, Tone::Bad | Tone::Warning | Tone::Good | Tone::Faint);
+        row.into_iter().find(is_colored).unwrap_or_default()
     });
     header.then_some(Tone::Faint).into_iter().chain(lines)
 }
 
-/// Lines with tabs between the cells.
-pub(super) fn tabbed(rows: &[usize], columns: &[&FilledColumn<'_>], moment: &TimeFormat) -> String {
+/// Renders rows with tab-separated cells.
+pub(super) fn tabbed(rows: &[usize], columns: &[&FilledColumn<'_>], times: &TimeFormat) -> String {
     let line = |&row: &usize| {
-        columns.iter().map(|column| (column.cell)(row, moment).escaped()).collect::<Vec<_>>().join("\t")
-            + "\n"
+        columns.iter().map(|column| (column.cell)(row, times).escaped()).collect::<Vec<_>>().join("\t") + "\n"
     };
     rows.iter().map(line).collect()
 }
 
-/// One line for a terminal, uncut, in the tone of its first cell with one.
-pub(super) fn spaced(row: usize, columns: &[&FilledColumn<'_>], moment: &TimeFormat) -> String {
-    let cells: Vec<_> = columns.iter().map(|column| (column.cell)(row, moment)).collect();
+/// Renders one row for a terminal, without truncation, in the tone of its first cell that is not plain.
+pub(super) fn spaced(row: usize, columns: &[&FilledColumn<'_>], times: &TimeFormat) -> String {
+    let cells: Vec<_> = columns.iter().map(|column| (column.cell)(row, times)).collect();
     let tone = line_tones(vec![cells.iter().map(|cell| cell.tone).collect()], false).next();
     let texts = cells.iter().map(Cell::escaped).filter(|text| !text.is_empty());
     tone.unwrap_or_default().paint(&texts.collect::<Vec<_>>().join("  "))
@@ -277,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn fits_the_terminal() {
+    fn truncates_cells_to_terminal_width() {
         let text = fitted(&[0, 1], &Vec::from_iter(&fill(&COLUMNS, &ITEMS)), &time_format(), true, Some(40));
         let plain = anstream::adapter::strip_str(&text).to_string();
         insta::assert_snapshot!(plain, @r"
@@ -285,12 +288,12 @@ mod tests {
         a       short
         longer  a text that is longer than the…
         ");
-        let coloured: Vec<_> = text.lines().map(|line| line.contains("\x1b[31m")).collect();
-        assert_eq!(coloured, [false, true, true]);
+        let colored: Vec<_> = text.lines().map(|line| line.contains("\x1b[31m")).collect();
+        assert_eq!(colored, [false, true, true]);
     }
 
     #[test]
-    fn titles_keep_their_room_beside_long_names() {
+    fn long_names_are_truncated_before_titles() {
         use pd_wire::rest::incident::Incident;
 
         use crate::incidents::view::INCIDENT_COLUMNS;
@@ -321,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn cuts_nothing_when_piped() {
+    fn piped_output_is_not_truncated() {
         let text = tabbed(&[0, 1], &Vec::from_iter(&fill(&COLUMNS, &ITEMS)), &time_format());
         assert_eq!(text, "a\tshort\nlonger\ta text that is longer than the terminal is wide\\x1b[2J\n");
     }

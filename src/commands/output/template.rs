@@ -1,4 +1,4 @@
-//! `--template`: fills a Jinja template with the output of `-o json`.
+//! `--template`: renders a Jinja template with the output of `-o json` as its context.
 
 use std::io;
 
@@ -11,14 +11,15 @@ use super::escape::{escape_json, escape_lines};
 use super::sandbox::with_deep_stack;
 use super::time::TimeFormat;
 
-/// Maximum number of steps of a template.
+/// Maximum number of evaluation steps for a template.
 const FUEL: u64 = 20_000_000;
-/// Maximum output in bytes.
+/// Maximum output size in bytes.
 const OUTPUT_MAX: usize = 64 << 20;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(super) struct Audience {
-    /// On a terminal, control characters are escaped. Programs get exact text.
+    /// Whether the output goes to a terminal, in which case control characters are escaped. Otherwise, text is
+    /// written exactly.
     pub(super) terminal: bool,
     pub(super) color: bool,
 }
@@ -31,41 +32,42 @@ impl Template {
     /// Parses a template.
     ///
     /// # Errors
-    /// What is wrong, and where.
+    /// Returns a description of the error and its line number if the template is invalid.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let parsed = || {
+        let parse = || {
             environment(Timestamp::EPOCH, COLOR_TERMINAL)
                 .template_from_str(text)
                 .err()
                 .map(|error| describe_error(&error))
         };
-        let wrong = with_deep_stack(parsed).map_err(|error| error.to_string())?;
-        wrong.map_or_else(|| Ok(Self(text.to_owned())), Err)
+        let error = with_deep_stack(parse).map_err(|error| error.to_string())?;
+        error.map_or_else(|| Ok(Self(text.to_owned())), Err)
     }
 
-    /// Fills the template with `input`: the fields of an object by their names, a list as `items`.
+    /// Renders the template with `input`. An object's fields are available by name, and a list is available as
+    /// `items`.
     ///
     /// # Errors
-    /// The template fails, takes too many steps, or prints too much.
+    /// Returns an error if the template fails, exceeds the step limit or produces too much output.
     pub(super) fn render(
         &self,
         input: &serde_json::Value,
         now: Timestamp,
-        reader: Audience,
+        audience: Audience,
     ) -> Result<String, String> {
-        let environment = environment(now, reader);
+        let environment = environment(now, audience);
         let template = environment.template_from_str(&self.0).map_err(|error| describe_error(&error))?;
-        let given = match input {
+        let variables = match input {
             serde_json::Value::Object(_) => Value::from(Serde(input)),
             list => context! { items => Value::from(Serde(list)) },
         };
         let mut out = Bounded(Vec::new());
-        template.render_captured_to(given, &mut out).map_err(|error| describe_error(&error))?;
+        template.render_captured_to(variables, &mut out).map_err(|error| describe_error(&error))?;
         Ok(String::from_utf8_lossy(&out.0).into_owned())
     }
 }
 
-/// Fails when it gets more than [`OUTPUT_MAX`].
+/// A buffer that fails writes once the output would exceed [`OUTPUT_MAX`].
 struct Bounded(Vec<u8>);
 
 impl io::Write for Bounded {
@@ -84,16 +86,16 @@ impl io::Write for Bounded {
 
 const COLOR_TERMINAL: Audience = Audience { terminal: true, color: true };
 
-fn environment<'s>(now: Timestamp, reader: Audience) -> Environment<'s> {
+fn environment<'s>(now: Timestamp, audience: Audience) -> Environment<'s> {
     let mut environment = Environment::new();
     environment.set_fuel(Some(FUEL));
     environment.set_undefined_behavior(UndefinedBehavior::Chainable);
-    // Others' text is escaped; only text that was coloured by a filter here is not.
+    // Escape all untrusted text. Only output from the `color` filter is exempt.
     environment.set_formatter(move |out, _, value| {
         let text = match value.kind() {
             ValueKind::Undefined | ValueKind::None => return Ok(()),
             ValueKind::String if value.is_safe() => value.to_string(),
-            _ => reader.escape(value.to_string()),
+            _ => audience.escape(value.to_string()),
         };
         out.write_str(&text).map_err(Error::from)
     });
@@ -101,7 +103,7 @@ fn environment<'s>(now: Timestamp, reader: Audience) -> Environment<'s> {
         TimeFormat { now, relative: true, local: true }.show(text.as_str().unwrap_or_default())
     });
     environment.add_filter("timefmt", timefmt);
-    environment.add_filter("color", move |value: Value, styles: String| color(&value, &styles, reader));
+    environment.add_filter("color", move |value: Value, styles: String| color(&value, &styles, audience));
     environment.add_filter("truncate", truncate);
     environment.add_filter("json", |value: Value| {
         serde_json::to_string(&value)
@@ -121,7 +123,7 @@ fn invalid(message: impl Into<String>) -> Error {
     Error::new(ErrorKind::InvalidOperation, message.into())
 }
 
-/// Formats a time, in UTC, by a pattern such as `%Y-%m-%d %H:%M`.
+/// Formats a time in UTC using a pattern such as `%Y-%m-%d %H:%M`.
 fn timefmt(text: Value, pattern: String) -> Result<String, Error> {
     let text = text.as_str().unwrap_or_default();
     if text.is_empty() {
@@ -133,8 +135,8 @@ fn timefmt(text: Value, pattern: String) -> Result<String, Error> {
         .map_err(|error| invalid(error.to_string()))
 }
 
-/// Text in a colour or in several styles: `red+bold`.
-fn color(value: &Value, styles: &str, reader: Audience) -> Result<Value, Error> {
+/// Applies a color, or a combination of styles such as `red+bold`, to text.
+fn color(value: &Value, styles: &str, audience: Audience) -> Result<Value, Error> {
     let mut style = anstyle::Style::new();
     for word in styles.split('+') {
         let named = |color: anstyle::AnsiColor| style.fg_color(Some(color.into()));
@@ -157,12 +159,12 @@ fn color(value: &Value, styles: &str, reader: Audience) -> Result<Value, Error> 
         };
     }
     let text = if value.is_none() || value.is_undefined() { String::new() } else { value.to_string() };
-    let text = if value.is_safe() { text } else { reader.escape(text) };
-    let style = if reader.color { style } else { anstyle::Style::new() };
+    let text = if value.is_safe() { text } else { audience.escape(text) };
+    let style = if audience.color { style } else { anstyle::Style::new() };
     Ok(Value::from_safe_string(format!("{style}{text}{style:#}")))
 }
 
-/// At most `length` characters; the last is `…` if some are missing.
+/// Truncates text to at most `length` characters, ending it with `…` if anything was removed.
 fn truncate(value: Value, length: usize) -> String {
     let text = if value.is_none() || value.is_undefined() { String::new() } else { value.to_string() };
     if text.chars().count() <= length {
@@ -173,7 +175,7 @@ fn truncate(value: Value, length: usize) -> String {
 }
 
 fn describe_error(error: &Error) -> String {
-    let what = match error.kind() {
+    let message = match error.kind() {
         ErrorKind::OutOfFuel => "the template exceeded the evaluation step limit".to_owned(),
         _ => match (error.detail(), std::error::Error::source(error)) {
             (_, Some(source)) => source.to_string(),
@@ -182,8 +184,8 @@ fn describe_error(error: &Error) -> String {
         },
     };
     match error.line() {
-        Some(line) => format!("line {line}: {what}"),
-        None => what,
+        Some(line) => format!("line {line}: {message}"),
+        None => message,
     }
 }
 
@@ -200,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn fills_in_what_is_printed() {
+    fn renders_fields_and_filters() {
         let one = json!({"title": "disk\u{1b}[31m", "at": "2026-01-05T07:00:00Z", "none": null, "n": 3,
             "service": {"summary": "db"}});
         for (template, expected) in [
@@ -215,25 +217,25 @@ mod tests {
             assert_eq!(render(template, &one).unwrap(), expected, "{template}");
         }
         let program = Audience { terminal: false, color: false };
-        let filled =
+        let rendered =
             |template: &str| Template(template.to_owned()).render(&one, Timestamp::EPOCH, program).unwrap();
-        assert_eq!(filled("{{ title }} {{ title | color('red') }}"), "disk\u{1b}[31m disk\u{1b}[31m");
+        assert_eq!(rendered("{{ title }} {{ title | color('red') }}"), "disk\u{1b}[31m disk\u{1b}[31m");
         let list = json!([{"n": 1}, {"n": 2}]);
         assert_eq!(render("{% for it in items %}{{ it.n }}\n{% endfor %}", &list).unwrap(), "1\n2\n");
     }
 
     #[test]
-    fn json_is_json_for_everybody() {
+    fn json_filter_output_is_valid_for_every_audience() {
         let input = json!({"x": "a\u{202e}b\u{9b}\u{7f}\u{1b}\n\"می\u{200c}خواهم"});
-        for reader in [COLOR_TERMINAL, Audience { terminal: false, color: false }] {
+        for audience in [COLOR_TERMINAL, Audience { terminal: false, color: false }] {
             let template = Template::parse("{{ x | json }}").unwrap();
-            let text = template.render(&input, Timestamp::EPOCH, reader).unwrap();
+            let text = template.render(&input, Timestamp::EPOCH, audience).unwrap();
             assert_eq!(serde_json::from_str::<serde_json::Value>(&text).unwrap(), input["x"], "{text}");
         }
     }
 
     #[test]
-    fn mistakes_have_a_place() {
+    fn errors_report_line_number() {
         for (template, expected) in [
             ("{{ a", "line 1: unexpected end of input, expected end of variable block"),
             ("\n{{ a | nope }}", "line 2: filter nope is unknown"),
@@ -246,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn it_ends() {
+    fn runaway_template_hits_step_limit() {
         let endless = "{% for a in range(9999) %}{% for b in range(9999) %}{{ b }}{% endfor %}{% endfor %}";
         assert!(render(endless, &json!({})).unwrap_err().contains("evaluation step limit"));
     }

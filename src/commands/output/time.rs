@@ -1,4 +1,4 @@
-//! Formats times: relative for people, exact for programs.
+//! Formats times, relative for human readers and exact for scripts.
 
 use jiff::tz::TimeZone;
 use pd_base::time::Timestamp;
@@ -7,14 +7,14 @@ use pd_base::zone::Zone;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TimeFormat {
     pub(crate) now: Timestamp,
-    /// `3m ago` rather than `2026-01-05T07:00:00Z`.
+    /// Whether to show `3m ago` rather than `2026-01-05T07:00:00Z`.
     pub(crate) relative: bool,
-    /// Exact times in the user's time zone, with its offset, instead of UTC.
+    /// Whether exact times are shown in the user's time zone, with its offset, instead of UTC.
     pub(crate) local: bool,
 }
 
 impl TimeFormat {
-    /// Formats a time of the API. Other text is only escaped.
+    /// Formats a timestamp from the API. Text that is not a timestamp is just escaped.
     pub(crate) fn show(&self, iso: &str) -> String {
         match Timestamp::parse(iso) {
             Some(at) if self.relative => self.ago(at),
@@ -25,7 +25,7 @@ impl TimeFormat {
         }
     }
 
-    /// For a sentence: `3m ago`, or `at 2026-01-05T07:00:00Z`.
+    /// Formats a time for use in a sentence, such as `3m ago` or `at 2026-01-05T07:00:00Z`.
     pub(crate) fn phrase(&self, iso: &str) -> String {
         match self.show(iso) {
             shown if !self.relative => format!("at {shown}"),
@@ -34,7 +34,7 @@ impl TimeFormat {
         }
     }
 
-    /// For a sentence about something that ends: `for another 3m`, or `until 2026-01-05T07:00:00Z`.
+    /// Formats an end time for use in a sentence, such as `for another 3m` or `until 2026-01-05T07:00:00Z`.
     pub(crate) fn until(&self, iso: &str) -> String {
         match Timestamp::parse(iso) {
             Some(at) if self.relative && at > self.now => {
@@ -44,17 +44,18 @@ impl TimeFormat {
         }
     }
 
-    /// For the start or end of a period, where `in 3d` is too vague: the local date and time on a terminal.
+    /// Formats the start or end of a period, for which `in 3d` is too vague. On a terminal, shows the local date
+    /// and time.
     pub(crate) fn date(&self, iso: &str) -> String {
         self.on_terminal(iso, Zone::format_dated)
     }
 
-    /// For a timeline: the time of day on a terminal, with the date unless it is today.
+    /// Formats a time for a timeline. On a terminal, shows the time of day, plus the date if it is not today.
     pub(crate) fn clock(&self, iso: &str) -> String {
         self.on_terminal(iso, Zone::format_near_exact)
     }
 
-    /// The same for a narrow column.
+    /// Like `clock`, but shorter, for a narrow column.
     pub(crate) fn short_clock(&self, iso: &str) -> String {
         self.on_terminal(iso, Zone::format_narrow)
     }
@@ -76,12 +77,13 @@ impl TimeFormat {
     }
 }
 
-/// `2026-01-05T08:00:00+01:00`; `None` if the zone is UTC, as in the API.
+/// Formats a time like `2026-01-05T08:00:00+01:00`. Returns `None` if the offset is zero, since the API's times are
+/// already in UTC.
 fn exact(at: Timestamp, zone: &Zone) -> Option<String> {
     Some(zone.to_iso(at)).filter(|iso| !iso.ends_with('Z'))
 }
 
-/// A span in its largest whole unit.
+/// Formats a duration in a single unit, such as `90s`, `5m` or `3d`.
 pub(crate) fn span(seconds: u64) -> String {
     match seconds {
         0..120 => format!("{seconds}s"),
@@ -96,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shows_times() {
+    fn formats_relative_and_exact_times() {
         let now = Timestamp::from_millis(1_800_000_000_000);
         let check = |seconds_ago: i64, expected: &str| {
             let iso = Timestamp::from_millis(now.as_millis() - seconds_ago * 1000).to_iso();

@@ -18,7 +18,7 @@ use crate::output::{Cell, Column, Fit, TimeFormat, Tone, column, escape, shrinki
 use crate::session::Session;
 use crate::time_args::length;
 
-/// Polling interval of a running drill.
+/// How often to poll a running drill.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 const RUN_EXAMPLES: &str = "\
@@ -119,13 +119,13 @@ struct Stop {
     id: Option<String>,
 }
 
-/// A duration in milliseconds, perhaps negative.
-fn parse_signed_duration(typed: &str) -> Result<i64, String> {
-    let (sign, long) = match typed.strip_prefix('-') {
-        Some(long) => (-1, long),
-        None => (1, typed),
+/// Parses a duration, which may be negative, into milliseconds.
+fn parse_signed_duration(input: &str) -> Result<i64, String> {
+    let (sign, magnitude) = match input.strip_prefix('-') {
+        Some(rest) => (-1, rest),
+        None => (1, input),
     };
-    i64::try_from(length(long)?.as_millis())
+    i64::try_from(length(magnitude)?.as_millis())
         .map(|millis| sign * millis)
         .map_err(|_| "duration is too long".to_owned())
 }
@@ -144,7 +144,7 @@ fn ready(kind: &DrillKind) -> Cell {
 }
 
 const REPORTS: [Column<Drill>; 9] = [
-    column("BEGUN", |drill, at| Cell::new(at.show(&drill.begun_at))),
+    column("BEGUN", |drill, times| Cell::new(times.show(&drill.begun_at))),
     column("NAME", |drill, _| Cell::new(&drill.kind)),
     column("VERDICT", |drill, _| {
         let (name, tone) = verdict(drill);
@@ -158,7 +158,7 @@ const REPORTS: [Column<Drill>; 9] = [
     Column { fit: Fit::Shrinks, ..wide("REASON", |drill, _| Cell::optional(&drill.reason)) },
 ];
 
-/// The result, or the phase of a running drill.
+/// Returns the drill's verdict, or its current phase if it is still running.
 fn verdict(drill: &Drill) -> (&str, Tone) {
     match drill.verdict.as_deref() {
         Some("passed") => ("passed", Tone::Good),
@@ -181,7 +181,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         }
         Command::Run(args) => {
             let result = run_drill(session, &client, &args).await;
-            // The drill itself made the reads stale.
+            // Any stale reads were caused by the drill itself, so do not warn about them.
             session.forget_stale();
             result
         }
@@ -191,7 +191,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 }
 
 async fn run_drill(session: &mut Session, client: &Client, args: &Run) -> anyhow::Result<Exit> {
-    let asked = NewDrill {
+    let new_drill = NewDrill {
         kind: args.name.clone(),
         seconds: failure_duration(client, args).await?.as_secs(),
         datacenter: args.datacenter.clone(),
@@ -199,9 +199,9 @@ async fn run_drill(session: &mut Session, client: &Client, args: &Run) -> anyhow
         by_ms: args.by,
     };
     if args.dry.is_set() {
-        return print_dry_run(session, client, args, &asked).await;
+        return print_dry_run(session, client, args, &new_drill).await;
     }
-    let request = endpoints::START_DRILL.send(One(asked));
+    let request = endpoints::START_DRILL.send(One(new_drill));
     let mut drill = client.one::<Drill>(&request).await?;
     session.out.note(&format!(
         "{} on {} for {} s; run `pd drill stop` to end it early",
@@ -212,21 +212,22 @@ async fn run_drill(session: &mut Session, client: &Client, args: &Run) -> anyhow
     let servers = Servers::discover(client).await?;
     let poll = endpoints::GET_DRILL.call_at(&drill.id);
     let bar = session.out.progress();
-    let mut shown = String::new();
-    let mut entered = session.clock().monotonic();
+    let mut current_phase = String::new();
+    let mut phase_started = session.clock().monotonic();
     while drill.ended_at.is_none() {
         let phase = drill.phase.clone();
-        if shown != phase {
+        if current_phase != phase {
             session.out.note(&phase_text(&phase, &drill));
-            (shown, entered) = (phase, session.clock().monotonic());
+            current_phase = phase;
+            phase_started = session.clock().monotonic();
         }
-        let since = session.clock().monotonic().saturating_sub(entered).as_secs();
+        let elapsed = session.clock().monotonic().saturating_sub(phase_started).as_secs();
         bar.show(
-            match shown.as_str() {
+            match current_phase.as_str() {
                 "during" => "injecting failure",
                 _ => "canaries",
             },
-            if shown == "during" { since } else { 0 },
+            if current_phase == "during" { elapsed } else { 0 },
             drill.seconds,
         );
         session.clock().sleep(POLL_INTERVAL).await;
@@ -242,7 +243,7 @@ async fn print_dry_run(
     session: &mut Session,
     client: &Client,
     args: &Run,
-    asked: &NewDrill,
+    new_drill: &NewDrill,
 ) -> anyhow::Result<Exit> {
     let kinds = client.many(&endpoints::LIST_DRILL_KINDS.call()).await?;
     let kind = kinds.iter().find(|kind| kind.id == args.name);
@@ -250,17 +251,19 @@ async fn print_dry_run(
         anyhow::bail!(CliError::failed(format!("cannot start {}: {}", args.name, escape(why))));
     }
     let does = kind.map(|kind| escape(&kind.does)).unwrap_or_default();
-    let what = format!("run {} for {} s: {does}", args.name, asked.seconds);
-    Ok(args.dry.report(session, "drill", asked, &what)?.unwrap_or(Exit::Ok))
+    let description = format!("run {} for {} s: {does}", args.name, new_drill.seconds);
+    Ok(args.dry.report(session, "drill", new_drill, &description)?.unwrap_or(Exit::Ok))
 }
 
-/// The default is shorter for a node without others: its stages may stop only for a short time.
+/// Returns how long the failure should last. The default is shorter on a single node, whose stages may only be
+/// stopped briefly because no other node can take over.
 async fn failure_duration(client: &Client, args: &Run) -> anyhow::Result<Duration> {
-    if let Some(lasts) = args.lasts {
-        return Ok(lasts);
+    if let Some(duration) = args.lasts {
+        return Ok(duration);
     }
-    let alone = args.name == "node" && client.one(&endpoints::GET_STATUS.call()).await?.processes.len() < 2;
-    Ok(Duration::from_secs(if alone || args.name == "database" { 30 } else { 300 }))
+    let is_single_node =
+        args.name == "node" && client.one(&endpoints::GET_STATUS.call()).await?.processes.len() < 2;
+    Ok(Duration::from_secs(if is_single_node || args.name == "database" { 30 } else { 300 }))
 }
 
 fn phase_text(phase: &str, drill: &Drill) -> String {
@@ -309,11 +312,11 @@ async fn stop(session: &mut Session, client: &Client, id: Option<String>) -> any
 
 fn show(session: &mut Session, drill: &Typed<Drill>) -> anyhow::Result<()> {
     let now = session.now();
-    session.out.object("drill", drill, |moment| describe(drill, moment), now)?;
+    session.out.object("drill", drill, |times| describe(drill, times), now)?;
     Ok(())
 }
 
-fn describe(drill: &Drill, moment: &TimeFormat) -> String {
+fn describe(drill: &Drill, times: &TimeFormat) -> String {
     let (name, tone) = verdict(drill);
     let mut out =
         format!("drill {} on {}: {}\n", escape(&drill.kind), escape(&drill.node), tone.paint(&escape(name)));
@@ -324,7 +327,7 @@ fn describe(drill: &Drill, moment: &TimeFormat) -> String {
         "  {}, for {} s; started {}",
         escape(&drill.does),
         drill.seconds,
-        moment.show(&drill.begun_at)
+        times.show(&drill.begun_at)
     );
     if let Some(number) = drill.incident_number {
         out += &format!("; incident {number}");
@@ -355,7 +358,7 @@ fn describe(drill: &Drill, moment: &TimeFormat) -> String {
     out
 }
 
-/// Median, 99th percentile and maximum.
+/// Formats the median, 99th percentile and maximum.
 fn percentiles(seconds: Option<Percentiles>) -> String {
     match seconds {
         Some(Percentiles { median, p99, max }) => format!("{median:.2}, p99 {p99:.2}, max {max:.2}"),
@@ -370,16 +373,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_may_be_ahead_or_behind() {
-        for (typed, millis) in [("20s", 20_000), ("-500ms", -500), ("1m", 60_000)] {
-            assert_eq!(parse_signed_duration(typed).unwrap(), millis);
+    fn parses_positive_and_negative_offsets() {
+        for (input, millis) in [("20s", 20_000), ("-500ms", -500), ("1m", 60_000)] {
+            assert_eq!(parse_signed_duration(input).unwrap(), millis);
         }
         assert!(parse_signed_duration("--5s").is_err());
         assert!(parse_signed_duration("-").is_err());
     }
 
     #[test]
-    fn spreads_are_short_and_nothing_is_a_dash() {
+    fn percentiles_are_rounded_or_shown_as_dash() {
         assert_eq!(
             percentiles(Some(Percentiles { median: 0.0123, p99: 1.5, max: 60.0 })),
             "0.01, p99 1.50, max 60.00"

@@ -1,4 +1,4 @@
-//! `pd status`: the server's status.
+//! `pd status`: shows the server's status.
 
 pub mod buffer;
 mod cluster;
@@ -28,17 +28,17 @@ pub struct Args {
 }
 
 const JOB_COLUMNS: [Column<Job>; 8] = [
-    column("JOB", |job, at| Cell::new(if at.local { display_name(&job.name) } else { &job.name })),
+    column("JOB", |job, times| Cell::new(if times.local { display_name(&job.name) } else { &job.name })),
     column("EVERY", |job, _| Cell::new(format_seconds(job.every_seconds))),
     column("ROUNDS", |job, _| Cell::new(job.rounds.to_string())),
     column("STEPS", |job, _| Cell::new(format!("{} of {}", job.round_steps, job.steps))),
-    column("LAST STEP", |job, at| match &job.last_step_at {
-        Some(iso) => Cell::new(format!("{}, {}", at.show(iso), format_seconds(job.last_step_seconds))),
+    column("LAST STEP", |job, times| match &job.last_step_at {
+        Some(iso) => Cell::new(format!("{}, {}", times.show(iso), format_seconds(job.last_step_seconds))),
         None => Cell::new("none yet").tone(Tone::Faint),
     }),
     wide("RESTED", |job, _| Cell::new(format_seconds(job.rest_seconds))),
-    column("NEXT ROUND", |job, at| {
-        Cell::new(job.next_round_at.as_ref().map_or("running".to_owned(), |iso| at.show(iso)))
+    column("NEXT ROUND", |job, times| {
+        Cell::new(job.next_round_at.as_ref().map_or("running".to_owned(), |iso| times.show(iso)))
     }),
     shrinking("WAITS FOR", |job, _| waits_for(job)),
 ];
@@ -46,7 +46,7 @@ const JOB_COLUMNS: [Column<Job>; 8] = [
 fn waits_for(job: &Job) -> Cell {
     match (&job.failure, &job.waits_for) {
         (Some(failure), _) => Cell::new(format!("last run failed: {failure}")).tone(Tone::Bad),
-        (None, Some(what)) => Cell::new(what).tone(Tone::Warning),
+        (None, Some(blocker)) => Cell::new(blocker).tone(Tone::Warning),
         (None, None) => Cell::default(),
     }
 }
@@ -60,7 +60,7 @@ fn format_seconds(seconds: f64) -> String {
     }
 }
 
-/// Exits with 1 if the server is not ready, for scripts.
+/// Exits with code 1 if the server is not ready, so that scripts can use it as a health check.
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let status = client.one(&endpoints::GET_STATUS.call()).await?;
@@ -69,24 +69,24 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         session.out.list("job", &status.process.jobs, &JOB_COLUMNS, now)?;
         return Ok(Exit::Ok);
     }
-    let place = client.target().display_urls();
-    session.out.object("status", &status, |moment| describe(&status, &place, moment), now)?;
+    let urls = client.target().display_urls();
+    session.out.object("status", &status, |times| describe(&status, &urls, times), now)?;
     Ok(if status.process.health.ready { Exit::Ok } else { Exit::Failed })
 }
 
-fn describe(status: &Status, place: &str, moment: &TimeFormat) -> String {
+fn describe(status: &Status, urls: &str, times: &TimeFormat) -> String {
     let process = &status.process;
     let ready = if process.health.ready { Tone::Good.paint("ready") } else { Tone::Bad.paint("not ready") };
     let mut out = format!(
-        "{} at {place}: {ready}; pd {}, started {}\n",
+        "{} at {urls}: {ready}; pd {}, started {}\n",
         escape(&process.node),
         escape(&process.version),
-        moment.phrase(&process.started_at),
+        times.phrase(&process.started_at),
     );
     for reason in &process.health.why_not {
         out += &format!("  {}\n", Tone::Bad.paint(&escape(reason)));
     }
-    out += &buffer::describe(process, moment);
+    out += &buffer::describe(process, times);
     out += &storage_format_line(status);
     out += &incident_and_stage_lines(status);
     out += &load_line(&process.load);
@@ -110,14 +110,14 @@ fn describe(status: &Status, place: &str, moment: &TimeFormat) -> String {
         out += &format!("{}\n", provider_line(provider));
     }
     for report in &status.processes {
-        out += &cluster::process_lines(report, status, moment);
+        out += &cluster::process_lines(report, status, times);
     }
     if let total @ 1.. = status.quarantine.total {
         out += &format!("{}\n", Tone::Warning.paint(&format!("quarantined inputs: {total}; most recent:")));
     }
     for input in &status.quarantine.last {
         out +=
-            &format!("  {} {}: {}\n", moment.show(&input.at), escape(&input.address), escape(&input.reason));
+            &format!("  {} {}: {}\n", times.show(&input.at), escape(&input.address), escape(&input.reason));
     }
     for hint in &process.hints {
         out += &format!("{}\n", Tone::Warning.paint(&escape(hint)));
@@ -127,7 +127,8 @@ fn describe(status: &Status, place: &str, moment: &TimeFormat) -> String {
 
 fn incident_and_stage_lines(status: &Status) -> String {
     let process = &status.process;
-    // Even a new installation has an entry, so this server started during an outage or is still starting.
+    // Even a new installation has a journal entry, so position 0 means that this server started during an outage or
+    // is still starting.
     let is_loading = process.stages.iter().any(|stage| stage.name == "incidents" && stage.position == 0);
     if is_loading && !process.health.ready {
         return "incidents: unknown until the server has loaded its data\n".to_owned();
@@ -144,7 +145,7 @@ fn incident_and_stage_lines(status: &Status) -> String {
     lines
 }
 
-/// The name of a store, a job or a kind of work, without the internal terms that the API uses.
+/// Returns the user-facing name of a store, job or kind of work, replacing the internal terms that the API uses.
 pub fn display_name(name: &str) -> &str {
     match name {
         "doors" => "intake",
@@ -153,17 +154,18 @@ pub fn display_name(name: &str) -> &str {
     }
 }
 
-/// Whether an earlier store in the same database has the same risk, which is then reported only there.
+/// Whether an earlier store in the same database has the same risk. Such a risk is reported only for the first
+/// store.
 pub fn repeats_risk(store: &Store, all: &[Store]) -> bool {
     let first =
         all.iter().find(|other| other.error.is_none() && other.url == store.url && other.risk == store.risk);
     store.risk.is_some() && first.is_some_and(|first| first.name != store.name)
 }
 
-/// `provider twilio (sms): ok`
+/// Formats a provider's status, such as `provider twilio (sms): ok`.
 fn provider_line(provider: &Provider) -> String {
     let state = match (&provider.problem, &provider.todo) {
-        (Some(problem), Some(todo)) => Tone::Bad.paint(&escape(&format!("{problem}; {todo}"))),
+        (Some(problem), Some(remedy)) => Tone::Bad.paint(&escape(&format!("{problem}; {remedy}"))),
         (Some(problem), None) => Tone::Warning.paint(&escape(problem)),
         (None, _) => "ok".to_owned(),
     };
@@ -173,7 +175,8 @@ fn provider_line(provider: &Provider) -> String {
     format!("provider {} ({}): {state}", escape(&provider.name), escape(&provider.channel))
 }
 
-/// The storage format, and what remains of an upgrade. The first release does not report it.
+/// Describes the storage format and any remaining upgrade steps. Returns an empty string for the first release,
+/// which does not report its format.
 fn storage_format_line(status: &Status) -> String {
     match (status.format, upgrade_advice(status)) {
         (0, _) => String::new(),
@@ -184,7 +187,7 @@ fn storage_format_line(status: &Status) -> String {
     }
 }
 
-/// The next step of an unfinished upgrade.
+/// Returns the next step of an unfinished upgrade, or `None` if there is nothing to do.
 pub fn upgrade_advice(status: &Status) -> Option<String> {
     let target = status.target_format();
     match (status.upgrade_blocker(), status.is_upgrade_pending()) {
@@ -200,27 +203,32 @@ pub fn upgrade_advice(status: &Status) -> Option<String> {
     }
 }
 
-/// Empty without load.
+/// Describes the server's load, or returns an empty string if there is nothing to report.
 fn load_line(load: &Load) -> String {
-    let mut said = Vec::new();
+    let mut parts = Vec::new();
     if load.waiting > 0 {
-        said.push(format!("{} of {} events waiting to be stored", load.waiting, load.waiting_max));
+        parts.push(format!("{} of {} events waiting to be stored", load.waiting, load.waiting_max));
     }
-    // A few are always being processed.
+    // A few events are always in flight, so only report a backlog above a quarter of the limit.
     if load.undone * 4 > load.undone_max {
-        let (undone, most) = (load.undone, load.undone_max);
-        said.push(format!("{undone} of {most} accepted events not yet processed"));
+        let unprocessed = load.undone;
+        let limit = load.undone_max;
+        parts.push(format!("{unprocessed} of {limit} accepted events not yet processed"));
     }
     if load.refused > 0 {
-        said.push(format!("{} events rejected so far", load.refused));
+        parts.push(format!("{} events rejected so far", load.refused));
     }
     if load.dropped > 0 {
-        said.push(format!("{} events dropped after client timeouts", load.dropped));
+        parts.push(format!("{} events dropped after client timeouts", load.dropped));
     }
     if let pressure @ ("busy" | "overloaded") = load.pressure.as_str() {
-        said.insert(0, pressure.to_owned());
+        parts.insert(0, pressure.to_owned());
     }
-    if said.is_empty() { String::new() } else { format!("load: {}\n", Tone::Warning.paint(&said.join(", "))) }
+    if parts.is_empty() {
+        String::new()
+    } else {
+        format!("load: {}\n", Tone::Warning.paint(&parts.join(", ")))
+    }
 }
 
 fn stage_line(stage: &Stage) -> String {
@@ -232,7 +240,7 @@ fn stage_line(stage: &Stage) -> String {
     let oldest = stage.oldest_undone_seconds;
     let backlog = match (oldest > 0.0, stage.backlog) {
         (false, _) => "up to date".to_owned(),
-        // Timers and the inputs of another server are not counted.
+        // The count can be zero while work is pending, because it excludes timers and inputs from other servers.
         (true, 0) => format!("oldest pending {oldest:.1}s"),
         (true, count) => format!("{count} pending, oldest {oldest:.1}s"),
     };
@@ -244,7 +252,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_that_has_not_loaded_its_data_does_not_report_zero_incidents() {
+    fn incident_counts_are_unknown_until_data_is_loaded() {
         let mut status = Status::default();
         status.process.stages.push(Stage { name: "incidents".to_owned(), ..Stage::default() });
         assert_eq!(

@@ -1,4 +1,5 @@
-//! `pd business-service`: business services, and the dependencies that both kinds of services show.
+//! `pd business-service`: manages business services. Also formats the dependencies shown for both business and
+//! technical services.
 
 use pd_base::kind::Kind;
 use pd_client::Typed;
@@ -63,9 +64,10 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             let id = &business.head.id;
             let relationships =
                 client.many(&endpoints::LIST_BUSINESS_SERVICE_DEPENDENCIES.call_at(id)).await?;
-            let whole = with_field(&business, "relationships", &relationships);
-            BUSINESS_SERVICES
-                .print(session, &whole, |_| describe(&business) + &describe_dependencies(id, &relationships))
+            let with_relationships = with_field(&business, "relationships", &relationships);
+            BUSINESS_SERVICES.print(session, &with_relationships, |_| {
+                describe(&business) + &describe_dependencies(id, &relationships)
+            })
         }
     }
 }
@@ -80,9 +82,10 @@ fn describe(business: &BusinessService) -> String {
     head(&business.head.id, &business.name, None, about)
 }
 
-/// The sections that list what the service `id` depends on, and what depends on it.
+/// Renders the sections that list what service `id` depends on and what depends on it.
 pub(super) fn describe_dependencies(id: &str, relationships: &[Typed<ServiceDependency>]) -> String {
-    let (mut supporting, mut dependents) = (Vec::new(), Vec::new());
+    let mut supporting = Vec::new();
+    let mut dependents = Vec::new();
     for relationship in relationships {
         if relationship.dependent_service.id == id {
             supporting.push(line(&relationship.supporting_service));
@@ -100,7 +103,7 @@ pub(super) fn describe_dependencies(id: &str, relationships: &[Typed<ServiceDepe
     text
 }
 
-/// The names of the services that depend on the service `id`.
+/// Returns the names of the services that depend on service `id`.
 pub(super) fn dependents(id: &str, relationships: &[Typed<ServiceDependency>]) -> Vec<String> {
     let supported = relationships.iter().filter(|relationship| relationship.supporting_service.id == id);
     supported.map(|relationship| line(&relationship.dependent_service).trim().to_owned()).collect()

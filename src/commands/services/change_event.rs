@@ -1,4 +1,4 @@
-//! `pd change`: change events, which incidents that follow them show in their timelines.
+//! `pd change`: records and lists change events, which appear in the timelines of subsequent incidents.
 
 use pd_base::kind::Kind;
 use pd_client::{Request, events};
@@ -72,11 +72,11 @@ struct Add {
 
 const KIND: &str = "change_event";
 const COLUMNS: [Column<ChangeEvent>; 5] = [
-    column("WHEN", |it, moment| Cell::new(moment.show(&it.timestamp))),
-    shrinking("SERVICE", |it, _| Cell::new(names(&it.services))),
-    shrinking("SUMMARY", |it, _| Cell::new(&it.summary)),
-    shrinking("SOURCE", |it, _| Cell::optional(&it.source)),
-    wide("LINK", |it, _| it.links.first().map(|link| Cell::new(&link.href)).unwrap_or_default()),
+    column("WHEN", |change, times| Cell::new(times.show(&change.timestamp))),
+    shrinking("SERVICE", |change, _| Cell::new(names(&change.services))),
+    shrinking("SUMMARY", |change, _| Cell::new(&change.summary)),
+    shrinking("SOURCE", |change, _| Cell::optional(&change.source)),
+    wide("LINK", |change, _| change.links.first().map(|link| Cell::new(&link.href)).unwrap_or_default()),
 ];
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -123,7 +123,8 @@ async fn add(session: &mut Session, args: Add) -> anyhow::Result<Exit> {
     }
     let call = endpoints::SEND_CHANGE_EVENT.send(NewChangeEvent { routing_key: Some(key), ..event });
     let request = Request { repeatable: true, event_id: Some(session.fresh_key()), ..Request::from(&call) };
-    let (response, now) = (client.send(&request).await?.json::<Value>()?, session.now());
+    let response = client.send(&request).await?.json::<Value>()?;
+    let now = session.now();
     session.out.object(KIND, &response, |_| format!("recorded change: {}", escape(&summary)), now)?;
     Ok(Exit::Ok)
 }

@@ -1,4 +1,4 @@
-//! Options that describe a problem, for events that are sent or only tested.
+//! Options that describe an event's payload, shared by the commands that send events and those that test them.
 
 use std::ffi::OsStr;
 
@@ -33,12 +33,12 @@ pub(crate) struct EventArgs {
 }
 
 impl EventArgs {
-    /// All details; of a repeated key, the last value.
+    /// Returns all details merged into one map. If a key is repeated, the last value wins.
     pub(crate) fn details(&self) -> Map<String, Value> {
         self.details.iter().flatten().map(|(key, value)| (key.clone(), value.clone())).collect()
     }
 
-    /// `--source`, or else this machine's name.
+    /// Returns `--source`, or this machine's hostname if it was not given.
     pub(crate) fn source(&self) -> String {
         self.source.clone().unwrap_or_else(hostname)
     }
@@ -67,7 +67,7 @@ fn owned(text: &str) -> Text<'static> {
     Text(text.to_owned().into())
 }
 
-/// Accepts text in any encoding: an alarm must not fail over one character.
+/// Accepts text in any encoding, because one invalid character must not prevent an alert from being sent.
 pub(crate) fn any_text() -> impl TypedValueParser<Value = String> {
     OsStringValueParser::new().map(|text| decode_text(&text))
 }
@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn details_are_pairs_or_objects() {
+    fn details_parse_as_key_value_pairs_or_json_objects() {
         let check = |text: &str, expected: Option<&str>| {
             assert_eq!(
                 parse_details(text).ok().map(|map| Value::Object(map).to_string()).as_deref(),

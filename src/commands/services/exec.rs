@@ -1,4 +1,4 @@
-//! `pd exec`: runs a command and reports it to a heartbeat.
+//! `pd exec`: runs a command and reports the result to a heartbeat.
 
 use std::ffi::OsString;
 use std::io::IsTerminal as _;
@@ -26,10 +26,10 @@ Examples:
   $ pd exec --heartbeat 0123456789abcdef0123456789abcdef -- /usr/local/bin/backup --all
   $ pd exec --heartbeat 0123456789abcdef0123456789abcdef --limit 1h -- make nightly";
 
-/// A shell's exit codes for a command that it cannot find or cannot run.
+/// The exit codes that a shell uses for a command that is not found or cannot be executed.
 const NOT_FOUND: u8 = 127;
 const NOT_EXECUTABLE: u8 = 126;
-/// Time between SIGTERM and SIGKILL for a command that has reached its limit.
+/// Time between SIGTERM and SIGKILL for a command that has exceeded its time limit.
 const KILL_DELAY: Duration = Duration::from_secs(10);
 
 /// Run a command and report the result to a heartbeat
@@ -58,15 +58,15 @@ pub struct Args {
 }
 
 fn parse_key(text: &str) -> Result<String, String> {
-    let fine = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_alphanumeric());
-    if fine {
+    let is_valid = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_alphanumeric());
+    if is_valid {
         Ok(text.to_owned())
     } else {
         Err("expected a heartbeat key (32 letters and digits)".to_owned())
     }
 }
 
-/// Ctrl-C is left to the command.
+/// Runs the command on a separate runtime, so that Ctrl-C is handled by the command rather than by `pd`.
 pub fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -77,7 +77,7 @@ pub fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 
 async fn run_async(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let started = session.now();
-    let shown = args.command.iter().map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ");
+    let command_line = args.command.iter().map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ");
     let mut command = Command::new(&args.command[0]);
     command.args(&args.command[1..]);
     let mut child = match command.spawn() {
@@ -85,7 +85,7 @@ async fn run_async(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Err(error) => {
             let status =
                 if error.kind() == std::io::ErrorKind::NotFound { NOT_FOUND } else { NOT_EXECUTABLE };
-            let detail = format!("{shown}: cannot start: {error}");
+            let detail = format!("{command_line}: cannot start: {error}");
             session.out.warn(&escape(&detail));
             let at = session.now();
             send_ping(session, &args, ping(&args.heartbeat, "exit", Some(status), at, &detail)).await;
@@ -93,21 +93,21 @@ async fn run_async(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         }
     };
     let clock = session.clock().clone();
-    let begin = ping(&args.heartbeat, "start", None, started, &shown);
-    // The command does not wait for the server.
-    let (ended, ()) =
-        tokio::join!(wait_for_child(&mut child, args.limit, &*clock), send_ping(session, &args, begin));
-    let (status, late) = ended.context("failed to wait for the child process")?;
+    let start_ping = ping(&args.heartbeat, "start", None, started, &command_line);
+    // Send the start ping concurrently, so that the command never waits for the server.
+    let (result, ()) =
+        tokio::join!(wait_for_child(&mut child, args.limit, &*clock), send_ping(session, &args, start_ping));
+    let (status, timed_out) = result.context("failed to wait for the child process")?;
     let code = exit_code(status);
     let at = session.now();
-    let took = at.since(started).as_secs();
-    let why = if late { "timed out and was stopped" } else { "exited" };
-    let detail = format!("{shown}: {why} with status {code} after {took}s");
+    let elapsed = at.since(started).as_secs();
+    let outcome = if timed_out { "timed out and was stopped" } else { "exited" };
+    let detail = format!("{command_line}: {outcome} with status {code} after {elapsed}s");
     send_ping(session, &args, ping(&args.heartbeat, "exit", Some(code), at, &detail)).await;
     Ok(Exit::Child(code))
 }
 
-/// A ping, as it is sent and queued.
+/// Builds a ping in the format used both for sending and for queuing.
 fn ping(key: &str, kind: &str, status: Option<u8>, at: Timestamp, detail: &str) -> Value {
     json!({
         "heartbeat": key,
@@ -132,7 +132,7 @@ async fn send_ping(session: &mut Session, args: &Args, ping: Value) {
     }
 }
 
-/// Waits for the command and forwards signals to it; also returns whether the limit was reached.
+/// Waits for the command to exit while forwarding signals to it. Returns its exit status and whether it timed out.
 async fn wait_for_child(
     child: &mut Child,
     limit: Option<Duration>,
@@ -141,27 +141,27 @@ async fn wait_for_child(
     let pid = child::pid(child);
     let forward = forward_signals(pid);
     tokio::pin!(forward);
-    let ended = async {
+    let wait = async {
         tokio::select! {
             biased;
-            ended = child.wait() => ended,
+            result = child.wait() => result,
             error = &mut forward => Err(error),
         }
     };
-    let Some(limit) = limit else { return Ok((ended.await?, false)) };
-    if let Some(ended) = within(clock, limit, ended).await {
-        return Ok((ended?, false));
+    let Some(limit) = limit else { return Ok((wait.await?, false)) };
+    if let Some(result) = within(clock, limit, wait).await {
+        return Ok((result?, false));
     }
     child::send(pid, Signal::TERM);
-    if let Some(ended) = within(clock, KILL_DELAY, child.wait()).await {
-        return Ok((ended?, true));
+    if let Some(result) = within(clock, KILL_DELAY, child.wait()).await {
+        return Ok((result?, true));
     }
     child.start_kill()?;
     Ok((child.wait().await?, true))
 }
 
-/// Forwards signals for ever; returns only if it cannot listen. Signals of a terminal's keys reach the command from the
-/// terminal itself.
+/// Forwards signals to the command indefinitely, and returns only if the signal handlers cannot be installed. On a
+/// terminal, SIGINT and SIGQUIT are not forwarded, because the terminal delivers them to the command directly.
 async fn forward_signals(pid: Option<Pid>) -> std::io::Error {
     let listen = || -> std::io::Result<_> {
         Ok((
@@ -177,14 +177,14 @@ async fn forward_signals(pid: Option<Pid>) -> std::io::Error {
         Ok(signals) => signals,
         Err(error) => return error,
     };
-    let keys = std::io::stdin().is_terminal();
+    let is_terminal = std::io::stdin().is_terminal();
     loop {
         tokio::select! {
             biased;
             _ = term.recv() => child::send(pid, Signal::TERM),
             _ = hup.recv() => child::send(pid, Signal::HUP),
-            _ = int.recv() => if !keys { child::send(pid, Signal::INT) },
-            _ = quit.recv() => if !keys { child::send(pid, Signal::QUIT) },
+            _ = int.recv() => if !is_terminal { child::send(pid, Signal::INT) },
+            _ = quit.recv() => if !is_terminal { child::send(pid, Signal::QUIT) },
             _ = usr1.recv() => child::send(pid, Signal::USR1),
             _ = usr2.recv() => child::send(pid, Signal::USR2),
         }

@@ -1,4 +1,4 @@
-//! `pd forward`: passes the alerts of a service on to another system.
+//! `pd forward`: forwards a service's alerts to another system.
 
 use std::path::PathBuf;
 
@@ -79,15 +79,15 @@ struct Create {
 }
 
 const COLUMNS: [Column<Forward>; 9] = [
-    shrinking("NAME", |it, _| Cell::new(&it.name)),
-    shrinking("SERVICE", |it, _| Cell::new(it.service.name())),
-    column("TO", |it, _| Cell::new(&it.to)),
-    column("SENT", |it, _| Cell::new(it.sent.to_string())),
-    column("WAITING", |it, _| Cell::new(it.waiting.to_string())),
-    column("SKIPPED", |it, _| Cell::new(it.skipped.to_string())),
-    shrinking("PROBLEM", |it, _| Cell::optional(&it.problem).tone(Tone::Bad)),
-    wide("URL", |it, _| Cell::new(&it.url)),
-    wide("ID", |it, _| Cell::new(&it.head.id)),
+    shrinking("NAME", |forward, _| Cell::new(&forward.name)),
+    shrinking("SERVICE", |forward, _| Cell::new(forward.service.name())),
+    column("TO", |forward, _| Cell::new(&forward.to)),
+    column("SENT", |forward, _| Cell::new(forward.sent.to_string())),
+    column("WAITING", |forward, _| Cell::new(forward.waiting.to_string())),
+    column("SKIPPED", |forward, _| Cell::new(forward.skipped.to_string())),
+    shrinking("PROBLEM", |forward, _| Cell::optional(&forward.problem).tone(Tone::Bad)),
+    wide("URL", |forward, _| Cell::new(&forward.url)),
+    wide("ID", |forward, _| Cell::new(&forward.head.id)),
 ];
 
 const FORWARDS: Object<Forward> = Object::new(Kind::Forward, &COLUMNS);
@@ -99,36 +99,42 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::Show(args) => FORWARDS.show_columns(session, &args).await,
         Command::List(args) => FORWARDS.list(session, args).await,
         Command::Delete(args) => {
-            let what =
-                |it: &Forward| format!("the forward {} (queued events: {})", escape(&it.name), it.waiting);
-            let Some(gone) = FORWARDS.remove(session, &args, |it| format!("delete {}", what(it))).await?
+            let describe_forward = |forward: &Forward| {
+                format!("the forward {} (queued events: {})", escape(&forward.name), forward.waiting)
+            };
+            let Some(deleted) = FORWARDS
+                .remove(session, &args, |forward| format!("delete {}", describe_forward(forward)))
+                .await?
             else {
                 return Ok(Exit::Ok);
             };
-            FORWARDS.print(session, &gone, |_| format!("deleted {}", what(&gone)))
+            FORWARDS.print(session, &deleted, |_| format!("deleted {}", describe_forward(&deleted)))
         }
     }
 }
 
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
-    let (client, key) = (session.client().await?, args.key_file.as_deref().map(file_or_stdin).transpose()?);
+    let client = session.client().await?;
+    let key = args.key_file.as_deref().map(file_or_stdin).transpose()?;
     let service = lookup::find_as::<Service>(&client, Kind::Service, &args.service).await?.into_inner().name;
     let name = args.name.unwrap_or_else(|| format!("{service}-{}", args.to.to_lowercase()));
     let new = ForwardSettings { name: name.clone(), service, to: args.to, url: args.address, key: None };
-    let what = format!("create the forward {}", escape(&name));
-    // Programs get the URL even if it is null.
-    if let Some(exit) = args.dry.report(session, "forward", &with_field(&new, "url", &new.url), &what)? {
+    let description = format!("create the forward {}", escape(&name));
+    // Machine-readable output always includes the URL, even if it is null.
+    if let Some(exit) =
+        args.dry.report(session, "forward", &with_field(&new, "url", &new.url), &description)?
+    {
         apply::print_configuration(
             session,
             &Configuration { forwards: Some(vec![new]), ..Default::default() },
         )?;
         return Ok(exit);
     }
-    let made = client.submit(endpoints::CREATE_FORWARD.send(One(ForwardSettings { key, ..new }))).await?;
-    if let Some(problem) = &made.problem {
+    let created = client.submit(endpoints::CREATE_FORWARD.send(One(ForwardSettings { key, ..new }))).await?;
+    if let Some(problem) = &created.problem {
         session.out.warn(&format!("events cannot be forwarded yet: {}", escape(problem)));
     }
-    FORWARDS.print(session, &made, |_| {
-        format!("created {}; run `pd forward list` to check delivery", escape(&made.name))
+    FORWARDS.print(session, &created, |_| {
+        format!("created {}; run `pd forward list` to check delivery", escape(&created.name))
     })
 }

@@ -101,16 +101,18 @@ enum Command {
 }
 
 const COLUMNS: [Column<Heartbeat>; 8] = [
-    shrinking("NAME", |it, _| Cell::new(&it.name)),
-    column("STATUS", |it, _| status(it)),
-    column("LAST PING", |it, at| {
-        it.last_ping.as_ref().map(|ping| Cell::new(at.show(&ping.at))).unwrap_or_default()
+    shrinking("NAME", |heartbeat, _| Cell::new(&heartbeat.name)),
+    column("STATUS", |heartbeat, _| status(heartbeat)),
+    column("LAST PING", |heartbeat, times| {
+        heartbeat.last_ping.as_ref().map(|ping| Cell::new(times.show(&ping.at))).unwrap_or_default()
     }),
-    column("DUE", |it, at| time_cell(&it.due_at, at)),
-    column("SERVICE", |it, _| Cell::new(it.service.name())),
-    wide("PERIOD", |it, _| Cell::new(it.cron.clone().unwrap_or_else(|| format!("{}s", it.period)))),
-    wide("ID", |it, _| Cell::new(&it.head.id)),
-    Column { fit: Fit::Shrinks, ..wide("URL", |it, _| Cell::new(&it.url)) },
+    column("DUE", |heartbeat, times| time_cell(&heartbeat.due_at, times)),
+    column("SERVICE", |heartbeat, _| Cell::new(heartbeat.service.name())),
+    wide("PERIOD", |heartbeat, _| {
+        Cell::new(heartbeat.cron.clone().unwrap_or_else(|| format!("{}s", heartbeat.period)))
+    }),
+    wide("ID", |heartbeat, _| Cell::new(&heartbeat.head.id)),
+    Column { fit: Fit::Shrinks, ..wide("URL", |heartbeat, _| Cell::new(&heartbeat.url)) },
 ];
 
 const HEARTBEATS: Object<Heartbeat> = Object::new(Kind::Heartbeat, &COLUMNS);
@@ -140,7 +142,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let service = lookup::id(&client, Kind::Service, &args.service).await?;
-    let what = format!("create the heartbeat {}", escape(&args.name));
+    let description = format!("create the heartbeat {}", escape(&args.name));
     let time_zone = match args.cron {
         Some(_) => Some(args.zone.clock(session.now())?.zone_name()?.to_owned()),
         None => None,
@@ -155,15 +157,15 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         cron: args.cron,
         time_zone,
     };
-    if let Some(exit) = args.dry.report(session, "heartbeat", &new, &what)? {
+    if let Some(exit) = args.dry.report(session, "heartbeat", &new, &description)? {
         return Ok(exit);
     }
-    let made = client.submit(endpoints::CREATE_HEARTBEAT.send(One(new))).await?;
-    HEARTBEATS.print(session, &made, |_| escape(&made.url))?;
+    let created = client.submit(endpoints::CREATE_HEARTBEAT.send(One(new))).await?;
+    HEARTBEATS.print(session, &created, |_| escape(&created.url))?;
     if session.out.is_text() && !session.out.is_quiet() {
         session.out.note(&format!(
             "monitoring starts with the first ping: `pd exec --heartbeat {} -- COMMAND`",
-            escape(&made.key)
+            escape(&created.key)
         ));
     }
     Ok(Exit::Ok)
@@ -179,15 +181,15 @@ async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {
 }
 
 async fn delete(session: &mut Session, args: &Removal) -> anyhow::Result<Exit> {
-    // Its open incident is resolved, too.
-    let is_ill = |it: &Heartbeat| matches!(it.status.as_str(), "missed" | "failed");
-    let what = |it: &Heartbeat| {
-        let resolved = if is_ill(it) { " and resolve its incident" } else { "" };
-        format!("delete the heartbeat {}{resolved}", escape(&it.name))
+    // Deleting a missed or failed heartbeat also resolves its open incident.
+    let has_incident = |heartbeat: &Heartbeat| matches!(heartbeat.status.as_str(), "missed" | "failed");
+    let describe_action = |heartbeat: &Heartbeat| {
+        let resolved = if has_incident(heartbeat) { " and resolve its incident" } else { "" };
+        format!("delete the heartbeat {}{resolved}", escape(&heartbeat.name))
     };
-    if let Some(gone) = HEARTBEATS.remove(session, args, what).await? {
-        let resolved = if is_ill(&gone) { " and resolved its incident" } else { "" };
-        session.out.note(&format!("deleted {}{resolved}", escape(&gone.name)));
+    if let Some(deleted) = HEARTBEATS.remove(session, args, describe_action).await? {
+        let resolved = if has_incident(&deleted) { " and resolved its incident" } else { "" };
+        session.out.note(&format!("deleted {}{resolved}", escape(&deleted.name)));
     }
     Ok(Exit::Ok)
 }

@@ -1,4 +1,4 @@
-//! `pd ingest mail`: passes on a mail that a mail server pipes into it.
+//! `pd ingest mail`: submits an email that a mail server pipes to standard input.
 
 use std::io::BufRead as _;
 
@@ -42,20 +42,22 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let Command::Mail(email) = args.command;
     let Err(error) = send(session, email).await else { return Ok(Exit::Ok) };
     session.report_error(&error);
-    // A wrong token or URL can be mended while the mail waits in the queue.
-    let is_final = matches!(error.downcast_ref(), Some(pd_client::Error::Rejected { status: 400, .. }));
-    Ok(if is_final { Exit::EmailRejected } else { Exit::EmailDeferred })
+    // Only a 400 response is permanent. Other errors, such as a wrong token or URL, can be fixed while the email
+    // waits in the mail server's queue.
+    let is_permanent = matches!(error.downcast_ref(), Some(pd_client::Error::Rejected { status: 400, .. }));
+    Ok(if is_permanent { Exit::EmailRejected } else { Exit::EmailDeferred })
 }
 
 async fn send(session: &mut Session, args: Email) -> anyhow::Result<()> {
-    let (mut input, mut kept) = (std::io::stdin().lock(), Collector::default());
+    let mut input = std::io::stdin().lock();
+    let mut collector = Collector::default();
     while let bytes @ [_, ..] = input.fill_buf()? {
         let length = bytes.len();
-        kept.push(bytes);
+        collector.push(bytes);
         input.consume(length);
     }
     let email =
-        IncomingMail { from: args.sender, to: args.to, message: BASE64_STANDARD.encode(kept.finish()) };
+        IncomingMail { from: args.sender, to: args.to, message: BASE64_STANDARD.encode(collector.finish()) };
     let request = endpoints::SEND_EMAIL.send(One(email));
     session.client_for_events()?.call(&request).await?;
     Ok(())

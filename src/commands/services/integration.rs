@@ -1,4 +1,4 @@
-//! `pd integration`: connects senders to services.
+//! `pd integration`: connects alert sources to services.
 
 mod preview;
 mod watch;
@@ -118,7 +118,8 @@ struct Add {
     fields: Fields,
 }
 
-/// Offers the kinds in the help and for completion, and takes their other spellings, too.
+/// Parses an integration kind. Lists the canonical names in help and shell completions, but also accepts
+/// alternative spellings.
 #[derive(Clone)]
 struct KindParser;
 
@@ -135,7 +136,9 @@ impl clap::builder::TypedValueParser for KindParser {
     }
 
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = clap::builder::PossibleValue>>> {
-        Some(Box::new(<IntegrationKind as strum::VariantArray>::VARIANTS.iter().map(|it| it.name().into())))
+        Some(Box::new(
+            <IntegrationKind as strum::VariantArray>::VARIANTS.iter().map(|kind| kind.name().into()),
+        ))
     }
 }
 
@@ -170,12 +173,12 @@ struct Fields {
 }
 
 const COLUMNS: [Column<Integration>; 6] = [
-    shrinking("SERVICE", |it, _| Cell::new(it.service.name())),
-    shrinking("NAME", |it, _| Cell::new(&it.name)),
-    column("KIND", |it, _| Cell::new(kind_of(it).name())),
-    shrinking("ADDRESS", |it, _| Cell::optional(&it.settings.integration_email)),
-    column("ID", |it, _| Cell::new(&it.head.id)),
-    wide("KEY", |it, _| Cell::new(&it.integration_key)),
+    shrinking("SERVICE", |integration, _| Cell::new(integration.service.name())),
+    shrinking("NAME", |integration, _| Cell::new(&integration.name)),
+    column("KIND", |integration, _| Cell::new(kind_of(integration).name())),
+    shrinking("ADDRESS", |integration, _| Cell::optional(&integration.settings.integration_email)),
+    column("ID", |integration, _| Cell::new(&integration.head.id)),
+    wide("KEY", |integration, _| Cell::new(&integration.integration_key)),
 ];
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -226,7 +229,7 @@ impl Fields {
         let mut settings = self.settings.as_deref().map(read_settings).transpose()?.unwrap_or_default();
         settings.integration_email = self.address.clone().or(settings.integration_email);
         let secret = self.secret_file.as_deref().map(file_or_stdin).transpose()?;
-        if secret.as_ref().is_some_and(|it| it.trim().is_empty()) {
+        if secret.as_ref().is_some_and(|secret| secret.trim().is_empty()) {
             anyhow::bail!(CliError::usage(
                 "the secret file is empty",
                 "add the secret to the file, or pass --no-secret"
@@ -247,16 +250,16 @@ fn read_settings(path: &Path) -> anyhow::Result<Settings> {
     Ok(toml::from_str(&file_or_stdin(path)?).map_err(invalid)?)
 }
 
-fn kind_of(it: &Integration) -> IntegrationKind {
-    IntegrationKind::from_type_name(&it.head.kind)
+fn kind_of(integration: &Integration) -> IntegrationKind {
+    IntegrationKind::from_type_name(&integration.head.kind)
 }
 
 fn ids_of(integration: &Integration) -> (&str, &str) {
     (&integration.service.id, &integration.head.id)
 }
 
-fn title(it: &Integration) -> String {
-    escape(&format!("{} on {}", &it.name, it.service.name()))
+fn title(integration: &Integration) -> String {
+    escape(&format!("{} on {}", &integration.name, integration.service.name()))
 }
 
 async fn list_all(client: &Client, service: Option<&str>) -> anyhow::Result<Vec<Typed<Integration>>> {
@@ -271,11 +274,12 @@ async fn list_all(client: &Client, service: Option<&str>) -> anyhow::Result<Vec<
 }
 
 async fn find(client: &Client, named: &Named) -> anyhow::Result<Typed<Integration>> {
-    let (all, name) = (list_all(client, Some(&named.service)).await?, escape(&named.integration));
+    let all = list_all(client, Some(&named.service)).await?;
+    let name = escape(&named.integration);
     let hint =
         format!("run `pd integration list {}` to see names and IDs", escape(&shell_quote(&named.service)));
     match names::find(&all, &named.integration) {
-        NameMatch::Exact(it) => Ok(it.clone()),
+        NameMatch::Exact(integration) => Ok(integration.clone()),
         NameMatch::Ambiguous(_) => {
             Err(CliError::usage(format!("several integrations match `{name}`"), hint).into())
         }
@@ -292,12 +296,12 @@ async fn save(
     update: IntegrationUpdate,
     dry: DryRun,
 ) -> anyhow::Result<Exit> {
-    let shown = json!(IntegrationUpdate { secret: None, ..update.clone() });
+    let redacted = json!(IntegrationUpdate { secret: None, ..update.clone() });
     if let Some(exit) = dry.report(
         session,
         KIND,
-        &shown,
-        &format!("save the integration with {}", escape(&shown.to_string())),
+        &redacted,
+        &format!("save the integration with {}", escape(&redacted.to_string())),
     )? {
         return Ok(exit);
     }
@@ -305,39 +309,45 @@ async fn save(
     show(session, client, saved).await
 }
 
-async fn show(session: &mut Session, client: &Client, it: Typed<Integration>) -> anyhow::Result<Exit> {
-    let request = endpoints::GET_INSTRUCTIONS.call_at(ids_of(&it));
+async fn show(
+    session: &mut Session,
+    client: &Client,
+    integration: Typed<Integration>,
+) -> anyhow::Result<Exit> {
+    let request = endpoints::GET_INSTRUCTIONS.call_at(ids_of(&integration));
     let instructions = client.one::<Instructions>(&request).await?;
-    let signing = match (kind_of(&it).can_sign(), it.signed) {
+    let signing = match (kind_of(&integration).can_sign(), integration.signed) {
         (false, _) => String::new(),
         (true, true) => {
             "Only signed requests are accepted. Configure the same secret in the alert source.\n".to_owned()
         }
         (true, false) => {
-            let [service, name] = [it.service.name(), &it.name].map(|name| escape(&shell_quote(name)));
+            let [service, name] =
+                [integration.service.name(), &integration.name].map(|name| escape(&shell_quote(name)));
             format!(
                 "To accept only signed requests: pd integration set {service} {name} --secret-file FILE\n"
             )
         }
     };
-    let overlap = it
+    let overlap = integration
         .former_key_until
         .as_ref()
         .map(|until| format!("The previous key is valid until {}.\n", escape(until)));
     let overlap = overlap.unwrap_or_default();
-    let (steps, now) = (escape_lines(&instructions.text), session.now());
-    let said = format!(
+    let steps = escape_lines(&instructions.text);
+    let now = session.now();
+    let text = format!(
         "Integration {}\n\n{steps}\n\n{overlap}{signing}To watch incoming events: pd integration watch",
-        title(&it)
+        title(&integration)
     );
-    session.out.object(KIND, &with_field(&it, "instructions", &instructions.text), |_| said, now)?;
+    session.out.object(KIND, &with_field(&integration, "instructions", &instructions.text), |_| text, now)?;
     Ok(Exit::Ok)
 }
 
-fn parse_overlap(typed: &str) -> Result<Duration, String> {
-    match &*typed.trim().to_lowercase() {
+fn parse_overlap(input: &str) -> Result<Duration, String> {
+    match &*input.trim().to_lowercase() {
         "none" | "0" | "0s" => Ok(Duration::ZERO),
-        _ => time_args::length(typed),
+        _ => time_args::length(input),
     }
 }
 
@@ -362,16 +372,16 @@ async fn rotate_key(
 
 async fn delete(session: &mut Session, named: &Named, yes: bool, dry: DryRun) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let it = find(&client, named).await?;
-    let what = format!("delete the integration {}", title(&it));
-    if let Some(exit) = dry.report(session, KIND, &it, &what)? {
+    let integration = find(&client, named).await?;
+    let description = format!("delete the integration {}", title(&integration));
+    if let Some(exit) = dry.report(session, KIND, &integration, &description)? {
         return Ok(exit);
     }
-    if !(yes || session.out.can_prompt() && session.out.confirm(&format!("{what}?"))?) {
+    if !(yes || session.out.can_prompt() && session.out.confirm(&format!("{description}?"))?) {
         anyhow::bail!(CliError::usage("nothing was deleted", "confirm with --yes"));
     }
-    client.execute(endpoints::DELETE_INTEGRATION.call_at(ids_of(&it))).await?;
+    client.execute(endpoints::DELETE_INTEGRATION.call_at(ids_of(&integration))).await?;
     let now = session.now();
-    session.out.object(KIND, &it, |_| format!("deleted {}", title(&it)), now)?;
+    session.out.object(KIND, &integration, |_| format!("deleted {}", title(&integration)), now)?;
     Ok(Exit::Ok)
 }

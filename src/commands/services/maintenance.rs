@@ -1,4 +1,4 @@
-//! `pd maintenance`: maintenance windows.
+//! `pd maintenance`: manages maintenance windows.
 
 use std::time::Duration;
 
@@ -122,17 +122,17 @@ pub(crate) fn parse_weekday(text: &str) -> Result<u8, String> {
     let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
     let found = days.iter().position(|day| text.to_ascii_lowercase().starts_with(day));
     found
-        .and_then(|at| u8::try_from(at + 1).ok())
+        .and_then(|index| u8::try_from(index + 1).ok())
         .ok_or_else(|| format!("expected one of {}", days.join(", ")))
 }
 
 const COLUMNS: [Column<MaintenanceWindow>; 6] = [
-    column("ID", |it, _| Cell::new(&it.head.id)),
-    column("STATUS", |it, _| status(it)),
-    column("START", |it, at| Cell::new(at.show(&it.start_time))),
-    column("END", |it, at| Cell::new(at.show(&it.end_time))),
-    shrinking("FOR", |it, _| Cell::new(services(it))),
-    shrinking("DESCRIPTION", |it, _| Cell::new(&it.description)),
+    column("ID", |window, _| Cell::new(&window.head.id)),
+    column("STATUS", |window, _| status(window)),
+    column("START", |window, times| Cell::new(times.show(&window.start_time))),
+    column("END", |window, times| Cell::new(times.show(&window.end_time))),
+    shrinking("FOR", |window, _| Cell::new(services(window))),
+    shrinking("DESCRIPTION", |window, _| Cell::new(&window.description)),
 ];
 
 const WINDOWS: Object<MaintenanceWindow> = Object::new(Kind::Window, &COLUMNS);
@@ -144,8 +144,8 @@ fn status(window: &MaintenanceWindow) -> Cell {
         "past" => Tone::Faint,
         _ => Tone::Plain,
     };
-    let again = if window.recurrence.is_some() { " (weekly)" } else { "" };
-    Cell::new(format!("{status}{again}")).tone(tone)
+    let recurrence = if window.recurrence.is_some() { " (weekly)" } else { "" };
+    Cell::new(format!("{status}{recurrence}")).tone(tone)
 }
 
 fn services(window: &MaintenanceWindow) -> String {
@@ -160,8 +160,9 @@ fn services(window: &MaintenanceWindow) -> String {
 }
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let what =
-        |verb: &str, it: &MaintenanceWindow| format!("{verb} the maintenance window {}", escape(&it.head.id));
+    let describe_action = |verb: &str, window: &MaintenanceWindow| {
+        format!("{verb} the maintenance window {}", escape(&window.head.id))
+    };
     match args.command {
         Command::Change(command) => change_window(session, *command).await,
         Command::Create(create) => create_window(session, *create).await,
@@ -169,7 +170,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::List(args) => list(session, args).await,
         Command::End(args) => {
             let client = session.client().await?;
-            let Some(window) = WINDOWS.find_to_end(session, &client, &args, |it| what("end", it)).await?
+            let Some(window) =
+                WINDOWS.find_to_end(session, &client, &args, |found| describe_action("end", found)).await?
             else {
                 return Ok(Exit::Ok);
             };
@@ -181,8 +183,10 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             print_window(session, &clock, &ended, "ended")
         }
         Command::Delete(args) => {
-            if let Some(gone) = WINDOWS.remove(session, &args, |it| what("delete", it)).await? {
-                session.out.note(&format!("deleted {}", escape(&gone.head.id)));
+            if let Some(deleted) =
+                WINDOWS.remove(session, &args, |window| describe_action("delete", window)).await?
+            {
+                session.out.note(&format!("deleted {}", escape(&deleted.head.id)));
             }
             Ok(Exit::Ok)
         }
@@ -193,19 +197,20 @@ fn print_window(
     session: &mut Session,
     clock: &WallClock,
     window: &Typed<MaintenanceWindow>,
-    what: &str,
+    verb: &str,
 ) -> anyhow::Result<Exit> {
     let now = session.now();
     let line = || {
         let time = |iso: &str| Timestamp::parse(iso).unwrap_or(now);
         let weekly = if window.recurrence.is_some() { ", repeating weekly" } else { "" };
         let span = clock.format_span(time(&window.start_time), time(&window.end_time));
-        format!("{what} {} {span}{weekly}, for {}", escape(&window.head.id), escape(&services(window)))
+        format!("{verb} {} {span}{weekly}, for {}", escape(&window.head.id), escape(&services(window)))
     };
     WINDOWS.print(session, window, |_| line())
 }
 
-/// After an occurrence has ended, the times of a weekly window are those of the next one.
+/// Reports that an occurrence of a weekly window was ended. By this point, the window's times refer to the next
+/// occurrence.
 fn print_ended_occurrence(
     session: &mut Session,
     clock: &WallClock,
@@ -227,7 +232,8 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
     let client = session.client().await?;
     let now = session.now();
     let clock = args.clock.clock(now)?;
-    let of = if args.service.is_empty() { "all services".to_owned() } else { args.service.join(", ") };
+    let service_names =
+        if args.service.is_empty() { "all services".to_owned() } else { args.service.join(", ") };
     let services = lookup::ids(&client, Kind::Service, &args.service).await?.into_iter();
     if args.dry.is_set() {
         condition::validate("the window", args.condition.as_deref())?;
@@ -242,12 +248,13 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
     };
     let mut when = String::new();
     if args.weekly.is_empty() {
-        let start = args.start.as_deref().map_or(Ok(now), |typed| clock.parse_start(typed))?;
+        let start = args.start.as_deref().map_or(Ok(now), |input| clock.parse_start(input))?;
         let end = match (&args.end, args.length) {
-            (Some(typed), _) => clock.parse_end(typed, start)?,
+            (Some(input), _) => clock.parse_end(input, start)?,
             (None, length) => start.plus(length.unwrap_or_default()),
         };
-        (window.start_time, window.end_time) = (Some(start.to_iso()), Some(end.to_iso()));
+        window.start_time = Some(start.to_iso());
+        window.end_time = Some(end.to_iso());
         when = format!(" {}", clock.format_span(start, end));
     } else {
         let zone = clock.zone.iana_name().ok_or_else(|| {
@@ -266,8 +273,8 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
         }));
     }
 
-    let what = format!("create a maintenance window for {}{when}", escape(&of));
-    if let Some(exit) = args.dry.report(session, "maintenance_window", &window, &what)? {
+    let description = format!("create a maintenance window for {}{when}", escape(&service_names));
+    if let Some(exit) = args.dry.report(session, "maintenance_window", &window, &description)? {
         return Ok(exit);
     }
     let window = client.submit(endpoints::CREATE_WINDOW.send(One(window))).await?;
@@ -281,7 +288,7 @@ async fn change_window(
     command: edit::Command<edit::services::Window>,
 ) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    // The command may rename the window.
+    // Look up the ID first, because the command may rename the window.
     let id = lookup::id(&client, Kind::Window, command.object()).await?;
     let exit = command.run(session).await?;
     if let Ok(window) = client.one(&endpoints::GET_WINDOW.call_at(&id)).await {
@@ -293,14 +300,15 @@ async fn change_window(
     Ok(exit)
 }
 
-/// The changed fields of a weekly window do not show whether it holds alerts now.
+/// Prints the current or next occurrence of a weekly window, because the changed fields alone do not show whether
+/// it is holding alerts right now.
 fn note_occurrence(session: &mut Session, window: &MaintenanceWindow) {
     let Ok(clock) = ZoneArgs::default().clock(session.now()) else { return };
     let which = if window.status == "future" { "next" } else { "current" };
     session.out.note(&format!("the {which} occurrence is {}", occurrence(&clock, window, session.now())));
 }
 
-/// The start and end of a weekly window's current or next occurrence.
+/// Formats the start and end of a weekly window's current or next occurrence.
 fn occurrence(clock: &WallClock, window: &MaintenanceWindow, now: Timestamp) -> String {
     let time = |iso: &str| Timestamp::parse(iso).unwrap_or(now);
     clock.format_span(time(&window.start_time), time(&window.end_time))

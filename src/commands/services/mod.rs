@@ -1,4 +1,4 @@
-//! The commands for services and their events.
+//! Commands for services and their events.
 
 pub mod business_service;
 pub mod change_event;

@@ -65,7 +65,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let now = session.now();
     session.out.object("route", &route, |_| describe(&route), now)?;
     let Some(expected) = test.expect else { return Ok(Exit::Ok) };
-    let (id, name) = (&route.service.id, route.service.name());
+    let id = &route.service.id;
+    let name = route.service.name();
     if lookup::id(&client, Kind::Service, &expected).await.is_ok_and(|expected| expected == *id) {
         return Ok(Exit::Ok);
     }
@@ -77,22 +78,23 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     .into())
 }
 
-/// The result first, then the rules that led to it.
+/// Describes the routing result, followed by the rules that led to it.
 fn describe(route: &Route) -> String {
-    let local =
+    let localize =
         |text| escape(&times::format_mentioned(text, &route.mentioned_times, time_args::sentence_time));
-    let mut lines = vec![local(&route.summary)];
+    let mut lines = vec![localize(&route.summary)];
     lines.push(format!("dedup key: {}", escape(&route.dedup_key)));
     let steps = &route.steps;
     lines.push(if steps.is_empty() { "no event rules".to_owned() } else { "event rules:".to_owned() });
     for step in steps {
-        let (scope, rule) = (&step.scope, escape(&step.rule));
+        let scope = &step.scope;
+        let rule = escape(&step.rule);
         lines.push(format!("  {scope} `{rule}`: {}", escape(&step.detail)));
     }
     let timeline = &route.timeline;
     if !timeline.is_empty() {
         lines.push("timeline:".to_owned());
     }
-    lines.extend(timeline.iter().map(|line| format!("  {}", local(line))));
+    lines.extend(timeline.iter().map(|line| format!("  {}", localize(line))));
     lines.join("\n")
 }

@@ -1,4 +1,4 @@
-//! `pd rule`: event rules.
+//! `pd rule`: manages event rules.
 
 mod columns;
 mod file;
@@ -200,12 +200,12 @@ struct Try {
 }
 
 const TRIAL: [Column<TrialRow>; 6] = [
-    column("INCIDENT", |it, _| number_cell(it.incident_number)),
-    column("OPENED", |it, at| Cell::new(at.show(&it.created_at))),
-    shrinking("SERVICE", |it, _| Cell::new(&it.service)),
-    shrinking("ALERT", |it, _| Cell::new(&it.alert)),
-    column("EVENTS", |it, _| number_cell(it.events)),
-    shrinking("EFFECT", |it, _| Cell::new(&it.effect)),
+    column("INCIDENT", |row, _| number_cell(row.incident_number)),
+    column("OPENED", |row, times| Cell::new(times.show(&row.created_at))),
+    shrinking("SERVICE", |row, _| Cell::new(&row.service)),
+    shrinking("ALERT", |row, _| Cell::new(&row.alert)),
+    column("EVENTS", |row, _| number_cell(row.events)),
+    shrinking("EFFECT", |row, _| Cell::new(&row.effect)),
 ];
 
 #[derive(Debug, clap::Args)]
@@ -261,9 +261,9 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::Add(add) => {
             let mut rules = fetch_rules(&client, &add.of).await?;
             let dry = add.dry;
-            let at = if add.first { 0 } else { rules.len() };
+            let index = if add.first { 0 } else { rules.len() };
             let rule = build_rule(&client, &add.name, add.rule).await?;
-            rules.insert(at, Typed::read(json!(EventRule { shadow: add.shadow, ..rule }))?);
+            rules.insert(index, Typed::read(json!(EventRule { shadow: add.shadow, ..rule }))?);
             replace_rules(session, &client, &add.of, rules, dry).await
         }
         Command::Edit(consent) => {
@@ -271,22 +271,23 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
                 event_rules: all.event_rules.clone(),
                 ..Configuration::default()
             };
-            let how = |edited: &mut Configuration| match edited.event_rules.is_some()
-                && *edited == only_rules(edited)
-            {
-                true => Ok(Apply::default()),
-                false => Err(CliError::usage(
-                    "the file must contain `event_rules` and nothing else",
-                    "to remove all rules, write `event_rules = []`",
-                )
-                .into()),
+            let validate = |edited: &mut Configuration| {
+                if edited.event_rules.is_some() && *edited == only_rules(edited) {
+                    Ok(Apply::default())
+                } else {
+                    Err(CliError::usage(
+                        "the file must contain `event_rules` and nothing else",
+                        "to remove all rules, write `event_rules = []`",
+                    )
+                    .into())
+                }
             };
             edit::edit_configuration(
                 session,
                 &client,
                 only_rules(&export::current(&client).await?),
                 consent,
-                how,
+                validate,
             )
             .await
         }
@@ -295,15 +296,15 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::Disable(named) => set_enabled(session, &client, named, disabled).await,
         Command::Remove { named: Named { name, of, dry }, confirmation } => {
             let mut rules = fetch_rules(&client, &of).await?;
-            // Rules have no ids: all with the same name are removed.
+            // Rules have no IDs, so every rule with this name is removed.
             let mut names = BTreeSet::new();
-            let known: Vec<_> =
+            let unique: Vec<_> =
                 rules.iter().filter(|rule| names.insert(rule.name.clone())).cloned().collect();
-            let gone = lookup::pick_for_removal(session, Kind::EventRule, &known, &name)?.name.clone();
+            let removed = lookup::pick_for_removal(session, Kind::EventRule, &unique, &name)?.name.clone();
             if !dry.is_set() {
-                confirmation.ask(session, &format!("remove the rule {}", escape(&gone)))?;
+                confirmation.ask(session, &format!("remove the rule {}", escape(&removed)))?;
             }
-            rules.retain(|rule| rule.name != gone);
+            rules.retain(|rule| rule.name != removed);
             replace_rules(session, &client, &of, rules, dry).await
         }
         Command::Set(Set { file, of, dry }) => {
@@ -333,10 +334,15 @@ async fn set_enabled(
     replace_rules(session, client, &of, rules, dry).await
 }
 
-/// An orchestration changes events too, so a list of rules alone would mislead.
-async fn mention_orchestration(session: &mut Session, client: &Client, of: &RuleScope) -> anyhow::Result<()> {
+/// Notes that the service has an active orchestration. Orchestrations also change events, so listing only the rules
+/// would be misleading.
+async fn mention_orchestration(
+    session: &mut Session,
+    client: &Client,
+    scope: &RuleScope,
+) -> anyhow::Result<()> {
     if session.out.is_text()
-        && let Some(service) = of.service_id(client).await?
+        && let Some(service) = scope.service_id(client).await?
         && let Some(orchestration) =
             Orchestration::fetch(client, &service).await?.filter(|found| found.is_active)
     {
@@ -362,7 +368,7 @@ async fn try_rule(session: &mut Session, client: &Client, args: Try) -> anyhow::
 }
 
 impl RuleScope {
-    /// The ID of the service, or `None` for the global rules.
+    /// Returns the service's ID, or `None` for the global rules.
     async fn service_id(&self, client: &Client) -> anyhow::Result<Option<String>> {
         match &self.service {
             Some(service) => Ok(Some(lookup::id(client, Kind::Service, service).await?)),
@@ -371,8 +377,8 @@ impl RuleScope {
     }
 }
 
-async fn fetch_rules(client: &Client, of: &RuleScope) -> anyhow::Result<Vec<Typed<EventRule>>> {
-    let call = match of.service_id(client).await? {
+async fn fetch_rules(client: &Client, scope: &RuleScope) -> anyhow::Result<Vec<Typed<EventRule>>> {
+    let call = match scope.service_id(client).await? {
         Some(service) => endpoints::LIST_SERVICE_RULES.call_at(&service),
         None => endpoints::LIST_GLOBAL_RULES.call(),
     };
@@ -392,11 +398,11 @@ fn disabled(rule: &Typed<EventRule>) -> serde_json::Result<Typed<EventRule>> {
 async fn replace_rules(
     session: &mut Session,
     client: &Client,
-    of: &RuleScope,
+    scope: &RuleScope,
     rules: Vec<Typed<EventRule>>,
     dry: DryRun,
 ) -> anyhow::Result<Exit> {
-    let service = of.service_id(client).await?;
+    let service = scope.service_id(client).await?;
     for rule in &rules {
         let owner = format!("the rule {}", rule.name);
         if dry.is_set() {
@@ -430,7 +436,7 @@ async fn show(
     session.list("event_rule", &rules, &COLUMNS, "no rules")
 }
 
-/// The rule with names in place of the IDs in its actions. An ID stays if it cannot be looked up.
+/// Returns the rule with the IDs in its actions replaced by names. An ID that cannot be looked up is left as is.
 async fn with_names(client: &Client, rule: &Typed<EventRule>) -> anyhow::Result<Typed<EventRule>> {
     let mut shown = rule.json().clone();
     for (kind, pointer) in [(Kind::Priority, "/actions/priority/id"), (Kind::Service, "/actions/route_to/id")]
@@ -444,25 +450,25 @@ async fn with_names(client: &Client, rule: &Typed<EventRule>) -> anyhow::Result<
     Ok(Typed::read(shown)?)
 }
 
-async fn build_rule(client: &Client, name: &str, add: RuleArgs) -> anyhow::Result<EventRule> {
+async fn build_rule(client: &Client, name: &str, args: RuleArgs) -> anyhow::Result<EventRule> {
     let reference = async |kind: Kind, name: Option<String>| match name {
         Some(name) => lookup::id(client, kind, &name).await.map(|id| Some(ReferenceInput::new(kind, id))),
         None => Ok(None),
     };
     let actions = RuleActions {
-        drop: add.drop,
-        suppress: add.suppress,
-        pause: add.pause.map(|pause| pause.as_secs()),
-        route_to: reference(Kind::Service, add.route).await?,
-        severity: add.severity,
-        priority: reference(Kind::Priority, add.priority).await?,
-        set: add.set.into_iter().collect(),
-        note: add.note,
+        drop: args.drop,
+        suppress: args.suppress,
+        pause: args.pause.map(|pause| pause.as_secs()),
+        route_to: reference(Kind::Service, args.route).await?,
+        severity: args.severity,
+        priority: reference(Kind::Priority, args.priority).await?,
+        set: args.set.into_iter().collect(),
+        note: args.note,
     };
     Ok(EventRule {
         name: name.to_owned(),
-        condition: add.condition,
-        stop: add.stop,
+        condition: args.condition,
+        stop: args.stop,
         actions,
         ..EventRule::default()
     })

@@ -1,4 +1,4 @@
-//! Events for tests and simulations: read from a file, or built from options.
+//! Sample events for tests and simulations, either read from a file or built from options.
 
 use std::path::Path;
 
@@ -35,14 +35,17 @@ impl TestEventArgs {
         self.set_keys(event, client).await
     }
 
-    /// Sets the given routing key and dedup key. An event without a routing key gets the context's.
+    /// Sets the routing key and dedup key from the options. If the event still has no routing key, the context's
+    /// key is used.
     pub(crate) async fn set_keys(&self, mut event: Value, client: &Client) -> anyhow::Result<Value> {
-        let of_target = || client.target().routing_key.as_ref().map(|key| key.reveal().to_owned());
-        let given = match &self.service {
+        let context_key = || client.target().routing_key.as_ref().map(|key| key.reveal().to_owned());
+        let explicit_key = match &self.service {
             Some(service) => Some(events::routing_key(client, service).await?),
             None => self.routing_key.clone(),
         };
-        if let Some(key) = given.or_else(|| event.get("routing_key").is_none().then(of_target).flatten()) {
+        if let Some(key) =
+            explicit_key.or_else(|| event.get("routing_key").is_none().then(context_key).flatten())
+        {
             event["routing_key"] = key.into();
         }
         if let Some(key) = &self.dedup_key {
@@ -52,10 +55,10 @@ impl TestEventArgs {
     }
 }
 
-/// Reads an event from a file; `-` is standard input.
+/// Reads an event from a file, or from standard input if the path is `-`.
 pub(crate) fn read_event(file: &Path) -> anyhow::Result<Value> {
-    let given = file_or_stdin(file)?;
-    let event: Value = serde_json::from_str(&given).map_err(|error| {
+    let input = file_or_stdin(file)?;
+    let event: Value = serde_json::from_str(&input).map_err(|error| {
         CliError::usage(
             format!("the event is not valid JSON: {error}"),
             "use the same JSON body you would send to /v2/enqueue",

@@ -1,4 +1,4 @@
-//! `pd service`: services.
+//! `pd service`: manages services.
 
 use std::time::Duration;
 
@@ -131,13 +131,13 @@ enum Command {
 }
 
 const COLUMNS: [Column<Service>; 7] = [
-    shrinking("NAME", |it, _| Cell::new(&it.name)),
-    column("STATUS", |it, _| status(it)),
-    shrinking("POLICY", |it, _| Cell::new(it.escalation_policy.name())),
-    column("LAST INCIDENT", |it, at| time_cell(&it.last_incident_timestamp, at)),
-    column("ID", |it, _| Cell::new(&it.head.id)),
-    wide("TEAMS", |it, _| Cell::new(names(&it.teams))),
-    wide("DESCRIPTION", |it, _| Cell::optional(&it.description)),
+    shrinking("NAME", |service, _| Cell::new(&service.name)),
+    column("STATUS", |service, _| status(service)),
+    shrinking("POLICY", |service, _| Cell::new(service.escalation_policy.name())),
+    column("LAST INCIDENT", |service, times| time_cell(&service.last_incident_timestamp, times)),
+    column("ID", |service, _| Cell::new(&service.head.id)),
+    wide("TEAMS", |service, _| Cell::new(names(&service.teams))),
+    wide("DESCRIPTION", |service, _| Cell::optional(&service.description)),
 ];
 
 const SERVICES: Object<Service> = Object::new(Kind::Service, &COLUMNS);
@@ -180,7 +180,8 @@ async fn show(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
     })
 }
 
-/// `None` if the server lacks the feature, as earlier releases and some PagerDuty plans do.
+/// Returns `None` instead of an error if the server lacks the feature, as is the case for earlier releases and some
+/// PagerDuty plans.
 fn optional<T>(response: Result<T, pd_client::Error>) -> Result<Option<T>, pd_client::Error> {
     use pd_client::Error::{Auth, NotFound, PdOnly, Rejected};
     match response {
@@ -189,15 +190,15 @@ fn optional<T>(response: Result<T, pd_client::Error>) -> Result<Option<T>, pd_cl
     }
 }
 
-/// What people need to know about a service's orchestration.
+/// A summary of a service's event orchestration.
 pub(super) struct Orchestration {
     pub(super) is_active: bool,
-    /// `2 rules and catch-all actions`
+    /// A description of the contents, such as `2 rules and catch-all actions`.
     pub(super) contents: String,
 }
 
 impl Orchestration {
-    /// `None` if the service has none, or an empty one.
+    /// Fetches a service's orchestration. Returns `None` if it has none or it is empty.
     pub(super) async fn fetch(client: &Client, service: &str) -> anyhow::Result<Option<Self>> {
         let Some(path) = optional(client.one(&endpoints::GET_ORCHESTRATION.call_at(service)).await)? else {
             return Ok(None);
@@ -222,7 +223,7 @@ impl Orchestration {
     }
 }
 
-fn describe(service: &Service, moment: &TimeFormat) -> String {
+fn describe(service: &Service, times: &TimeFormat) -> String {
     let mut about = vec![
         format!(
             "{}, escalation policy {}",
@@ -233,26 +234,28 @@ fn describe(service: &Service, moment: &TimeFormat) -> String {
         labeled("teams", &service.teams),
     ];
     if let Some(last) = &service.last_incident_timestamp {
-        about.push(format!("last incident {}", moment.phrase(last)));
+        about.push(format!("last incident {}", times.phrase(last)));
     }
-    for (timeout, what) in [
+    for (timeout, label) in [
         (service.acknowledgement_timeout, "acknowledgments expire after"),
         (service.auto_resolve_timeout, "incidents auto-resolve after"),
     ] {
         if let Some(seconds @ 1..) = timeout {
-            about.push(format!("{what} {}", span(seconds)));
+            about.push(format!("{label} {}", span(seconds)));
         }
     }
-    let mut told = head(&service.head.id, &service.name, None, about) + &title("Integrations") + "\n";
+    let mut output = head(&service.head.id, &service.name, None, about) + &title("Integrations") + "\n";
     for integration in &service.integrations {
-        let name = integration.object().map_or(integration.name(), |it| &it.name);
-        let key = integration.object().and_then(|it| {
-            Some(&it.integration_key).filter(|key| !key.is_empty()).or(it.settings.integration_email.as_ref())
+        let name = integration.object().map_or(integration.name(), |object| &object.name);
+        let key = integration.object().and_then(|object| {
+            Some(&object.integration_key)
+                .filter(|key| !key.is_empty())
+                .or(object.settings.integration_email.as_ref())
         });
         let key = key.map(|key| format!(": {}", escape(key))).unwrap_or_default();
-        told += &format!("  {}{key}\n", escape(name));
+        output += &format!("  {}{key}\n", escape(name));
     }
-    told
+    output
 }
 
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
@@ -280,9 +283,9 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         ..ServiceUpdate::default()
     };
     let name = escape(&args.name);
-    let what = format!("create the service {name} with escalation policy {}", escape(&policy.name));
-    if let Some(exit) = args.dry.report(session, "service", &new, &what)? {
-        let lines = file::Service {
+    let description = format!("create the service {name} with escalation policy {}", escape(&policy.name));
+    if let Some(exit) = args.dry.report(session, "service", &new, &description)? {
+        let config = file::Service {
             name: args.name,
             description: args.description,
             escalation_policy: policy.name.clone(),
@@ -297,19 +300,20 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         };
         apply::print_configuration(
             session,
-            &Configuration { services: Some(vec![lines]), ..Default::default() },
+            &Configuration { services: Some(vec![config]), ..Default::default() },
         )?;
         return Ok(exit);
     }
-    let made = client.submit(endpoints::CREATE_SERVICE.send(One(new))).await?;
-    let integration = create_integration(&client, &made.head.id).await?;
-    let with_key = with_field(&made, "integrations", &[&integration]);
+    let created = client.submit(endpoints::CREATE_SERVICE.send(One(new))).await?;
+    let integration = create_integration(&client, &created.head.id).await?;
+    let with_key = with_field(&created, "integrations", &[&integration]);
     SERVICES.print(session, &with_key, |_| escape(&integration.integration_key))?;
     if session.out.is_text() {
-        let id = escape(&made.head.id);
+        let id = escape(&created.head.id);
         session.out.note(&format!("created the service {name} ({id}); send events to this routing key"));
-        // The default is PagerDuty's, unlike that of the service from `pd setup`.
-        if urgency.is_none() && made.incident_urgency_rule.urgency == Some(RuleUrgency::High) {
+        // Point out that the default urgency follows PagerDuty, and so differs from the service that `pd setup`
+        // creates.
+        if urgency.is_none() && created.incident_urgency_rule.urgency == Some(RuleUrgency::High) {
             session.out.note(&format!(
                 "it pages at high urgency for every severity, including info; to make warning and info low \
                  urgency, run `pd service set {id} --urgency severity`"
@@ -320,7 +324,8 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
 }
 
 async fn create_integration(client: &Client, service: &str) -> anyhow::Result<Typed<Integration>> {
-    let (kind, name) = (Some(EVENTS_V2.to_owned()), Some(INTEGRATION.to_owned()));
+    let kind = Some(EVENTS_V2.to_owned());
+    let name = Some(INTEGRATION.to_owned());
     let new = IntegrationUpdate { kind, name, ..IntegrationUpdate::default() };
     Ok(client.submit(endpoints::CREATE_INTEGRATION.send_to(service, One(new))).await?)
 }
@@ -328,10 +333,10 @@ async fn create_integration(client: &Client, service: &str) -> anyhow::Result<Ty
 async fn set_status(session: &mut Session, args: Named, status: &'static str) -> anyhow::Result<Exit> {
     session.out.check_columns(&COLUMNS)?;
     let client = session.client().await?;
-    // Change nothing unless all are found.
+    // Look up all services first, so that nothing changes if one is not found.
     let found = lookup::find_all(&client, Kind::Service, &args.services).await?;
     let verb = if status == "active" { "enable" } else { "disable" };
-    let did = if args.dry.is_set() { format!("would {verb}") } else { format!("{verb}d") };
+    let action = if args.dry.is_set() { format!("would {verb}") } else { format!("{verb}d") };
     let mut changed = Vec::new();
     let mut lines = Vec::new();
     for service in found {
@@ -340,7 +345,7 @@ async fn set_status(session: &mut Session, args: Named, status: &'static str) ->
         if (service.status == "disabled") == (status == "disabled") {
             lines.push(format!("{name} is already {verb}d; nothing changed"));
         } else {
-            lines.push(format!("{did} {name}"));
+            lines.push(format!("{action} {name}"));
         }
         if args.dry.is_set() {
             changed.push(service);
@@ -380,7 +385,7 @@ async fn delete(session: &mut Session, mut args: Deletion) -> anyhow::Result<Exi
         .with(param::DATE_RANGE, "all")
         .with(param::HELD, "all");
     let open = client.all::<Incident>(&open).await?;
-    // Before the prompt for the name, and in a dry run, too.
+    // List the incidents before the confirmation prompt, and also in a dry run.
     if !open.is_empty() && session.out.is_text() {
         session.out.note(&describe_resolved(&service.name, &open));
     }
@@ -395,12 +400,13 @@ async fn delete(session: &mut Session, mut args: Deletion) -> anyhow::Result<Exi
             ));
         }
     }
-    // The id names the same service again.
+    // Pass the ID, so that the second lookup finds the same service.
     id.clone_into(&mut args.name);
     SERVICES.delete(session, &args).await
 }
 
-/// `deleting web resolves 2 open incidents: #3 disk full, #5 slow`
+/// Describes the incidents that the deletion resolves, such as
+/// `deleting web will resolve 2 open incidents: #3 disk full, #5 slow`.
 fn describe_resolved(service: &str, open: &[Typed<Incident>]) -> String {
     let named = shorten(open.iter().map(|incident| headline(incident)), LISTED_MAX, "more").join(", ");
     format!("deleting {} will resolve {}: {named}", escape(service), count_of(open.len(), "open incident"))

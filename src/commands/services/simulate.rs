@@ -1,4 +1,4 @@
-//! `pd simulate`: who would be paged for an event, when and how.
+//! `pd simulate`: shows who would be paged for an event, when and how.
 
 use std::path::PathBuf;
 
@@ -48,7 +48,7 @@ pub struct Args {
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let now = session.now();
     let clock = args.clock.clock(now)?;
-    let at = args.at.as_deref().map(|typed| clock.parse_start(typed)).transpose()?;
+    let at = args.at.as_deref().map(|input| clock.parse_start(input)).transpose()?;
     let at = at.filter(|at| *at != now).map(Timestamp::to_iso_millis);
     let client = session.client().await?;
     let event = match &args.event {
@@ -61,7 +61,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// The routing result first, then the plan, a line per step.
+/// Describes the routing result, followed by the plan with one line per step.
 fn describe(simulation: &Simulation, clock: &WallClock) -> String {
     let show = |at: Timestamp| clock.format(at);
     let at = &simulation.at;
@@ -70,15 +70,15 @@ fn describe(simulation: &Simulation, clock: &WallClock) -> String {
         "at {at}: {}",
         escape(&times::format_mentioned(&simulation.route.summary, &simulation.route.mentioned_times, show))
     )];
-    let plan: Vec<_> = simulation.plan.iter().map(|it| (format_offset(it.after_seconds), it)).collect();
+    let plan: Vec<_> = simulation.plan.iter().map(|step| (format_offset(step.after_seconds), step)).collect();
     let width = plan.iter().map(|(after, _)| after.len()).max().unwrap_or(0);
     for (after, planned) in &plan {
-        let said = escape(&times::format_mentioned(&planned.summary, &planned.mentioned_times, show));
+        let summary = escape(&times::format_mentioned(&planned.summary, &planned.mentioned_times, show));
         lines.push(match &planned.message {
-            None => format!("{after:<width$}    {}", Tone::Faint.paint(&said)),
+            None => format!("{after:<width$}    {}", Tone::Faint.paint(&summary)),
             Some(message) => {
                 let tone = if message.sent { Tone::Good } else { Tone::Bad };
-                format!("{after:<width$}  > {}", tone.paint(&said))
+                format!("{after:<width$}  > {}", tone.paint(&summary))
             }
         });
     }
@@ -89,7 +89,7 @@ fn describe(simulation: &Simulation, clock: &WallClock) -> String {
     lines.join("\n")
 }
 
-/// `+0m`, `+90s`, `+1h30m`
+/// Formats an offset like `+0m`, `+45s` or `+1h30m`.
 fn format_offset(seconds: u64) -> String {
     match (seconds / 3600, seconds / 60 % 60, seconds % 60) {
         (0, minutes, 0) => format!("+{minutes}m"),
@@ -105,11 +105,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn distances_are_short() {
-        for (seconds, said) in
+    fn offsets_are_formatted_compactly() {
+        for (seconds, expected) in
             [(0, "+0m"), (45, "+45s"), (90, "+1m30s"), (300, "+5m"), (3600, "+1h"), (5400, "+1h30m")]
         {
-            assert_eq!(format_offset(seconds), said);
+            assert_eq!(format_offset(seconds), expected);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `pd webhook`: webhook subscriptions, which send events of incidents to URLs.
+//! `pd webhook`: manages webhook subscriptions, which send incident events to a URL.
 
 use pd_base::kind::Kind;
 use pd_wire::endpoint::Call;
@@ -96,43 +96,44 @@ fn parse_header(text: &str) -> Result<(String, String), String> {
 }
 
 const COLUMNS: [Column<Subscription>; 6] = [
-    shrinking("DESCRIPTION", |it, _| Cell::new(&it.description)),
-    column("STATUS", |it, _| status(it)),
-    column("FOR", |it, _| Cell::new(scope(it))),
-    shrinking("URL", |it, _| Cell::new(&it.delivery_method.url)),
-    column("ID", |it, _| Cell::new(&it.head.id)),
-    wide("EVENTS", |it, _| Cell::new(events(it))),
+    shrinking("DESCRIPTION", |subscription, _| Cell::new(&subscription.description)),
+    column("STATUS", |subscription, _| status(subscription)),
+    column("FOR", |subscription, _| Cell::new(scope(subscription))),
+    shrinking("URL", |subscription, _| Cell::new(&subscription.delivery_method.url)),
+    column("ID", |subscription, _| Cell::new(&subscription.head.id)),
+    wide("EVENTS", |subscription, _| Cell::new(events(subscription))),
 ];
 
 const WEBHOOKS: Object<Subscription> =
-    Object { describe: |it, _| describe(it), ..Object::new(Kind::Webhook, &COLUMNS) };
+    Object { describe: |subscription, _| describe(subscription), ..Object::new(Kind::Webhook, &COLUMNS) };
 
-fn status(it: &Subscription) -> Cell {
-    match (it.active, it.delivery_method.temporarily_disabled) {
+fn status(subscription: &Subscription) -> Cell {
+    match (subscription.active, subscription.delivery_method.temporarily_disabled) {
         (false, _) => Cell::new("disabled").tone(Tone::Faint),
         (_, true) => Cell::new("failed").tone(Tone::Bad),
         _ => Cell::new("active").tone(Tone::Good),
     }
 }
 
-fn scope(it: &Subscription) -> String {
-    match it.filter.kind.strip_suffix("_reference") {
+fn scope(subscription: &Subscription) -> String {
+    match subscription.filter.kind.strip_suffix("_reference") {
         None | Some("account") => "all incidents".to_owned(),
-        Some(kind) => format!("{kind} {}", it.filter.id.as_deref().unwrap_or_default()),
+        Some(kind) => format!("{kind} {}", subscription.filter.id.as_deref().unwrap_or_default()),
     }
 }
 
-fn events(it: &Subscription) -> String {
-    let names = it.events.iter().map(|event| event.trim_start_matches("incident."));
+fn events(subscription: &Subscription) -> String {
+    let names = subscription.events.iter().map(|event| event.trim_start_matches("incident."));
     names.collect::<Vec<_>>().join(", ")
 }
 
-fn describe(it: &Subscription) -> String {
-    let method = &it.delivery_method;
-    let name = if it.description.is_empty() { &it.head.id } else { &it.description };
-    let mut told = format!("{}\n", title(&escape(name)));
+fn describe(subscription: &Subscription) -> String {
+    let method = &subscription.delivery_method;
+    let name =
+        if subscription.description.is_empty() { &subscription.head.id } else { &subscription.description };
+    let mut output = format!("{}\n", title(&escape(name)));
     let headers: Vec<&str> = method.custom_headers.iter().map(|header| header.name.as_str()).collect();
-    let state = match (it.active, method.temporarily_disabled) {
+    let state = match (subscription.active, method.temporarily_disabled) {
         (false, _) => "disabled",
         (_, true) => "disabled for a day after delivery failures",
         _ => "active",
@@ -140,16 +141,16 @@ fn describe(it: &Subscription) -> String {
     for (label, value) in [
         ("status", state.to_owned()),
         ("url", method.url.clone()),
-        ("for", scope(it)),
-        ("events", events(it)),
+        ("for", scope(subscription)),
+        ("events", events(subscription)),
         ("headers", headers.join(", ")),
-        ("id", it.head.id.clone()),
+        ("id", subscription.head.id.clone()),
     ] {
         if !value.is_empty() {
-            told += &format!("  {label:<8} {}\n", escape(&value));
+            output += &format!("  {label:<8} {}\n", escape(&value));
         }
     }
-    told
+    output
 }
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -167,10 +168,12 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         }
         Command::Ping(args) => ping(session, &args).await,
         Command::Delete(args) => {
-            let what = |it: &Subscription| format!("delete the webhook subscription {}", escape(&it.head.id));
-            match WEBHOOKS.remove(session, &args, what).await? {
-                Some(gone) => {
-                    WEBHOOKS.print(session, &gone, |_| format!("deleted {}", escape(&gone.head.id)))
+            let describe_action = |subscription: &Subscription| {
+                format!("delete the webhook subscription {}", escape(&subscription.head.id))
+            };
+            match WEBHOOKS.remove(session, &args, describe_action).await? {
+                Some(deleted) => {
+                    WEBHOOKS.print(session, &deleted, |_| format!("deleted {}", escape(&deleted.head.id)))
                 }
                 None => Ok(Exit::Ok),
             }
@@ -180,8 +183,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let of = args.service.map(|name| (Kind::Service, name)).or(args.team.map(|name| (Kind::Team, name)));
-    let filter = match &of {
+    let owner = args.service.map(|name| (Kind::Service, name)).or(args.team.map(|name| (Kind::Team, name)));
+    let filter = match &owner {
         Some((kind, name)) => FilterUpdate {
             kind: format!("{}_reference", kind.names().singular),
             id: Some(lookup::id(&client, *kind, name).await?),
@@ -189,7 +192,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         None => FilterUpdate { kind: "account_reference".to_owned(), id: None },
     };
     let headers: Vec<_> = args.header.into_iter().map(|(name, value)| Header { name, value }).collect();
-    let what = format!("send events to {}", escape(&args.receiver));
+    let description = format!("send events to {}", escape(&args.receiver));
     let events: Vec<String> = args.event.iter().map(|event| full_name(event)).collect();
     let new = SubscriptionUpdate {
         kind: Some("webhook_subscription".to_owned()),
@@ -205,22 +208,24 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         ..SubscriptionUpdate::default()
     };
     let kind = Kind::Webhook.names();
-    if let Some(exit) = args.dry.report(session, kind.singular, &new, &what)? {
+    if let Some(exit) = args.dry.report(session, kind.singular, &new, &description)? {
         return Ok(exit);
     }
-    let made = client.submit(endpoints::CREATE_WEBHOOK.send(One(new))).await?;
-    if let Some(reason) = &made.delivery_method.blocked_reason {
+    let created = client.submit(endpoints::CREATE_WEBHOOK.send(One(new))).await?;
+    if let Some(reason) = &created.delivery_method.blocked_reason {
         session.out.warn(&format!("events cannot be delivered yet: {}", escape(reason)));
     }
-    let secret = made.delivery_method.secret.as_deref().unwrap_or_default();
-    WEBHOOKS.print(session, &made, |_| format!("id {}\nsecret {}", escape(&made.head.id), escape(secret)))?;
+    let secret = created.delivery_method.secret.as_deref().unwrap_or_default();
+    WEBHOOKS.print(session, &created, |_| {
+        format!("id {}\nsecret {}", escape(&created.head.id), escape(secret))
+    })?;
     if session.out.is_text() && !session.out.is_quiet() {
         session.out.note("events are signed with this secret; it will not be shown again");
     }
     Ok(Exit::Ok)
 }
 
-/// The API's name of an event, which may lack `incident.`.
+/// Returns an event's full API name, adding the `incident.` prefix if it has no prefix.
 pub(crate) fn full_name(event: &str) -> String {
     let event = event.trim();
     if event.starts_with("incident.") || event.starts_with("service.") {
@@ -234,23 +239,25 @@ async fn change(
     session: &mut Session,
     args: &Name,
     call: impl FnOnce(&str) -> Call<One<Subscription>>,
-    done: &str,
+    new_state: &str,
 ) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let before = lookup::find_as::<Subscription>(&client, Kind::Webhook, &args.name).await?;
     let after = client.submit(call(&before.head.id)).await?;
     let id = escape(&after.head.id);
     let result = if before == after {
-        format!("{id} is already {done}; nothing changed")
+        format!("{id} is already {new_state}; nothing changed")
     } else {
-        format!("{done} {id}")
+        format!("{new_state} {id}")
     };
     WEBHOOKS.print(session, &after, |_| result)
 }
 
 async fn ping(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let it = lookup::find_as::<Subscription>(&client, Kind::Webhook, &args.name).await?;
-    client.execute(endpoints::PING_WEBHOOK.call_at(&it.head.id)).await?;
-    WEBHOOKS.print(session, &it, |_| format!("sending a test message to {}", escape(&it.delivery_method.url)))
+    let subscription = lookup::find_as::<Subscription>(&client, Kind::Webhook, &args.name).await?;
+    client.execute(endpoints::PING_WEBHOOK.call_at(&subscription.head.id)).await?;
+    WEBHOOKS.print(session, &subscription, |_| {
+        format!("sending a test message to {}", escape(&subscription.delivery_method.url))
+    })
 }

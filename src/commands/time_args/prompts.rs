@@ -1,4 +1,5 @@
-//! Asks on a terminal what a typed time means, if there are two likely readings. Scripts are never asked.
+//! Asks the user to clarify a time that has two likely interpretations. Prompts appear only on a terminal, never in
+//! scripts.
 
 use pd_base::time::Timestamp;
 
@@ -7,21 +8,21 @@ use crate::error::CliError;
 use crate::output::escape;
 use crate::session::Session;
 
-/// Parses a range. If it runs backwards, offers to reverse it.
+/// Parses a time range. If it ends before it starts, offers to reverse it.
 pub(crate) fn parse_range(
     session: &mut Session,
     clock: &WallClock,
-    typed: &str,
+    input: &str,
 ) -> anyhow::Result<(Timestamp, Timestamp)> {
-    let parsed = clock.parse_days(typed);
+    let parsed = clock.parse_days(input);
     if parsed.is_err()
         && session.out.can_prompt()
-        && let Some((start, end)) = clock.parser().reversed_range(typed)
+        && let Some((start, end)) = clock.parser().reversed_range(input)
     {
         let reversed = clock.formatter().format_range(start, end, clock.now);
         if session
             .out
-            .confirm(&format!("`{}` ends before it starts. Did you mean {reversed}?", escape(typed)))?
+            .confirm(&format!("`{}` ends before it starts. Did you mean {reversed}?", escape(input)))?
         {
             return Ok((start, end));
         }
@@ -29,16 +30,17 @@ pub(crate) fn parse_range(
     parsed
 }
 
-/// The time zone of a command's times, and the other one that the user may have in mind: theirs, or the schedule's.
+/// The time zone in which a command's times are interpreted, plus the other zone that the user might mean: their
+/// own or the schedule's.
 pub(crate) struct ZoneChoice {
     pub(crate) clock: WallClock,
     other: WallClock,
-    /// Whether `--zone` has settled it.
+    /// Whether the zone was set explicitly with `--zone`.
     is_explicit: bool,
 }
 
 impl ZoneChoice {
-    /// For a command whose times are in the schedule's zone by default.
+    /// Creates the choice for a command whose times default to the schedule's time zone.
     pub(crate) fn for_schedule(named: Option<&str>, schedule: &str, now: Timestamp) -> anyhow::Result<Self> {
         let clock = WallClock::new(named, Some(schedule), now)?;
         let local = WallClock { zone: super::local_zone(), now };
@@ -50,7 +52,7 @@ impl ZoneChoice {
         Self { clock, other, is_explicit }
     }
 
-    /// Returns what `parse` reads in the zone that the user means, and keeps that zone.
+    /// Runs `parse` in the time zone that the user intends, prompting if it is ambiguous, and remembers that zone.
     pub(crate) fn parse<const N: usize>(
         &mut self,
         session: &mut Session,
@@ -79,12 +81,12 @@ impl ZoneChoice {
         }
     }
 
-    /// As [`WallClock::format_span`], followed by the times in the other zone if they differ.
+    /// Like [`WallClock::format_span`], but appends the times in the other zone if they differ.
     pub(crate) fn format_span(&self, start: Timestamp, end: Timestamp) -> String {
         self.clock.format_span(start, end) + &conversion(&self.clock, &self.other, &[start, end])
     }
 
-    /// As [`Self::format_span`], for one time.
+    /// Like [`Self::format_span`], but for a single time.
     pub(crate) fn format(&self, at: Timestamp) -> String {
         self.clock.format(at) + &conversion(&self.clock, &self.other, &[at])
     }
@@ -94,7 +96,8 @@ fn in_both(clock: &WallClock, other: &WallClock, times: &[Timestamp]) -> String 
     in_zone(clock, times) + &conversion(clock, other, times)
 }
 
-/// ` (Tue 5 Jan 01:00 America/Los_Angeles)`, or nothing if both clocks show the same.
+/// Returns a suffix such as ` (Tue 5 Jan 01:00 America/Los_Angeles)`, or an empty string if both zones have the
+/// same offset.
 fn conversion(clock: &WallClock, other: &WallClock, times: &[Timestamp]) -> String {
     if times.iter().all(|at| clock.formatter().offset(*at) == other.formatter().offset(*at)) {
         return String::new();

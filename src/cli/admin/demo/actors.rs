@@ -1,4 +1,4 @@
-//! Performs the steps of the story: sets the team up, sends events, and acts as its users.
+//! Performs the steps of the demo scenario: sets up the team, sends events, and acts on behalf of its users.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -28,22 +28,21 @@ use serde_json::{Value, json};
 
 use super::story::{HEARTBEAT_KEY, Pace, Problem, StepAction, TEAM};
 
-/// The server is local and idle.
+/// Request timeouts. They can be short because the server is local and idle.
 const TIMEOUTS: Timeouts = Timeouts { attempt: Duration::from_secs(10), total: Duration::from_secs(20) };
 /// Length of the override that puts bob on call.
 const OVERRIDE_LENGTH: Duration = Duration::from_secs(8 * 3600);
-/// Polling interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// How long to wait for an expected change: the machine may be busy.
+/// How long to wait for an expected change. This is generous because the machine may be busy.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The story's users, each with a token.
+/// The scenario's users, each with an authenticated client.
 #[derive(Debug)]
 pub(super) struct Actors {
-    /// Ann's, whose context it is.
+    /// The client for Ann, who owns the demo's context.
     owner: Client,
     others: BTreeMap<String, Client>,
-    /// By name.
+    /// User IDs by name.
     user_ids: BTreeMap<String, String>,
     primary_schedule_id: String,
 }
@@ -79,7 +78,7 @@ pub(super) async fn prepare(session: &Session, contexts: &Path, pace: Pace) -> a
     Ok(actors)
 }
 
-/// Lists the server's errors, one per line.
+/// Formats a setup failure, with one line for each error that the server reported.
 fn setup_error(error: &Error) -> anyhow::Error {
     let mut lines = vec![format!("cannot set up the demo team: {error}")];
     if let Error::Rejected { errors, .. } = error {
@@ -88,7 +87,7 @@ fn setup_error(error: &Error) -> anyhow::Error {
     CliError::failed(lines.join("\n")).into()
 }
 
-/// Creates a token for the user, and a client with it.
+/// Creates a token for the user and returns a client that uses it.
 async fn create_client(session: &Session, owner: &Client, name: &str, user: &User) -> anyhow::Result<Client> {
     let user = Some(ReferenceInput::new(Kind::User, &user.head.id));
     let new = TokenCreate { label: Some(format!("{name}'s token")), user, ..TokenCreate::default() };
@@ -102,18 +101,18 @@ impl Actors {
         &self.owner
     }
 
-    pub(super) async fn perform_action(&self, deed: StepAction) -> anyhow::Result<()> {
-        match deed {
-            StepAction::Trigger(it) => self.send_event(&it.event(None)).await,
-            StepAction::Storm(it, count) => {
+    pub(super) async fn perform_action(&self, action: StepAction) -> anyhow::Result<()> {
+        match action {
+            StepAction::Trigger(problem) => self.send_event(&problem.event(None)).await,
+            StepAction::Storm(problem, count) => {
                 for n in 0..count {
-                    self.send_event(&it.event(Some(n))).await?;
+                    self.send_event(&problem.event(Some(n))).await?;
                 }
                 Ok(())
             }
 
-            StepAction::Acknowledge(who, it) => {
-                let id = self.wait_for(|| self.incident_id(it.incident_key())).await?;
+            StepAction::Acknowledge(who, problem) => {
+                let id = self.wait_for(|| self.incident_id(problem.incident_key())).await?;
                 TargetStatus::Acknowledged.submit(self.client_of(who)?, &[&id], false).await?;
                 Ok(())
             }
@@ -181,8 +180,8 @@ impl Actors {
                     json!({"heartbeat": HEARTBEAT_KEY, "path": "success", "detail": "412 GiB in 38 min"});
                 self.send_event(&ping).await
             }
-            StepAction::AwaitLevel(it, level) => {
-                self.wait_for(|| self.has_reached_level(it.incident_key(), level)).await
+            StepAction::AwaitLevel(problem, level) => {
+                self.wait_for(|| self.has_reached_level(problem.incident_key(), level)).await
             }
             StepAction::AwaitMissedPing => self.wait_for(|| self.has_missed_ping()).await,
         }
@@ -204,7 +203,7 @@ impl Actors {
         self.execute(who, problem, |id| endpoints::UPDATE_INCIDENT.send_to(id, One(change))).await
     }
 
-    /// Makes a request about the problem's incident as this user.
+    /// Sends a request about the problem's incident on behalf of the user `who`.
     async fn execute<R>(
         &self,
         who: &str,
@@ -213,7 +212,7 @@ impl Actors {
     ) -> anyhow::Result<()> {
         let id = self.wait_for(|| self.incident_id(problem.incident_key())).await?;
         match self.client_of(who)?.execute(call(&id)).await {
-            // The viewer may have resolved or merged the incident already, which must not end the demo.
+            // The person watching may already have resolved or merged the incident, which must not stop the demo.
             Ok(_) | Err(Error::Rejected { .. }) => Ok(()),
             Err(error) => Err(error.into()),
         }
@@ -233,22 +232,23 @@ impl Actors {
         self.others.get(who).with_context(|| format!("demo user {who} not found"))
     }
 
-    /// Polls until `look` returns something.
-    async fn wait_for<T>(&self, look: impl AsyncFn() -> anyhow::Result<Option<T>>) -> anyhow::Result<T> {
+    /// Polls until the closure returns `Some`.
+    async fn wait_for<T>(&self, poll: impl AsyncFn() -> anyhow::Result<Option<T>>) -> anyhow::Result<T> {
         let clock = self.owner.clock();
-        let began = clock.monotonic();
+        let started_at = clock.monotonic();
         loop {
-            if let Some(found) = look().await? {
+            if let Some(found) = poll().await? {
                 return Ok(found);
             }
-            if clock.monotonic() - began > STEP_TIMEOUT {
+            if clock.monotonic() - started_at > STEP_TIMEOUT {
                 anyhow::bail!(CliError::failed("the demo timed out; run `pd status` to investigate"));
             }
             clock.sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// The incident's id, once it exists: an event is accepted before its incident opens.
+    /// Returns the incident's ID, or `None` if it does not exist yet. An event is accepted before its incident is
+    /// opened.
     async fn incident_id(&self, key: String) -> anyhow::Result<Option<String>> {
         match self.owner.find_incident(&key).await {
             Ok(incident) => Ok(Some(incident.into_inner().head.id)),

@@ -1,4 +1,5 @@
-//! The demo's server: `pd serve` in a temporary directory, on a free port and a pseudo-terminal, removed on drop.
+//! The demo server: a `pd serve` process with a free port, a pseudo-terminal, and a temporary directory that is
+//! removed on drop.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{BufRead as _, BufReader, ErrorKind};
@@ -15,13 +16,13 @@ use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use tokio::process::{Child, Command};
 use tokio::sync::oneshot;
 
-/// Time limit until the server listens.
+/// How long to wait for the server to start listening.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a server that does not listen may take to exit before it is considered to hang.
+/// How long to wait for a server that failed to start listening to exit, before assuming that it is hung.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Time limit of a graceful stop.
+/// How long to wait for a graceful shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
-/// Attempts to remove the directory, and the pause between them.
+/// Maximum number of attempts to remove the directory, and the delay between attempts.
 const REMOVE_ATTEMPTS: usize = 20;
 const REMOVE_RETRY_DELAY: Duration = Duration::from_millis(25);
 /// Number of log lines shown when the server fails.
@@ -34,15 +35,16 @@ struct TemporaryDir(PathBuf);
 impl TemporaryDir {
     fn create(name: &str) -> anyhow::Result<Self> {
         let path = std::env::temp_dir().join(name);
-        let made = DirBuilder::new().mode(0o700).create(&path);
-        made.with_context(|| format!("cannot create the directory {}", path.display()))?;
+        let created = DirBuilder::new().mode(0o700).create(&path);
+        created.with_context(|| format!("cannot create the directory {}", path.display()))?;
         Ok(Self(path))
     }
 }
 
 impl Drop for TemporaryDir {
     fn drop(&mut self) {
-        // A killed server may still be writing. After the last attempt nothing can be done.
+        // Retry, because a killed server may still be writing files. If the last attempt fails, the directory is
+        // left behind.
         for _ in 0..REMOVE_ATTEMPTS {
             match fs::remove_dir_all(&self.0) {
                 Err(error) if error.kind() != ErrorKind::NotFound => std::thread::sleep(REMOVE_RETRY_DELAY),
@@ -52,10 +54,10 @@ impl Drop for TemporaryDir {
     }
 }
 
-/// A running server. Dropping it kills it; [`Server::stop`] is graceful.
+/// A running server. Dropping this kills the process, so use [`Server::stop`] for a graceful shutdown.
 #[derive(Debug)]
 pub(super) struct Server {
-    // In this order: the process must end before its directory is removed.
+    // Field order matters: the process must be killed before its directory is removed.
     child: Child,
     folder: TemporaryDir,
 }
@@ -68,7 +70,7 @@ impl Server {
         fs::write(&config, "# The demo uses the default settings.\n")
             .context("cannot write the demo configuration")?;
         let log = File::create(folder.0.join("log")).context("cannot create the demo log file")?;
-        // The server pages on its terminal: without one, no page would be delivered.
+        // The server prints pages to its terminal, so without one no page would be delivered.
         let (ours, theirs) = open_pty().context("cannot create a terminal for the server")?;
         let mut command = Command::new(std::env::current_exe().context("cannot locate the pd binary")?);
         command
@@ -82,29 +84,29 @@ impl Server {
             .stdin(Stdio::null())
             .stdout(theirs)
             .stderr(log)
-            // Ctrl-C is for the demo, which then stops the server.
+            // Keep Ctrl-C from reaching the server. The demo handles it and then stops the server.
             .process_group(0)
             .kill_on_drop(true);
         let child = command.spawn().context("cannot start the server")?;
-        // With our copy of its terminal open, we would not notice that the server has exited.
+        // Close our copy of the server's end of the terminal. Otherwise we would not notice when the server exits.
         drop(command);
         let mut server = Self { child, folder };
         if within(clock, START_TIMEOUT, starts_listening(ours)).await == Some(true) {
             return Ok(server);
         }
-        // Its terminal closes shortly before it exits.
+        // The terminal closes shortly before the process exits.
         let status = within(clock, EXIT_TIMEOUT, server.child.wait()).await.and_then(Result::ok);
-        let ended =
+        let outcome =
             status.map_or_else(|| "did not start listening".to_owned(), |status| format!("exited: {status}"));
-        Err(CliError::failed(format!("the demo server {ended}\n{}", server.last_log_lines())).into())
+        Err(CliError::failed(format!("the demo server {outcome}\n{}", server.last_log_lines())).into())
     }
 
-    /// File of its contexts.
+    /// Returns the path of the demo's contexts file.
     pub(super) fn contexts(&self) -> PathBuf {
         self.folder.0.join("config.toml")
     }
 
-    /// Last lines of its log, indented as further lines of a message.
+    /// Returns the last lines of the server's log, indented so that they can be appended to an error message.
     pub(super) fn last_log_lines(&self) -> String {
         let log = fs::read_to_string(self.folder.0.join("log")).unwrap_or_default();
         let lines: Vec<_> = log.lines().collect();
@@ -112,7 +114,7 @@ impl Server {
         last.iter().map(|line| format!("  {line}")).collect::<Vec<_>>().join("\n")
     }
 
-    /// Waits until the server exits by itself; returns its exit status as text.
+    /// Waits for the server to exit on its own, and returns its exit status as text.
     pub(super) async fn wait_for_exit(&mut self) -> String {
         match self.child.wait().await {
             Ok(status) => status.to_string(),
@@ -126,28 +128,28 @@ impl Server {
     }
 }
 
-/// Whether the server reports that it listens, before it exits. Its later output is read and discarded, so that it
-/// never blocks.
+/// Returns whether the server reports that it is listening before it exits. Later output is read and discarded, so
+/// that the server never blocks on a write.
 async fn starts_listening(terminal: File) -> bool {
-    let (tell, told) = oneshot::channel();
-    let mut tell = Some(tell);
+    let (tx, rx) = oneshot::channel();
+    let mut tx = Some(tx);
     std::thread::spawn(move || {
         let mut lines = BufReader::new(terminal);
         let mut line = Vec::new();
         while lines.read_until(b'\n', &mut line).is_ok_and(|read| read > 0) {
             if String::from_utf8_lossy(&line).contains(" listening on ")
-                && let Some(tell) = tell.take()
+                && let Some(tx) = tx.take()
             {
                 // The receiver may have timed out.
-                let _ = tell.send(());
+                let _ = tx.send(());
             }
             line.clear();
         }
     });
-    told.await.is_ok()
+    rx.await.is_ok()
 }
 
-/// Both ends of a pseudo-terminal: ours and the server's.
+/// Opens a pseudo-terminal, and returns our end and the server's end.
 fn open_pty() -> std::io::Result<(File, File)> {
     let ours = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY)?;
     rustix::io::fcntl_setfd(&ours, rustix::io::FdFlags::CLOEXEC)?;

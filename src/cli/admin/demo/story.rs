@@ -1,4 +1,4 @@
-//! The demo's story: a table of steps, and its speed.
+//! The demo scenario: a table of steps, and the playback speed.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ pub(super) const TEAM: &str = include_str!("team.toml");
 
 pub(super) const HEARTBEAT_KEY: &str = "demo0000000000000000000heartbeat";
 
-/// The server refuses heartbeats with a shorter period, in seconds.
+/// The shortest heartbeat period that the server accepts, in seconds.
 const PERIOD_MIN: u64 = 10;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -42,7 +42,7 @@ pub(super) struct Problem {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum StepAction {
     Trigger(&'static Problem),
-    /// As many events from as many sources; keys and sources are numbered.
+    /// Triggers the given number of events, each with its own numbered dedup key and source.
     Storm(&'static Problem, usize),
     Acknowledge(&'static str, &'static Problem),
     /// A user takes the lead.
@@ -60,7 +60,7 @@ pub(super) enum StepAction {
     ResolveManually(&'static str, &'static Problem, &'static str),
     /// Checks that the postmortem draft can be read.
     Postmortem(&'static Problem),
-    /// The heartbeat's ping.
+    /// Pings the heartbeat.
     Ping,
     /// Waits until the incident is at this level.
     AwaitLevel(&'static Problem, u8),
@@ -70,7 +70,7 @@ pub(super) enum StepAction {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Step {
-    /// Earliest time in seconds after the start, at normal speed.
+    /// The earliest time at which the step runs, in seconds after the start at normal speed.
     pub(super) at: u64,
     pub(super) action: StepAction,
     /// Shown when the action is done.
@@ -123,7 +123,7 @@ const REPLICA: Problem = Problem {
     detail: ("timeout", "3 s"),
 };
 
-/// The story. Later steps rely on earlier ones.
+/// The scenario. Later steps depend on earlier ones.
 pub(super) const STORY: &[Step] = &[
     Step {
         at: 0,
@@ -233,22 +233,24 @@ pub(super) const STORY: &[Step] = &[
     },
 ];
 
-/// Name of one of several similar things, counted from 0.
+/// Appends a one-based number to `name`, given the zero-based index `n`.
 pub(super) fn numbered(name: &str, n: usize) -> String {
     format!("{name}-{}", n + 1)
 }
 
 impl Problem {
-    /// Dedup key by which its incident is found.
+    /// Returns the dedup key that identifies this problem's incident.
     pub(super) fn incident_key(&self) -> String {
-        let storm = STORY.iter().any(|step| matches!(step.action, StepAction::Storm(it, _) if it == self));
+        let storm =
+            STORY.iter().any(|step| matches!(step.action, StepAction::Storm(problem, _) if problem == self));
         if storm { numbered(self.key, 0) } else { self.key.to_owned() }
     }
 
-    /// The trigger event; `n` numbers one of several similar events.
+    /// Builds the trigger event. `n` is the event's index if it is part of an alert storm.
     pub(super) fn event(&self, n: Option<usize>) -> Value {
         let name = |name: &str| n.map_or_else(|| name.to_owned(), |n| numbered(name, n));
-        let (key, source) = (name(self.key), name(self.source));
+        let key = name(self.key);
+        let source = name(self.source);
         let summary =
             if n.is_some() { format!("{} ({source})", self.summary) } else { self.summary.to_owned() };
         let details = serde_json::value::to_raw_value(&json!({self.detail.0: self.detail.1})).ok();
@@ -272,18 +274,19 @@ impl Problem {
     }
 }
 
-/// How many times faster the story runs.
+/// The playback speed, as a multiple of normal speed.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) struct Pace(pub(super) f64);
 
 impl Pace {
-    /// Duration of something in the story, at this speed.
+    /// Scales a duration in the scenario to this speed.
     pub(super) fn scale(self, length: Duration) -> Duration {
         length.div_f64(self.0)
     }
 
-    /// The same in whole seconds, as the server counts them.
-    fn seconds(self, length: &DurationValue, least: u64) -> DurationValue {
+    /// Scales a configured duration to this speed, rounding down to whole seconds because the server accepts
+    /// nothing finer.
+    fn seconds(self, length: &DurationValue, min_seconds: u64) -> DurationValue {
         let seconds = match length {
             DurationValue::Seconds(seconds) => *seconds,
             DurationValue::Text(text) => match pd_base::config::duration(text) {
@@ -291,10 +294,10 @@ impl Pace {
                 Err(_) => return length.clone(),
             },
         };
-        DurationValue::Seconds(self.scale(Duration::from_secs(seconds)).as_secs().max(least))
+        DurationValue::Seconds(self.scale(Duration::from_secs(seconds)).as_secs().max(min_seconds))
     }
 
-    /// Adapts the delays that the story waits for to the speed.
+    /// Scales the escalation delays and heartbeat timings that the scenario waits for.
     pub(super) fn apply(self, team: &mut Configuration) {
         for level in team.escalation_policies.iter_mut().flatten().flat_map(|policy| &mut policy.levels) {
             level.delay = self.seconds(&level.delay, 1);
@@ -309,7 +312,7 @@ impl Pace {
 /// Parses a speed factor.
 pub(super) fn pace(text: &str) -> Result<Pace, String> {
     match text.parse::<f64>() {
-        Ok(times) if (0.1..=100.0).contains(&times) => Ok(Pace(times)),
+        Ok(factor) if (0.1..=100.0).contains(&factor) => Ok(Pace(factor)),
         _ => Err("expected a number from 0.1 to 100".to_owned()),
     }
 }

@@ -1,4 +1,4 @@
-//! Local checks of `pd doctor`: contexts, spool, time zone, terminal, completions.
+//! The local checks of `pd doctor`: contexts, spool, time zone, terminal and shell completions.
 
 use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use pd_server::offline;
 use super::Finding;
 use crate::admin::serve::InstallationArgs;
 
-/// All checks that need no server.
+/// Runs all checks that do not need a server.
 pub(super) fn check_all(session: &Session) -> Vec<Finding> {
     let mut findings = contexts(session);
     findings.push(spool(session));
@@ -25,7 +25,7 @@ pub(super) fn check_all(session: &Session) -> Vec<Finding> {
     findings
 }
 
-/// A stopped server cannot report its outage buffer, so this reads the default data directory.
+/// Checks the outage buffer in the default data directory, because a stopped server cannot report on it.
 fn stopped_buffer(session: &Session) -> Option<Finding> {
     let data = InstallationArgs::default().data(session).ok()?;
     let events = offline::buffered_events(&data).ok().filter(|events| *events > 0)?;
@@ -76,8 +76,9 @@ fn contexts(session: &Session) -> Vec<Finding> {
     for context in contexts.all() {
         if let Some(path) = context.token.as_ref().and_then(TokenSource::exposed) {
             let path = path.display();
-            let says = format!("{path} (the token for context {}) is readable by other users", context.name);
-            findings.push(Finding::warn("token file", says, format!("chmod 600 {path}")));
+            let message =
+                format!("{path} (the token for context {}) is readable by other users", context.name);
+            findings.push(Finding::warn("token file", message, format!("chmod 600 {path}")));
         }
     }
     if let Some(path) = session.global.token_file.as_deref().filter(|path| readable_by_others(path)) {
@@ -91,12 +92,13 @@ fn contexts(session: &Session) -> Vec<Finding> {
     findings
 }
 
-/// Which server is used, and what selects it.
+/// Reports which server is in use and how it was selected.
 fn context_in_use(session: &Session, contexts: &Contexts) -> Option<Finding> {
-    let (asked, from) = match session.explicit_target().and_then(|it| Ok((it.0, session.target_origin()?))) {
-        Ok(asked) => asked,
-        Err(error) => return Some(Finding::fail("context", error.to_string(), "fix or unset PD_URL")),
-    };
+    let (requested, from) =
+        match session.explicit_target().and_then(|target| Ok((target.0, session.target_origin()?))) {
+            Ok(requested) => requested,
+            Err(error) => return Some(Finding::fail("context", error.to_string(), "fix or unset PD_URL")),
+        };
     let from = match from {
         "--url" | "PD_URL" => {
             return Some(Finding::ok("context", format!("none; using the URL from {from}")));
@@ -104,10 +106,10 @@ fn context_in_use(session: &Session, contexts: &Contexts) -> Option<Finding> {
         "config" => "current context".to_owned(),
         _ => format!("selected by {from}"),
     };
-    let Some(name) = asked.as_deref().or(contexts.current()) else {
-        let todo = "start one with `pd serve`, or connect to one with `pd context add NAME --url URL --token-file \
+    let Some(name) = requested.as_deref().or(contexts.current()) else {
+        let fix = "start one with `pd serve`, or connect to one with `pd context add NAME --url URL --token-file \
              FILE`";
-        return Some(Finding::fail("context", "no server is configured", todo));
+        return Some(Finding::fail("context", "no server is configured", fix));
     };
     Some(match contexts.get(name) {
         Ok(context) => {
@@ -134,28 +136,29 @@ fn spool(session: &Session) -> Finding {
     match (waiting, rejected) {
         (0, 0) => Finding::ok("spool", "no events are queued on this machine"),
         (0, rejected) => {
-            let says = format!("the server rejected {}", count_of(rejected, "event"));
+            let message = format!("the server rejected {}", count_of(rejected, "event"));
             Finding::warn(
                 "spool",
-                says,
+                message,
                 "run `pd spool list` for details, or `pd spool drop --rejected` to delete them",
             )
         }
         (waiting, _) => {
             let (verb, them) = if waiting == 1 { ("is queued", "it") } else { ("are queued", "them") };
             let flush = format!("run `pd spool flush` to send {them} now");
-            let says = format!("{} {verb} on this machine", count_of(waiting, "event"));
+            let message = format!("{} {verb} on this machine", count_of(waiting, "event"));
             match session.spool().ok().and_then(|spool| retry::describe_progress(session, &spool)) {
-                Some(told) => Finding::warn("spool", format!("{says}; {told}"), &flush),
+                Some(progress) => Finding::warn("spool", format!("{message}; {progress}"), &flush),
                 None => {
-                    Finding::warn("spool", says, format!("{flush}, or `pd spool retry` to keep retrying"))
+                    Finding::warn("spool", message, format!("{flush}, or `pd spool retry` to keep retrying"))
                 }
             }
         }
     }
 }
 
-/// The rules of every zone are built in; the machine only has to name its zone.
+/// Checks that the local time zone can be determined. The rules for all zones are built in, so only its name is
+/// needed.
 fn zones() -> Finding {
     match TimeZone::try_system() {
         Ok(zone) => {
@@ -163,8 +166,8 @@ fn zones() -> Finding {
             Finding::ok("time zone", format!("this machine uses {name}"))
         }
         Err(error) => {
-            let todo = "set TZ (such as TZ=Europe/Berlin) or /etc/localtime; until then, times are in UTC";
-            Finding::warn("time zone", format!("cannot determine this machine's time zone: {error}"), todo)
+            let fix = "set TZ (such as TZ=Europe/Berlin) or /etc/localtime; until then, times are in UTC";
+            Finding::warn("time zone", format!("cannot determine this machine's time zone: {error}"), fix)
         }
     }
 }
@@ -175,36 +178,36 @@ fn terminal() -> Finding {
         return Finding::ok("terminal", "standard output is not a terminal");
     }
     let (width, height) = crossterm::terminal::size().unwrap_or((0, 0));
-    let colour = if env("NO_COLOR").is_some() || env("PD_NO_COLOR").is_some() {
+    let color = if env("NO_COLOR").is_some() || env("PD_NO_COLOR").is_some() {
         "color disabled"
-    } else if env("COLORTERM").is_some_and(|it| it == "truecolor" || it == "24bit") {
+    } else if env("COLORTERM").is_some_and(|value| value == "truecolor" || value == "24bit") {
         "24-bit color"
     } else {
         "limited color"
     };
-    let says = format!(
-        "{term}, {width}x{height}, {colour}{}",
+    let message = format!(
+        "{term}, {width}x{height}, {color}{}",
         if env("TMUX").is_some() { ", inside tmux" } else { "" }
     );
     if term == "dumb" {
-        let todo = "set TERM to your terminal type to enable formatted lists and the incident picker";
-        return Finding::warn("terminal", says, todo);
+        let fix = "set TERM to your terminal type to enable formatted lists and the incident picker";
+        return Finding::warn("terminal", message, fix);
     }
     if !is_utf8() {
-        let todo = "set LC_ALL or LANG to a UTF-8 locale, such as C.UTF-8";
-        return Finding::warn("terminal", format!("{says}; the locale is not UTF-8"), todo);
+        let fix = "set LC_ALL or LANG to a UTF-8 locale, such as C.UTF-8";
+        return Finding::warn("terminal", format!("{message}; the locale is not UTF-8"), fix);
     }
-    Finding::ok("terminal", says)
+    Finding::ok("terminal", message)
 }
 
-/// The first of these variables that is set counts, as in the C library.
+/// Whether the locale is UTF-8. As in the C library, the first variable that is set wins.
 fn is_utf8() -> bool {
     let locale = env("LC_ALL").or_else(|| env("LC_CTYPE")).or_else(|| env("LANG")).unwrap_or_default();
     let locale = locale.to_lowercase();
     locale.contains("utf-8") || locale.contains("utf8")
 }
 
-/// For the user's shell, if `pd` can complete there.
+/// Checks whether completions are installed for the user's shell. Returns `None` if the shell is not supported.
 fn completions() -> Option<Finding> {
     let shell = env("SHELL")?;
     let shell = Path::new(&shell).file_name()?.to_str()?.to_owned();
@@ -228,15 +231,16 @@ fn completions() -> Option<Finding> {
         ),
         _ => return None,
     };
-    let said = std::fs::read_to_string(home.join(rc)).unwrap_or_default();
-    let asks = said.contains(&format!("COMPLETE={shell} pd")) || said.contains("pd completions");
-    // `join` keeps an absolute path as it is.
-    Some(if asks || files.iter().any(|file| home.join(file).exists()) {
+    let rc_contents = std::fs::read_to_string(home.join(rc)).unwrap_or_default();
+    let is_in_rc =
+        rc_contents.contains(&format!("COMPLETE={shell} pd")) || rc_contents.contains("pd completions");
+    // `join` leaves absolute paths unchanged.
+    Some(if is_in_rc || files.iter().any(|file| home.join(file).exists()) {
         Finding::ok("completions", format!("installed for {shell}"))
     } else {
         let target =
             if shell == "fish" { "~/.config/fish/completions/pd.fish".to_owned() } else { format!("~/{rc}") };
-        let todo = format!("pd completions {shell} >> {target}");
-        Finding::warn("completions", format!("not installed for {shell}"), todo)
+        let fix = format!("pd completions {shell} >> {target}");
+        Finding::warn("completions", format!("not installed for {shell}"), fix)
     })
 }

@@ -1,4 +1,4 @@
-//! Server checks of `pd doctor`: connection, token, status, and whether everyone can be reached.
+//! The server checks of `pd doctor`: connectivity, token, status, and whether everyone can be reached.
 
 use std::time::Duration;
 
@@ -17,29 +17,29 @@ use pd_wire::{endpoints, param};
 
 use super::Finding;
 
-/// A larger difference shows wrong times, and pages count as overdue.
+/// Maximum acceptable clock skew. Beyond this, displayed times are wrong and pages appear overdue.
 const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(2);
 
-/// A slower answer is noticeable.
+/// Response time above which the server is reported as slow.
 const SLOW_RESPONSE: Duration = Duration::from_secs(1);
-/// Older work is overdue, in seconds.
+/// Age in seconds after which pending work is overdue.
 const OVERDUE_SECONDS: f64 = 60.0;
 /// A server that has been down this long was probably removed on purpose.
 const REMOVED_AFTER: Duration = Duration::from_hours(24);
-/// Maximum number of findings of `pd check` that are repeated.
+/// Maximum number of `pd check` findings to include in the report.
 const CHECK_FINDINGS_MAX: usize = 10;
 
-/// All checks that need the server.
+/// Runs all checks that need the server.
 pub(super) async fn check_all(session: &Session) -> Vec<Finding> {
     let target = match session.target_for(Prompting::Allowed) {
         Ok(target) => target,
         Err(error) => {
             let report = report(&error);
-            let todo = report.and_then(|report| report.hint);
+            let fix = report.and_then(|report| report.hint);
             return vec![Finding::fail(
                 "token",
                 format!("{error:#}"),
-                todo.unwrap_or_else(|| "see `pd context show`".to_owned()),
+                fix.unwrap_or_else(|| "see `pd context show`".to_owned()),
             )];
         }
     };
@@ -65,7 +65,7 @@ fn timeouts(session: &Session) -> Timeouts {
     Timeouts { attempt: session.global.timeout, total: Duration::ZERO }
 }
 
-/// Whether one URL answers, and how fast.
+/// Checks whether a single URL responds, and how quickly. The flag is `true` if it responded.
 async fn check_url(session: &Session, target: Target) -> (Finding, bool) {
     let shown = target.display_urls();
     let client = match session.client_with(target, timeouts(session)) {
@@ -81,21 +81,21 @@ async fn check_url(session: &Session, target: Target) -> (Finding, bool) {
             );
         }
     };
-    let began = session.clock().monotonic();
+    let started_at = session.clock().monotonic();
     let health = endpoints::GET_HEALTH.call();
     let response = client.call(&health).await;
-    let took = session.clock().monotonic() - began;
-    let todo = "check that `pd serve` is running and that the URL in `pd context show` is correct";
+    let took = session.clock().monotonic() - started_at;
+    let fix = "check that `pd serve` is running and that the URL in `pd context show` is correct";
     match response {
         Ok(_) | Err(Error::Unavailable { status: 503, .. }) if took > SLOW_RESPONSE => {
-            let says = format!("{shown} took {} ms to respond", took.as_millis());
-            (Finding::warn("server", says, "check the network, and the server load in `pd status`"), true)
+            let message = format!("{shown} took {} ms to respond", took.as_millis());
+            (Finding::warn("server", message, "check the network, and the server load in `pd status`"), true)
         }
         Ok(_) | Err(Error::Unavailable { status: 503, .. }) => {
             (Finding::ok("server", format!("{shown} responded within {} ms", took.as_millis() + 1)), true)
         }
-        Err(Error::Untrusted { url, reason, remedy: cure }) => (
-            Finding::fail("server", format!("cannot verify the TLS certificate of {url}: {reason}"), cure),
+        Err(Error::Untrusted { url, reason, remedy }) => (
+            Finding::fail("server", format!("cannot verify the TLS certificate of {url}: {reason}"), remedy),
             false,
         ),
         Err(
@@ -103,16 +103,16 @@ async fn check_url(session: &Session, target: Target) -> (Finding, bool) {
             | Error::Unavailable { .. }
             | Error::InvalidResponse { .. }
             | Error::Setup(_)),
-        ) => (Finding::fail("server", error.to_string(), todo), false),
-        // Another program with the same API lacks this page, but it has answered.
+        ) => (Finding::fail("server", error.to_string(), fix), false),
+        // Another server with a compatible API may not have this endpoint, but it did respond.
         Err(_) => (Finding::ok("server", format!("{shown} responded, but did not report its health")), true),
     }
 }
 
-/// The token's user, and the server's own status.
+/// Checks the token's owner and the status that the server reports.
 async fn query_server(session: &Session, client: &Client) -> Vec<Finding> {
     let mut findings = vec![token_owner(client).await];
-    let asked = session.clock().now();
+    let requested_at = session.clock().now();
     let status = match client.one(&endpoints::GET_STATUS.call()).await {
         Ok(status) => status,
         Err(Error::NotFound { .. }) => {
@@ -124,7 +124,7 @@ async fn query_server(session: &Session, client: &Client) -> Vec<Finding> {
             return findings;
         }
     };
-    findings.extend(clock(&status, asked, session.clock().now()));
+    findings.extend(clock(&status, requested_at, session.clock().now()));
     findings.push(version(&status));
     if let Some(advice) = upgrade_advice(&status) {
         findings.push(Finding::warn("upgrade", "the upgrade is incomplete", advice));
@@ -168,34 +168,35 @@ async fn token_owner(client: &Client) -> Finding {
         // An account token has no user.
         Err(Error::Rejected { status: 400, .. }) => Finding::ok("token", "account token, not tied to a user"),
         Err(error @ Error::Auth { .. }) => {
-            let todo = "replace the token with `pd context add NAME --url URL --token-file FILE --force`";
-            Finding::fail("token", error.to_string(), todo)
+            let fix = "replace the token with `pd context add NAME --url URL --token-file FILE --force`";
+            Finding::fail("token", error.to_string(), fix)
         }
         Err(error) => Finding::warn("token", error.to_string(), "try again"),
     }
 }
 
-/// Compares the server's clock with this one, which was read before and after the request.
+/// Compares the server's clock with the local clock, which was read before and after the request.
 fn clock(status: &Status, before: Timestamp, after: Timestamp) -> Option<Finding> {
     let theirs = Timestamp::parse(&status.now)?;
-    let round = after.since(before);
-    let ours = before.plus(round / 2);
-    let (off, which) =
+    let round_trip = after.since(before);
+    let ours = before.plus(round_trip / 2);
+    let (skew, direction) =
         if theirs > ours { (theirs.since(ours), "ahead of") } else { (ours.since(theirs), "behind") };
-    Some(if off <= CLOCK_DIFFERENCE_MAX + round / 2 {
-        Finding::ok("clock", format!("the server clock is {} ms {which} this machine", off.as_millis()))
+    Some(if skew <= CLOCK_DIFFERENCE_MAX + round_trip / 2 {
+        Finding::ok("clock", format!("the server clock is {} ms {direction} this machine", skew.as_millis()))
     } else {
-        let says = format!("the server clock is {} s {which} this machine", off.as_secs());
+        let message = format!("the server clock is {} s {direction} this machine", skew.as_secs());
         Finding::warn(
             "clock",
-            says,
+            message,
             "synchronize both clocks with NTP; until then, all times are off by this amount",
         )
     })
 }
 
 fn version(status: &Status) -> Finding {
-    let (theirs, ours) = (&status.process.version, env!("CARGO_PKG_VERSION"));
+    let theirs = &status.process.version;
+    let ours = env!("CARGO_PKG_VERSION");
     if theirs == ours {
         Finding::ok("version", format!("client and server are both {ours}"))
     } else {
@@ -207,7 +208,7 @@ fn version(status: &Status) -> Finding {
     }
 }
 
-/// Findings of the server's own status.
+/// Converts the server's status into findings.
 fn status_findings(status: &Status) -> Vec<Finding> {
     let process = &status.process;
     let mut findings = Vec::new();
@@ -228,8 +229,8 @@ fn status_findings(status: &Status) -> Vec<Finding> {
     if process.health.ready && findings.iter().all(|finding| finding.what != "work") {
         findings.push(Finding::ok("work", "no processing backlog"));
     }
-    let is_news = |it: &&Store| it.error.is_some() || !repeats_risk(it, &process.stores);
-    findings.extend(process.stores.iter().filter(is_news).map(store));
+    let should_report = |store: &&Store| store.error.is_some() || !repeats_risk(store, &process.stores);
+    findings.extend(process.stores.iter().filter(should_report).map(store));
     findings.extend(providers(&status.providers()));
     if let pressure @ ("busy" | "overloaded") = process.load.pressure.as_str() {
         findings.push(Finding::warn(
@@ -240,10 +241,10 @@ fn status_findings(status: &Status) -> Vec<Finding> {
     }
     for job in &process.jobs {
         if let Some(failure) = &job.failure {
-            let says = format!("{}: the last run failed: {failure}", display_name(&job.name));
+            let message = format!("{}: the last run failed: {failure}", display_name(&job.name));
             findings.push(Finding::warn(
                 "job",
-                says,
+                message,
                 "run `pd status --jobs` to check whether the next run succeeds",
             ));
         }
@@ -256,10 +257,10 @@ fn status_findings(status: &Status) -> Vec<Finding> {
         ));
     }
     if let total @ 1.. = status.quarantine.total {
-        let says = format!("inputs quarantined after processing errors: {total}");
+        let message = format!("inputs quarantined after processing errors: {total}");
         findings.push(Finding::warn(
             "quarantine",
-            says,
+            message,
             "run `pd status` to see the most recent ones and their errors; unless a routing key was wrong, please report this as a bug",
         ));
     }
@@ -269,7 +270,8 @@ fn status_findings(status: &Status) -> Vec<Finding> {
     findings
 }
 
-/// Other servers are known only from their last report, which they cannot write during an outage.
+/// Checks the outage buffer of every server. Other servers are known only from their last report, which they cannot
+/// update during an outage.
 fn outage_buffers(status: &Status) -> Vec<Finding> {
     let peers = status.processes.iter().map(|report| &report.process);
     let servers =
@@ -294,7 +296,7 @@ fn outage_buffers(status: &Status) -> Vec<Finding> {
     servers.filter_map(finding).collect()
 }
 
-/// A problem of another server.
+/// Returns a finding if another server in the cluster has a problem.
 fn peer(report: &ProcessReport, status: &Status) -> Option<Finding> {
     let Process { node, health, has_exited, .. } = &report.process;
     if *node == status.process.node {
@@ -323,8 +325,8 @@ fn peer(report: &ProcessReport, status: &Status) -> Option<Finding> {
     Some(Finding::fail("peer", format!("{node} cannot send pages: {reason}"), "check that server's log"))
 }
 
-fn safeguards(has: &Safeguards) -> Vec<Finding> {
-    let mut findings = vec![match has.has_heartbeat {
+fn safeguards(state: &Safeguards) -> Vec<Finding> {
+    let mut findings = vec![match state.has_heartbeat {
         true => Finding::ok("watch", "the server sends a heartbeat to an external monitor"),
         false => Finding::warn(
             "watch",
@@ -332,14 +334,14 @@ fn safeguards(has: &Safeguards) -> Vec<Finding> {
             "set `heartbeat` in [watch]",
         ),
     }];
-    if !has.compares_clock {
+    if !state.compares_clock {
         findings.push(Finding::warn(
             "watch",
             "the server clock is not checked against an external source",
             "set `clock_url` in [watch]",
         ));
     }
-    findings.extend(has.makes_backups.map(|makes_backups| match (makes_backups, &has.last_backup_at) {
+    findings.extend(state.makes_backups.map(|makes_backups| match (makes_backups, &state.last_backup_at) {
         (false, _) => Finding::warn(
             "backup",
             "no backups are scheduled",
@@ -355,7 +357,10 @@ fn safeguards(has: &Safeguards) -> Vec<Finding> {
         }
     }));
     findings.extend(
-        has.certificate_until.as_ref().map(|until| Finding::ok("certificate", format!("expires at {until}"))),
+        state
+            .certificate_until
+            .as_ref()
+            .map(|until| Finding::ok("certificate", format!("expires at {until}"))),
     );
     findings
 }
@@ -411,41 +416,46 @@ fn store(store: &Store) -> Finding {
     }
 }
 
-/// Providers with a problem, except for mail relays, which are tested. It is a failure if a channel has no other.
+/// Reports providers that have a problem. This is a failure if the channel has no working provider left, and a
+/// warning otherwise. Email relays are tested separately.
 fn providers(providers: &[Provider]) -> Vec<Finding> {
     let all = providers.iter().filter(|provider| provider.channel != "email");
     let finding = |provider: &Provider| {
-        let says = format!("{} ({}): {}", provider.name, provider.channel, provider.problem.as_ref()?);
-        let todo = provider
+        let message = format!("{} ({}): {}", provider.name, provider.channel, provider.problem.as_ref()?);
+        let fix = provider
             .todo
             .as_deref()
             .unwrap_or("check connectivity to the provider; notifications will be retried");
         let mut others = providers.iter().filter(|other| other.channel == provider.channel);
         let is_last = others.all(|other| other.problem.is_some());
         Some(if is_last {
-            Finding::fail("provider", says, todo)
+            Finding::fail("provider", message, fix)
         } else {
-            Finding::warn("provider", says, todo)
+            Finding::warn("provider", message, fix)
         })
     };
     all.filter_map(finding).collect()
 }
 
-/// Results of the server's attempts to reach its mail relays.
+/// Reports the results of the server's attempts to connect to its email relays.
 fn email(relays: &EmailRelays) -> Vec<Finding> {
     let problems = relays.problems();
     if problems.is_empty() {
-        let taken =
+        let all_accept =
             || Finding::ok("mail", format!("{} of {0} relays accept email from the server", relays.count()));
-        return (relays.count() > 0).then(taken).into_iter().collect();
+        return (relays.count() > 0).then(all_accept).into_iter().collect();
     }
-    let told = problems.into_iter().map(|(says, todo)| {
-        if relays.all_fail() { Finding::fail("mail", says, todo) } else { Finding::warn("mail", says, todo) }
+    let findings = problems.into_iter().map(|(message, fix)| {
+        if relays.all_fail() {
+            Finding::fail("mail", message, fix)
+        } else {
+            Finding::warn("mail", message, fix)
+        }
     });
-    told.collect()
+    findings.collect()
 }
 
-/// Findings of `pd check`.
+/// Converts the results of `pd check` into findings.
 fn policy_findings(check: &Check) -> Vec<Finding> {
     if check.problems + check.warnings == 0 {
         return vec![Finding::ok("reach", "escalation policies always reach someone in the next 4 weeks")];
@@ -455,16 +465,16 @@ fn policy_findings(check: &Check) -> Vec<Finding> {
         .iter()
         .take(CHECK_FINDINGS_MAX)
         .map(|found| {
-            let says = &found.summary;
-            let todo = if found.spans.is_empty() {
+            let message = &found.summary;
+            let fix = if found.spans.is_empty() {
                 "fix this, then run `pd check` to confirm"
             } else {
                 "run `pd check` to see the affected times"
             };
             if found.severity == "problem" {
-                Finding::fail("reach", says, todo)
+                Finding::fail("reach", message, fix)
             } else {
-                Finding::warn("reach", says, todo)
+                Finding::warn("reach", message, fix)
             }
         })
         .collect();

@@ -1,4 +1,4 @@
-//! Asks the questions of `pd setup`, on a terminal or from a pipe.
+//! Prompts for `pd setup`, which read their answers from a terminal or a pipe.
 
 use std::io::IsTerminal as _;
 
@@ -6,12 +6,13 @@ use pd_commands::error::CliError;
 use pd_commands::session::Session;
 use rustix::termios::{self, LocalModes, OptionalActions};
 
-/// Asks again on a terminal. In a pipe, the next line would be the answer to another question.
+/// Asks a question and parses the answer. An invalid answer is retried only on a terminal, because in a pipe the
+/// next line answers the next question.
 pub(super) fn ask<T>(
     session: &mut Session,
     question: &str,
     default: &str,
-    read: impl Fn(&str) -> anyhow::Result<T>,
+    parse: impl Fn(&str) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
     if std::io::stdin().is_terminal() && !session.out.can_prompt() {
         return Err(CliError::usage(
@@ -34,23 +35,23 @@ pub(super) fn ask<T>(
             )
             .into());
         }
-        match read(Some(line.trim()).filter(|it| !it.is_empty()).unwrap_or(default)) {
+        match parse(Some(line.trim()).filter(|input| !input.is_empty()).unwrap_or(default)) {
             Err(error) if session.out.can_prompt() => _ = session.report_error(&error),
             answer => return answer,
         }
     }
 }
 
-/// Whether a terminal is there, or a pipe has another line.
+/// Whether standard input is a terminal, or a pipe with unread input.
 pub(super) fn has_more_answers() -> bool {
     use std::io::BufRead as _;
     std::io::stdin().is_terminal() || std::io::stdin().lock().fill_buf().is_ok_and(|rest| !rest.is_empty())
 }
 
-/// A terminal does not show the answer.
+/// Asks for a secret, without echoing the input on a terminal.
 pub(super) fn ask_secret(session: &mut Session, question: &str) -> anyhow::Result<String> {
-    let shown = termios::tcgetattr(std::io::stdin()).ok();
-    if let Some(mut hidden) = shown.clone() {
+    let original = termios::tcgetattr(std::io::stdin()).ok();
+    if let Some(mut hidden) = original.clone() {
         hidden.local_modes.remove(LocalModes::ECHO);
         termios::tcsetattr(std::io::stdin(), OptionalActions::Now, &hidden)?;
     }
@@ -58,8 +59,8 @@ pub(super) fn ask_secret(session: &mut Session, question: &str) -> anyhow::Resul
         "" => Err(CliError::usage("a value is required", "type or paste it; your input is hidden").into()),
         _ => Ok(secret.to_owned()),
     });
-    if let Some(shown) = shown {
-        termios::tcsetattr(std::io::stdin(), OptionalActions::Now, &shown)?;
+    if let Some(original) = original {
+        termios::tcsetattr(std::io::stdin(), OptionalActions::Now, &original)?;
     }
     answer
 }

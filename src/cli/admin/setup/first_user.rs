@@ -1,4 +1,5 @@
-//! A first start creates a user who is nobody yet, with the server's console alone. `pd setup` makes a person of it.
+//! On first start, the server creates a placeholder user whose only contact method is the console. `pd setup` turns
+//! this user into the person who is running the setup.
 
 use pd_client::{Client, Typed};
 use pd_commands::lookup;
@@ -9,36 +10,37 @@ use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::user::{User, UserUpdate};
 
-/// The service of the server's own incidents, and the policy that it begins with.
+/// The service for the server's own incidents, and its initial escalation policy.
 const OWN_SERVICE: &str = "pd";
 const FIRST_POLICY: &str = "default";
 const CONSOLE: &str = "console";
 
-/// The user of the first start, while it is the last resort and nobody has taken it over.
+/// The placeholder user from the first start, as long as it is still the last resort and nobody has taken it over.
 pub(super) struct FirstUser {
     user: Typed<User>,
-    /// Whether the person has no user yet, and so becomes this one.
+    /// Whether the person takes over this user, because they do not have an account yet.
     is_taken_over: bool,
 }
 
 impl FirstUser {
     pub(super) async fn find(
         client: &Client,
-        known: &Configuration,
+        existing: &Configuration,
         person: &file::User,
     ) -> anyhow::Result<Option<Self>> {
         let id = match last_resort::current(client).await {
-            // An earlier release.
+            // Older servers do not have this endpoint.
             Err(pd_client::Error::NotFound { .. }) => return Ok(None),
             found => found?.into_inner().user.id,
         };
         let user: Typed<User> = client.one(&endpoints::GET_USER.call_at(&id)).await?;
-        let with_address =
-            |email: &str| known.users.iter().flatten().find(|it| it.email.eq_ignore_ascii_case(email));
+        let with_address = |email: &str| {
+            existing.users.iter().flatten().find(|candidate| candidate.email.eq_ignore_ascii_case(email))
+        };
         if !with_address(&user.email).is_some_and(has_console_only) {
             return Ok(None);
         }
-        // With the person's own address it is what an interrupted setup has left.
+        // If the user already has the person's address, an earlier setup was interrupted after renaming it.
         let is_taken_over =
             with_address(&person.email).is_none() || user.email.eq_ignore_ascii_case(&person.email);
         Ok(Some(Self { user, is_taken_over }))
@@ -49,16 +51,18 @@ impl FirstUser {
     }
 
     pub(super) fn describe(&self, person: &file::User) -> String {
-        escape(&match self.is_taken_over {
-            true => format!(
+        escape(&if self.is_taken_over {
+            format!(
                 "the initial user ({}) will become {}, the owner and last resort",
                 self.user.email, person.name
-            ),
-            false => format!("{} will replace {} as the last resort", person.name, self.user.email),
+            )
+        } else {
+            format!("{} will replace {} as the last resort", person.name, self.user.email)
         })
     }
 
-    /// Before the team is created, which then finds the person.
+    /// Gives the user the person's name and email. Call this before creating the team, so that the plan matches
+    /// this user.
     pub(super) async fn rename(&self, client: &Client, person: &file::User) -> anyhow::Result<()> {
         if self.is_taken_over {
             let update = UserUpdate {
@@ -71,14 +75,16 @@ impl FirstUser {
         Ok(())
     }
 
-    /// Once the person has contact methods.
+    /// Removes the user's console contact method if it was taken over, and otherwise makes the person the last
+    /// resort. Call this once the person has contact methods.
     pub(super) async fn finish(&self, client: &Client, person: &file::User) -> anyhow::Result<()> {
         if !self.is_taken_over {
             last_resort::choose(client, lookup::id(client, pd_base::kind::Kind::User, &person.email).await?)
                 .await?;
             return Ok(());
         }
-        // The console takes every message, and would count as reaching the person at night.
+        // Delivery to the console always succeeds, so it would count as reaching the person even while they are
+        // asleep.
         for method in &self.user.contact_methods {
             client
                 .execute(endpoints::DELETE_CONTACT_METHOD.call_at((&self.user.head.id, &method.id)))
@@ -93,13 +99,14 @@ pub(super) fn has_console_only(user: &file::User) -> bool {
     !methods.is_empty() && methods.iter().all(|method| method.kind == CONSOLE)
 }
 
-/// The service `pd` with the team's policy, unless somebody has chosen one for it.
-pub(super) fn own_service(known: &Configuration, policy: &str) -> Option<Service> {
-    let own = known
+/// Returns the `pd` service switched to the team's escalation policy, or `None` if its policy has already been
+/// changed.
+pub(super) fn own_service(existing: &Configuration, policy: &str) -> Option<Service> {
+    let own = existing
         .services
         .iter()
         .flatten()
-        .find(|it| it.name == OWN_SERVICE && it.escalation_policy == FIRST_POLICY)?;
+        .find(|service| service.name == OWN_SERVICE && service.escalation_policy == FIRST_POLICY)?;
     Some(Service {
         escalation_policy: policy.to_owned(),
         integrations: None,

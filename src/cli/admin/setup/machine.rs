@@ -1,4 +1,4 @@
-//! The server on this machine: how `pd setup` gets in without a token, and restarts it.
+//! Access to the local server for `pd setup`: signing in without a token, and restarting the service.
 
 use std::fs::File;
 use std::io::ErrorKind;
@@ -27,10 +27,10 @@ const TOKEN_LABEL: &str = "pd setup";
 const CONTEXT: &str = "local";
 const UNIT: &str = "pd.service";
 
-/// Without a context, creates one for the server on this machine, if there is one.
-pub(super) fn sign_in(session: &mut Session, place: &InstallationArgs) -> anyhow::Result<()> {
+/// If no context is configured and a server is installed on this machine, creates a context for that server.
+pub(super) fn sign_in(session: &mut Session, args: &InstallationArgs) -> anyhow::Result<()> {
     if session.has_target() {
-        return check_same_server(session, place);
+        return check_same_server(session, args);
     }
     let needs_root = |path: &Path| match File::open(path) {
         Err(error) if error.kind() == ErrorKind::PermissionDenied => {
@@ -38,10 +38,10 @@ pub(super) fn sign_in(session: &mut Session, place: &InstallationArgs) -> anyhow
         }
         _ => Ok(()),
     };
-    place.config_file().as_deref().map(needs_root).transpose()?;
-    let installation = place.installation(session)?;
+    args.config_file().as_deref().map(needs_root).transpose()?;
+    let installation = args.installation(session)?;
     needs_root(&installation.data)?;
-    if place.config_file().is_none() && !installation.data.exists() {
+    if args.config_file().is_none() && !installation.data.exists() {
         return Ok(());
     }
     let not_running = || {
@@ -71,20 +71,21 @@ pub(super) fn sign_in(session: &mut Session, place: &InstallationArgs) -> anyhow
     if state == TokenState::Pending { Err(not_running().into()) } else { Ok(()) }
 }
 
-/// The current context wins over `--config`, so without this check the wrong server would be set up.
-fn check_same_server(session: &mut Session, place: &InstallationArgs) -> anyhow::Result<()> {
-    if !place.has_explicit_config_file() {
+/// Checks that `--config` belongs to the server in the current context. The context takes precedence, so otherwise
+/// the wrong server would be set up.
+fn check_same_server(session: &mut Session, args: &InstallationArgs) -> anyhow::Result<()> {
+    if !args.has_explicit_config_file() {
         return Ok(());
     }
-    let config = place.load_config()?;
+    let config = args.load_config()?;
     let urls = session.target()?.urls;
-    let is_its = |url: &Url| {
+    let matches_config = |url: &Url| {
         // With port 0, the file does not say where the server listens.
         [Some(0), url.port_or_known_default()].contains(&Some(config.listen.port()))
             || config.public_url.as_ref() == Some(url)
     };
     match urls.first() {
-        Some(current) if !urls.iter().any(is_its) => Err(CliError::usage(
+        Some(current) if !urls.iter().any(matches_config) => Err(CliError::usage(
             format!(
                 "--config is for the server at {}, but you are connected to {current}",
                 local_url(&config)
@@ -96,22 +97,27 @@ fn check_same_server(session: &mut Session, place: &InstallationArgs) -> anyhow:
     }
 }
 
-/// A certificate is for the public name, not for this machine's address.
+/// Returns the URL for reaching the server from this machine. With HTTPS this is the public URL, because the
+/// certificate is not valid for the local address.
 pub(super) fn local_url(config: &Config) -> Url {
     config.public_url.clone().filter(|_| config.is_https()).unwrap_or_else(|| base_url(config, config.listen))
 }
 
-/// The configuration file of the client's server, if that runs on this machine and the file may be changed.
-pub(super) fn config_file(place: &InstallationArgs, client: &Client) -> Option<PathBuf> {
-    let (file, config) = (place.config_file()?, place.load_config().ok()?);
-    let is_its = client.target().urls.contains(&local_url(&config));
-    (is_its && File::options().append(true).open(&file).is_ok()).then_some(file)
+/// Returns the configuration file of the client's server, if the server runs on this machine and the file is
+/// writable.
+pub(super) fn config_file(args: &InstallationArgs, client: &Client) -> Option<PathBuf> {
+    let file = args.config_file()?;
+    let config = args.load_config().ok()?;
+    let is_same_server = client.target().urls.contains(&local_url(&config));
+    (is_same_server && File::options().append(true).open(&file).is_ok()).then_some(file)
 }
 
-/// Replaces the token by which [`sign_in`] got in with one of the owner, so that `pd ack` and `me` are that person.
+/// Replaces the account token that [`sign_in`] created with a user token for the owner, so that `pd ack` and `me`
+/// refer to that person.
 pub(super) async fn become_owner(session: &mut Session, client: &Client, email: &str) -> anyhow::Result<()> {
     let tokens: Vec<Typed<Token>> = client.all(&endpoints::LIST_TOKENS.call()).await?;
-    let Some(own) = tokens.iter().find(|it| it.label == TOKEN_LABEL && it.user.is_none()) else {
+    let Some(setup_token) = tokens.iter().find(|token| token.label == TOKEN_LABEL && token.user.is_none())
+    else {
         return Ok(());
     };
     if client.target().context.as_deref() != Some(CONTEXT) {
@@ -125,7 +131,7 @@ pub(super) async fn become_owner(session: &mut Session, client: &Client, email: 
     change_context(session, client, |context| {
         context.token = Some(TokenSource::Inline(Secret::new(&token)))
     })?;
-    let revoke = endpoints::DELETE_TOKEN.call_at(&own.head.id);
+    let revoke = endpoints::DELETE_TOKEN.call_at(&setup_token.head.id);
     session.client().await?.execute(revoke).await?;
     Ok(())
 }
@@ -143,12 +149,12 @@ pub(super) fn change_context(
     Ok(contexts.add(context, true)?)
 }
 
-/// Whether systemd runs a server with this file.
+/// Whether systemd is running a server with this configuration file.
 pub(super) fn is_service(file: &Path) -> bool {
     file == Path::new(SYSTEM_CONFIG) && systemctl(&["is-active", "--quiet", UNIT])
 }
 
-/// Returns whether the server is ready again.
+/// Restarts the service, and returns whether it became ready again.
 pub(super) fn restart_service() -> bool {
     systemctl(&["restart", UNIT])
 }

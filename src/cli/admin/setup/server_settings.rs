@@ -1,4 +1,5 @@
-//! What `pd setup` asks and writes on the server's own machine: the public address, and the providers that wake people.
+//! The settings that `pd setup` asks for and writes when run on the server host: the public URL and the
+//! notification providers.
 
 use std::fs::{self, Permissions};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -20,24 +21,30 @@ use super::ask::{ask, ask_secret};
 
 const NONE: &str = "none";
 
-/// The configuration file with the answers in it, not written yet. Comments and other keys stay.
+/// Pending edits to the configuration file. Comments and unrelated keys are preserved.
 pub(super) struct ServerSettings {
     pub(super) file: PathBuf,
     before: String,
     document: DocumentMut,
-    /// As lines for people.
+    /// A human-readable line for each change.
     changes: Vec<String>,
     secrets: Vec<(PathBuf, String)>,
 }
 
 impl ServerSettings {
-    /// Asks only for what the file lacks.
+    /// Asks for the settings that are missing from the file.
     pub(super) fn ask(session: &mut Session, file: PathBuf, person: &User) -> anyhow::Result<Self> {
-        let (config, before) = (Config::load(&file)?, encoding::read_file(&file)?);
+        let config = Config::load(&file)?;
+        let before = encoding::read_file(&file)?;
         let mut settings =
             Self { document: before.parse()?, file, before, changes: Vec::new(), secrets: Vec::new() };
         let address_of = |kind: &str| {
-            person.contact_methods.iter().flatten().find(|it| it.kind == kind).map(|it| &it.address)
+            person
+                .contact_methods
+                .iter()
+                .flatten()
+                .find(|method| method.kind == kind)
+                .map(|method| &method.address)
         };
         if config.public_url.is_none() {
             settings.ask_address(session, &config)?;
@@ -63,7 +70,7 @@ impl ServerSettings {
         Config::parse(&self.file.display().to_string(), &self.document.to_string())
     }
 
-    /// `None`: nothing changes.
+    /// Describes the pending changes, or returns `None` if there are none.
     pub(super) fn describe(&self) -> Option<String> {
         let lines: String = self.changes.iter().map(|line| format!("\n  {}", escape(line))).collect();
         (!lines.is_empty()).then(|| format!("Changes to {}:{lines}", self.file.display()))
@@ -80,13 +87,14 @@ impl ServerSettings {
         self.replace(&self.file, &self.before, 0o777)
     }
 
-    /// With the owner of the configuration file, and of its permissions those in `mask`, so that the server can read it.
+    /// Replaces the file at `path`. It gets the configuration file's owner and permissions (limited to `mask`), so
+    /// that the server can read it.
     fn replace(&self, path: &Path, text: &str, mask: u32) -> anyhow::Result<()> {
         let write = || {
-            let like = fs::metadata(&self.file)?;
+            let metadata = fs::metadata(&self.file)?;
             disk::replace(path, text.as_bytes())?;
-            chown(path, Some(like.uid()), Some(like.gid()))?;
-            fs::set_permissions(path, Permissions::from_mode(like.mode() & mask))
+            chown(path, Some(metadata.uid()), Some(metadata.gid()))?;
+            fs::set_permissions(path, Permissions::from_mode(metadata.mode() & mask))
         };
         write().with_context(|| format!("cannot write {}", path.display()))
     }
@@ -94,7 +102,7 @@ impl ServerSettings {
     fn ask_address(&mut self, session: &mut Session, config: &Config) -> anyhow::Result<()> {
         let question = "What public URL will phones and alert sources use to reach this server? (e.g. \
              https://pd.example.com)";
-        let Some(url) = ask(session, question, NONE, |typed| unless_none(typed, public_url))? else {
+        let Some(url) = ask(session, question, NONE, |input| unless_none(input, public_url))? else {
             return Ok(());
         };
         self.set(&[], "public_url", url.as_str().trim_end_matches('/'));
@@ -103,21 +111,20 @@ impl ServerSettings {
         }
         let is_https = url.scheme() == "https";
         let can_serve = url.path() == "/" && (!is_https || url.domain().is_some());
-        let question = match is_https {
-            true => {
-                "What handles HTTPS: `pd` (uses Let's Encrypt and accepts its terms of service) or a \
+        let question = if is_https {
+            "What handles HTTPS: `pd` (uses Let's Encrypt and accepts its terms of service) or a \
                  reverse `proxy`?"
-            }
-            false => "What serves this URL: `pd` (unencrypted) or a reverse `proxy`?",
+        } else {
+            "What serves this URL: `pd` (unencrypted) or a reverse `proxy`?"
         };
-        let by_pd = can_serve
-            && ask(session, question, "pd", |typed| match &*typed.to_lowercase() {
+        let is_served_by_pd = can_serve
+            && ask(session, question, "pd", |input| match &*input.to_lowercase() {
                 "pd" => Ok(true),
                 "proxy" | "a proxy" | "nginx" | "caddy" | "haproxy" => Ok(false),
-                _ => Err(CliError::usage(format!("invalid choice `{}`", escape(typed)), "enter pd or proxy")
+                _ => Err(CliError::usage(format!("invalid choice `{}`", escape(input)), "enter pd or proxy")
                     .into()),
             })?;
-        match (by_pd, is_https) {
+        match (is_served_by_pd, is_https) {
             (true, true) => self.set(&["tls"], "acme", "letsencrypt"),
             (true, false) => {
                 let port = url.port_or_known_default().unwrap_or(config.listen.port());
@@ -131,11 +138,14 @@ impl ServerSettings {
         Ok(())
     }
 
-    /// The server sends to private addresses only if its configuration names them.
+    /// Adds the topic's private IP addresses to the allowlist, because the server does not send to private
+    /// addresses otherwise.
     fn allow_ntfy(&mut self, topic: &Url) {
-        let addresses = topic.socket_addrs(|| None).unwrap_or_default().into_iter().map(|it| it.ip());
+        let addresses =
+            topic.socket_addrs(|| None).unwrap_or_default().into_iter().map(|address| address.ip());
         let private: Vec<IpAddr> = addresses.filter(|address| !pd_server::is_public(*address)).collect();
-        let has_list = self.document.get("deliver").and_then(|it| it.get("ntfy")?.get("allow")).is_some();
+        let has_list =
+            self.document.get("deliver").and_then(|deliver| deliver.get("ntfy")?.get("allow")).is_some();
         if !private.is_empty() && !has_list {
             self.set(
                 &["deliver", "ntfy"],
@@ -147,14 +157,17 @@ impl ServerSettings {
 
     fn ask_twilio(&mut self, session: &mut Session) -> anyhow::Result<()> {
         let question = "SMS and voice calls require a provider. What is your Twilio account SID?";
-        let account = ask(session, question, NONE, |typed| {
-            unless_none(typed, |sid| match sid.len() == 34 && sid.starts_with("AC") {
-                true => Ok(sid.to_owned()),
-                false => Err(CliError::usage(
-                    "invalid account SID",
-                    "an account SID starts with AC and is 34 characters long",
-                )
-                .into()),
+        let account = ask(session, question, NONE, |input| {
+            unless_none(input, |sid| {
+                if sid.len() == 34 && sid.starts_with("AC") {
+                    Ok(sid.to_owned())
+                } else {
+                    Err(CliError::usage(
+                        "invalid account SID",
+                        "an account SID starts with AC and is 34 characters long",
+                    )
+                    .into())
+                }
             })
         })?;
         let Some(account) = account else { return Ok(()) };
@@ -172,16 +185,16 @@ impl ServerSettings {
         let read = |text: &str| {
             text.parse::<Relay>().map_err(|hint| CliError::usage("invalid SMTP relay", hint).into())
         };
-        let Some(relay) = ask(session, question, NONE, |typed| unless_none(typed, read))? else {
+        let Some(relay) = ask(session, question, NONE, |input| unless_none(input, read))? else {
             return Ok(());
         };
-        let usual = format!("pd@{}", person.rsplit('@').next().unwrap_or_default());
-        let from = ask(session, "Sender address:", &usual, |typed| Ok(address::email(typed)?))?;
+        let default_from = format!("pd@{}", person.rsplit('@').next().unwrap_or_default());
+        let from = ask(session, "Sender address:", &default_from, |input| Ok(address::email(input)?))?;
         let table = ["deliver", "email"];
         self.set(&table, "relays", Array::from_iter([relay.to_string()]));
         self.set(&table, "from", from);
         let login =
-            ask(session, "SMTP username:", NONE, |typed| unless_none(typed, |name| Ok(name.to_owned())))?;
+            ask(session, "SMTP username:", NONE, |input| unless_none(input, |name| Ok(name.to_owned())))?;
         if let Some(name) = login {
             let password = ask_secret(session, "SMTP password:")?;
             self.set(&table, "username", name);
@@ -207,27 +220,25 @@ impl ServerSettings {
                 *item = Item::Table(table);
             }
         }
-        let (value, place) = (
-            value.into(),
-            if tables.is_empty() { String::new() } else { format!("[{}] ", tables.join(".")) },
-        );
-        self.changes.push(format!("{place}{key} = {value}"));
+        let value = value.into();
+        let prefix = if tables.is_empty() { String::new() } else { format!("[{}] ", tables.join(".")) };
+        self.changes.push(format!("{prefix}{key} = {value}"));
         item[key] = Item::Value(value);
     }
 }
 
-fn unless_none<T>(typed: &str, read: impl Fn(&str) -> anyhow::Result<T>) -> anyhow::Result<Option<T>> {
-    if [NONE, "no", "-"].contains(&&*typed.to_lowercase()) { Ok(None) } else { read(typed).map(Some) }
+fn unless_none<T>(input: &str, read: impl Fn(&str) -> anyhow::Result<T>) -> anyhow::Result<Option<T>> {
+    if [NONE, "no", "-"].contains(&&*input.to_lowercase()) { Ok(None) } else { read(input).map(Some) }
 }
 
-/// A name alone means HTTPS.
-fn public_url(typed: &str) -> anyhow::Result<Url> {
-    let scheme = if typed.contains("://") { "" } else { "https://" };
-    Ok(Url::parse(&address::url(&format!("{scheme}{typed}"))?)?)
+/// Parses a public URL, defaulting to HTTPS if it has no scheme.
+fn public_url(input: &str) -> anyhow::Result<Url> {
+    let scheme = if input.contains("://") { "" } else { "https://" };
+    Ok(Url::parse(&address::url(&format!("{scheme}{input}"))?)?)
 }
 
-fn parse_international_number(typed: &str) -> anyhow::Result<String> {
-    let address::PhoneNumber { country_code, number } = address::phone(typed, None)?;
+fn parse_international_number(input: &str) -> anyhow::Result<String> {
+    let address::PhoneNumber { country_code, number } = address::phone(input, None)?;
     let code = country_code.ok_or_else(|| {
         CliError::usage("the phone number has no country code", "start with + and the country code")
     })?;

@@ -1,30 +1,35 @@
-//! The plan of `pd setup`, as sentences.
+//! Describes the `pd setup` plan in plain sentences.
 
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_commands::output::escape;
 use pd_wire::configuration::{Configuration, DurationValue, Layer, Policy, Schedule, Service, User};
 
-/// The channels of new users that send nothing until the server has a provider for them.
+/// The channels that new users can have, but that cannot send anything until the server has a provider for them.
 const NEED_PROVIDER: [&str; 3] = ["email", "sms", "phone"];
 
-pub(super) fn describe(lines: &Configuration) -> String {
-    let users = lines.users.as_deref().unwrap_or_default();
+pub(super) fn describe(plan: &Configuration) -> String {
+    let users = plan.users.as_deref().unwrap_or_default();
     let people = users.iter().map(person);
-    let schedules =
-        lines.schedules.iter().flatten().flat_map(|it| it.layers.iter().map(|layer| rotation(it, layer)));
-    let policies = lines.escalation_policies.iter().flatten().map(escalation);
-    let services = lines.services.iter().flatten().flat_map(service);
+    let schedules = plan
+        .schedules
+        .iter()
+        .flatten()
+        .flat_map(|schedule| schedule.layers.iter().map(|layer| rotation(schedule, layer)));
+    let policies = plan.escalation_policies.iter().flatten().map(escalation);
+    let services = plan.services.iter().flatten().flat_map(service);
     let sentences = people.chain(schedules).chain(policies).chain(services);
     sentences.fold("Plan:".to_owned(), |text, sentence| format!("{text}\n  {}", escape(&sentence)))
 }
 
-/// Names the users whom no message can reach, if only the channels in `provided` have a provider.
-pub(super) fn unreachable(lines: &Configuration, provided: &[String]) -> Option<String> {
-    let works = |channel: &str| !NEED_PROVIDER.contains(&channel) || provided.iter().any(|it| it == channel);
+/// Returns a warning that lists the users who cannot be reached, given that only the channels in `provided` have a
+/// provider.
+pub(super) fn unreachable(plan: &Configuration, provided: &[String]) -> Option<String> {
+    let works =
+        |channel: &str| !NEED_PROVIDER.contains(&channel) || provided.iter().any(|name| name == channel);
     let is_reached = |user: &&User| user.contact_methods.iter().flatten().any(|method| works(&method.kind));
     let names: Vec<_> =
-        lines.users.iter().flatten().filter(|it| !is_reached(it)).map(|it| &*it.name).collect();
+        plan.users.iter().flatten().filter(|user| !is_reached(user)).map(|user| &*user.name).collect();
     (!names.is_empty()).then(|| {
         escape(&format!(
             "{} cannot be reached yet, because no notification provider is configured for their contact \
@@ -64,13 +69,16 @@ fn escalation(policy: &Policy) -> String {
 }
 
 fn service(service: &Service) -> Vec<String> {
-    let sources = service.integrations.iter().flatten().filter_map(|it| it.kind.as_deref());
+    let sources = service.integrations.iter().flatten().filter_map(|integration| integration.kind.as_deref());
     let from: String = sources.map(|source| format!(" receives alerts from {source} and")).collect();
     let head =
         format!("Service {}{from} uses escalation policy {}.", service.name, service.escalation_policy);
     let window = service.grouping.as_ref().and_then(|grouping| grouping.within.as_ref());
-    let grouping = window.map(|it| {
-        format!("Alerts with the same name that arrive within {} are grouped into one incident.", length(it))
+    let grouping = window.map(|window| {
+        format!(
+            "Alerts with the same name that arrive within {} are grouped into one incident.",
+            length(window)
+        )
     });
     [head].into_iter().chain(grouping).collect()
 }

@@ -1,4 +1,4 @@
-//! `pd store check`: checks stores.
+//! `pd store check`: checks the health of the stores.
 
 use pd_base::config::StoreUrl;
 use pd_commands::error::Exit;
@@ -45,15 +45,16 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let stores = super::stores(&args.place, args.store)?;
     let installation = args.place.installation(session)?;
     let mut checks = offline::check(&stores, &installation.data).await?;
-    // A store that is named on the command line may belong to another installation.
+    // Check the key only against the configured stores. A store given on the command line may belong to another
+    // installation.
     if stores == installation.config.store {
         checks.extend(offline::key_check(&installation));
     }
     let now = session.now();
     if session.out.is_text() {
-        for of_store in checks.chunk_by(|a, b| a.store == b.store) {
-            session.out.note(&of_store[0].store);
-            session.out.list("check", of_store, &COLUMNS, now)?;
+        for store_checks in checks.chunk_by(|a, b| a.store == b.store) {
+            session.out.note(&store_checks[0].store);
+            session.out.list("check", store_checks, &COLUMNS, now)?;
         }
     } else {
         session.out.list("check", &checks, &COLUMNS, now)?;

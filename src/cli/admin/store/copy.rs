@@ -43,16 +43,17 @@ pub(super) struct Args {
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let Args { from, to, force, place } = args;
-    let (from, to) = (from.stores(&place)?, to.stores(&place)?);
-    let of = MoveRequest { from, to, data: place.data(session)?, force };
+    let from = from.stores(&place)?;
+    let to = to.stores(&place)?;
+    let request = MoveRequest { from, to, data: place.data(session)?, force };
     let bar = session.out.progress();
-    let moved = offline::copy(&of, &|progress| {
-        let what = match progress.phase {
+    let moved = offline::copy(&request, &|progress| {
+        let label = match progress.phase {
             Phase::Copying => "copying",
             Phase::Checking => "checking",
             Phase::Sealing => "sealing",
         };
-        bar.show(what, progress.done, progress.total);
+        bar.show(label, progress.done, progress.total);
     })
     .await;
     drop(bar);

@@ -45,39 +45,39 @@ pub(super) struct Args {
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let stores = super::stores(&args.place, args.store)?;
     if args.replication.is_some() && !stores.has_cassandra() && stores.are_shared() {
-        let cure = "for PostgreSQL, set `replication` in [store.postgres]";
-        anyhow::bail!(CliError::usage("--replication only applies to Cassandra", cure));
+        let hint = "for PostgreSQL, set `replication` in [store.postgres]";
+        anyhow::bail!(CliError::usage("--replication only applies to Cassandra", hint));
     }
     if let Some(key_file) = &args.key_file {
         let installation = args.place.installation(session)?;
         if installation.config.store != stores {
-            let mut named = installation.clone();
-            named.config.store = stores.clone();
-            offline::check_key(&named, key_file)?;
+            let mut target = installation.clone();
+            target.config.store = stores.clone();
+            offline::check_key(&target, key_file)?;
         }
         offline::install_key(&installation, key_file)?;
     }
-    let done = offline::init(&stores, args.replication.as_ref()).await?;
+    let results = offline::init(&stores, args.replication.as_ref()).await?;
     if session.out.is_text() {
-        let lines: Vec<String> = done.iter().map(describe).collect();
+        let lines: Vec<String> = results.iter().map(describe).collect();
         session.out.text(&lines.join("\n"))?;
         return Ok(Exit::Ok);
     }
-    session.out.list::<InitResult>("store", &done, &[], session.now())?;
+    session.out.list::<InitResult>("store", &results, &[], session.now())?;
     Ok(Exit::Ok)
 }
 
-fn describe(done: &InitResult) -> String {
-    let store = &done.store;
-    match &done.replication {
+fn describe(result: &InitResult) -> String {
+    let store = &result.store;
+    match &result.replication {
         None if matches!(store.parse(), Ok(StoreUrl::Sqlite(_))) => {
             format!("{store}: nothing to do; `pd serve` creates SQLite databases automatically")
         }
-        Some(replication) if done.keyspace => {
-            format!("{store}: created the keyspace ({replication}) and {} tables", done.tables.len())
+        Some(replication) if result.keyspace => {
+            format!("{store}: created the keyspace ({replication}) and {} tables", result.tables.len())
         }
-        _ if done.tables.is_empty() => format!("{store}: already initialized"),
-        None => format!("{store}: created {} tables", done.tables.len()),
-        Some(_) => format!("{store}: created the missing tables {}", done.tables.join(", ")),
+        _ if result.tables.is_empty() => format!("{store}: already initialized"),
+        None => format!("{store}: created {} tables", result.tables.len()),
+        Some(_) => format!("{store}: created the missing tables {}", result.tables.join(", ")),
     }
 }

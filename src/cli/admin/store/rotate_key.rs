@@ -1,4 +1,4 @@
-//! `pd store rotate-key`: replaces the key of an installation.
+//! `pd store rotate-key`: rotates an installation's encryption key.
 
 use pd_commands::error::Exit;
 use pd_commands::session::Session;
@@ -38,7 +38,7 @@ pub(super) fn run(session: &mut Session, args: &Args) -> anyhow::Result<Exit> {
     let installation = args.place.installation(session)?;
     let rotated = offline::rotate_key(&installation, args.finish)?;
     let path = installation.data.join("key");
-    let (state, said) = match rotated {
+    let (state, message) = match rotated {
         RotationResult::Prepared => (
             "announced",
             "added a new key, which is not active yet; copy the file to every node, restart them, then \
@@ -51,6 +51,6 @@ pub(super) fn run(session: &mut Session, args: &Args) -> anyhow::Result<Exit> {
     };
     let object = json!({ "path": path, "state": state });
     let now = session.now();
-    session.out.object("key", &object, |_| format!("{}: {said}", path.display()), now)?;
+    session.out.object("key", &object, |_| format!("{}: {message}", path.display()), now)?;
     Ok(Exit::Ok)
 }

@@ -27,11 +27,11 @@ pub(super) struct Args {
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let status = client.one(&endpoints::GET_STATUS.call()).await?;
-    // The first release reports no formats.
+    // The first release does not report a format, so treat its data as format 1.
     let format = status.format.max(1);
     let newest = status.target_format();
     let now = session.now();
-    // The server checks this too, but not in a dry run, and not if it is itself the outdated one.
+    // The server also checks this, but not in a dry run, and not if it is itself the outdated server.
     if let Some(reason) = status.upgrade_blocker() {
         return Err(CliError::failed(reason).into());
     }
@@ -46,12 +46,12 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         return Ok(Exit::Ok);
     }
     let requested = Format { version: newest };
-    let what = format!("upgrade the data from storage format {format} to {newest}");
-    if let Some(exit) = args.dry.report(session, "format", &requested, &what)? {
+    let description = format!("upgrade the data from storage format {format} to {newest}");
+    if let Some(exit) = args.dry.report(session, "format", &requested, &description)? {
         return Ok(exit);
     }
     let switched = client.submit(endpoints::SET_FORMAT.send(One(requested))).await?;
-    let said = |_: &_| format!("upgraded the data to storage format {}", switched.version);
-    session.out.object("format", &switched, said, now)?;
+    let describe = |_: &_| format!("upgraded the data to storage format {}", switched.version);
+    session.out.object("format", &switched, describe, now)?;
     Ok(Exit::Ok)
 }

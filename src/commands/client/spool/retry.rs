@@ -1,4 +1,4 @@
-//! `pd spool retry`: sends queued events as soon as the server accepts them, in a background process.
+//! `pd spool retry`: a background process that sends queued events as soon as the server accepts them.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -15,9 +15,9 @@ use crate::session::{Session, env};
 
 /// How long to wait for another process that is about to finish.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(1);
-/// Time limit of a command that prints a token.
+/// Timeout for a context's token command.
 const TOKEN_COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
-/// Longest pause that a server may request.
+/// Maximum retry delay that a server can request.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(10 * 60);
 
 /// Retry queued events until the server accepts them
@@ -38,19 +38,19 @@ impl Retry {
     }
 }
 
-/// Starts it in the background; returns whether it runs.
+/// Starts the background process if necessary. Returns whether it is running.
 pub(crate) fn start(session: &Session) -> bool {
     if env("PD_NO_BACKGROUND").is_some() {
         return false;
     }
-    let runs = |spool: Spool| spool.progress().is_some();
-    if session.spool().is_ok_and(runs) {
+    let is_running = |spool: Spool| spool.progress().is_some();
+    if session.spool().is_ok_and(is_running) {
         return true;
     }
-    let started = || -> anyhow::Result<bool> {
+    let spawn = || -> anyhow::Result<bool> {
         let mut command = Command::new(std::env::current_exe()?);
         command.args(["spool", "retry", "--detach"]).current_dir("/");
-        // Options become variables, and relative paths absolute.
+        // Pass options as environment variables, and make paths absolute because the child runs in `/`.
         if let Some(path) = env("PD_CONFIG") {
             command.env("PD_CONFIG", std::path::absolute(path)?);
         }
@@ -68,21 +68,22 @@ pub(crate) fn start(session: &Session) -> bool {
             command.env_remove(name);
         }
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        // It exits at once; its child continues.
+        // The command exits immediately, leaving its detached child running.
         Ok(command.status()?.success())
     };
-    started().unwrap_or(false)
+    spawn().unwrap_or(false)
 }
 
-/// Continues as an independent process: in its own session, so that closing the terminal does not end it, and without
-/// descriptors that others wait for.
+/// Respawns the command as an independent process. It runs in a new session, so that it survives the terminal
+/// closing, and inherits no file descriptors that other processes may be waiting on.
 pub fn detach() -> anyhow::Result<Exit> {
-    // `setsid` fails if a shell made this process the leader of its group; then the child gets a group of its own.
-    let alone = rustix::process::setsid().is_ok();
+    // `setsid` fails if a shell made this process a group leader. In that case, put the child in a new process
+    // group instead.
+    let has_new_session = rustix::process::setsid().is_ok();
     let mut command = without_inherited(&std::env::current_exe()?);
     command.args(["spool", "retry"]);
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    if !alone {
+    if !has_new_session {
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
     }
     #[allow(clippy::zombie_processes, reason = "this process ends at once, and its child is the system's")]
@@ -90,17 +91,20 @@ pub fn detach() -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// Runs a program without inherited descriptors other than the three streams, such as the lock of a script or a pipe
-/// that is read to its end. Safe code cannot close descriptors that it does not own; a shell can.
+/// Builds a command that runs `program` with only the standard streams open. This releases other inherited
+/// descriptors, such as a script's lock or a pipe that is being read until EOF.
+///
+/// A shell closes them, because safe Rust cannot close descriptors that it does not own.
 fn without_inherited(program: &Path) -> Command {
     const CLOSE: &str =
         "for fd in $PD_CLOSE; do eval \"exec $fd>&-\"; done; unset PD_CLOSE; exec \"$0\" \"$@\"";
     let open = std::fs::read_dir("/dev/fd").into_iter().flatten().flatten();
-    let mut open: Vec<u32> = open.filter_map(|it| it.file_name().to_str()?.parse().ok()).collect();
+    let mut open: Vec<u32> = open.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
     open.retain(|descriptor| *descriptor > 2);
-    // Only bash accepts numbers above 9; a plain shell would take them for a command.
-    let bash =
-        ["/bin/bash", "/usr/bin/bash", "/usr/local/bin/bash"].into_iter().find(|it| Path::new(it).exists());
+    // Only bash accepts descriptors above 9. A plain shell would parse the number as a command.
+    let bash = ["/bin/bash", "/usr/bin/bash", "/usr/local/bin/bash"]
+        .into_iter()
+        .find(|path| Path::new(path).exists());
     if bash.is_none() {
         open.retain(|descriptor| *descriptor < 10);
     }
@@ -110,32 +114,34 @@ fn without_inherited(program: &Path) -> Command {
     command
 }
 
-/// Sends until no event is queued that may be sent automatically.
+/// Sends events until none are left that can be sent automatically.
 pub(crate) async fn run(session: &mut Session) -> anyhow::Result<Exit> {
     let spool = session.spool()?;
     let clock = session.clock().clone();
-    // An event that is queued while the turn ends may find it taken: so check again.
+    // Check again after releasing the lock, because an event queued while it was still held starts no new process.
     while !spool.due(session.now())?.is_empty() {
-        let Some(turn) = spool.lock_background(HANDOVER_TIMEOUT, &*clock).await? else {
+        let Some(lock) = spool.lock_background(HANDOVER_TIMEOUT, &*clock).await? else {
             session
                 .out
                 .note("another process is already sending queued events; run `pd spool` to see its progress");
             return Ok(Exit::Ok);
         };
-        send(session, &spool, &turn).await?;
+        send(session, &spool, &lock).await?;
     }
     session.out.note("no queued events");
     Ok(Exit::Ok)
 }
 
-/// Retries with growing pauses.
-async fn send(session: &mut Session, spool: &Spool, turn: &BackgroundLock) -> anyhow::Result<()> {
-    let (clock, ids) = (session.clock().clone(), session.ids().clone());
-    let (mut attempts, mut backoff) = (0_u32, BACKOFF);
+/// Retries sending with exponential backoff.
+async fn send(session: &mut Session, spool: &Spool, lock: &BackgroundLock) -> anyhow::Result<()> {
+    let clock = session.clock().clone();
+    let ids = session.ids().clone();
+    let mut attempts = 0_u32;
+    let mut backoff = BACKOFF;
     loop {
         attempts += 1;
-        // Any error may be temporary, such as a contexts file that is just being written.
-        let (came, error) = match flush(session, spool).await {
+        // Any error may be transient. For example, the contexts file may be in the middle of being written.
+        let (sent, error) = match flush(session, spool).await {
             Ok(flushed) => (flushed.sent, flushed.error.map(anyhow::Error::from)),
             Err(error) => (0, Some(error)),
         };
@@ -143,48 +149,49 @@ async fn send(session: &mut Session, spool: &Spool, turn: &BackgroundLock) -> an
         if spool.due(now)?.is_empty() {
             return Ok(());
         }
-        if came > 0 {
+        if sent > 0 {
             backoff.reset();
         }
-        let asked = error.as_ref().and_then(|error| error.downcast_ref::<pd_client::Error>());
-        let asked = asked.map(pd_client::Error::requested_pause).unwrap_or_default();
-        // Many machines may have lost the same server: random pauses spread their return.
+        let client_error = error.as_ref().and_then(|error| error.downcast_ref::<pd_client::Error>());
+        let retry_after = client_error.map(pd_client::Error::requested_pause).unwrap_or_default();
+        // Add jitter, because many machines may be waiting for the same server to recover.
         let longest = backoff.next_limit();
-        let pause = (longest / 2 + ids.jitter(longest / 2)).max(asked.min(RETRY_AFTER_MAX));
+        let pause = (longest / 2 + ids.jitter(longest / 2)).max(retry_after.min(RETRY_AFTER_MAX));
         let error = error.map(|error| format!("{error:#}")).unwrap_or_default();
         let next_at = now.plus(pause);
-        turn.write_progress(&Progress { pid: std::process::id(), attempts, next_at, error })?;
+        lock.write_progress(&Progress { pid: std::process::id(), attempts, next_at, error })?;
         clock.sleep(pause).await;
     }
 }
 
-/// Tries once to send all events, to all of their servers.
+/// Makes one attempt to send the queued events to each of their servers.
 async fn flush(session: &mut Session, spool: &Spool) -> anyhow::Result<FlushResult> {
-    let mut all = FlushResult::default();
+    let mut total = FlushResult::default();
     let mut tried: Vec<String> = Vec::new();
     for entry in spool.due(session.now())?.into_iter().filter_map(|file| file.entry.ok()) {
         if entry.is_for(&tried) {
             continue;
         }
         tried.extend(entry.urls.iter().cloned());
-        let patience = Timeouts { attempt: session.global.timeout, total: Duration::ZERO };
-        let client: Client = session.client_with(target(session, &entry)?, patience)?;
-        let came = spool::flush(spool, &client, false, HANDOVER_TIMEOUT).await?;
-        session.report_flushed(&came);
-        all.sent += came.sent;
-        all.error = all.error.or(came.error);
+        let timeouts = Timeouts { attempt: session.global.timeout, total: Duration::ZERO };
+        let client: Client = session.client_with(target(session, &entry)?, timeouts)?;
+        let flushed = spool::flush(spool, &client, false, HANDOVER_TIMEOUT).await?;
+        session.report_flushed(&flushed);
+        total.sent += flushed.sent;
+        total.error = total.error.or(flushed.error);
     }
-    Ok(all)
+    Ok(total)
 }
 
-/// The server that an event is for. Only an event that names its service needs a token.
+/// Resolves the server that an event is addressed to. A token is needed only if the event names its service.
 fn target(session: &Session, entry: &Entry) -> anyhow::Result<Target> {
     let needs_token = entry.event.get(pd_client::events::SERVICE_FIELD).is_some();
-    let (asked, asked_urls) = session.explicit_target()?;
-    let shared = |urls: &[url::Url]| entry.is_for(&urls.iter().map(ToString::to_string).collect::<Vec<_>>());
+    let (selected_context, selected_urls) = session.explicit_target()?;
+    let is_same_server =
+        |urls: &[url::Url]| entry.is_for(&urls.iter().map(ToString::to_string).collect::<Vec<_>>());
     let contexts = Contexts::load(&session.contexts_file()?)?;
     let context = entry.context.as_ref().and_then(|name| contexts.get(name).ok());
-    let mut target = match context.filter(|context| shared(&context.urls)) {
+    let mut target = match context.filter(|context| is_same_server(&context.urls)) {
         // A token that is unavailable now must not hold up the other events.
         Some(context) if needs_token => context
             .resolve_for(Prompting::Forbidden(TOKEN_COMMAND_TIMEOUT))
@@ -196,11 +203,14 @@ fn target(session: &Session, entry: &Entry) -> anyhow::Result<Target> {
         }
     };
     anyhow::ensure!(!target.urls.is_empty(), "a queued event has no valid server URL");
-    let asked = asked.as_deref().or(contexts.current());
-    let is_asked =
-        if asked_urls.is_empty() { asked == entry.context.as_deref() } else { shared(&asked_urls) };
+    let selected_context = selected_context.as_deref().or(contexts.current());
+    let is_selected = if selected_urls.is_empty() {
+        selected_context == entry.context.as_deref()
+    } else {
+        is_same_server(&selected_urls)
+    };
     if needs_token
-        && is_asked
+        && is_selected
         && let Some(token) = session.token()?
     {
         target.token = Some(token);
@@ -208,7 +218,7 @@ fn target(session: &Session, entry: &Entry) -> anyhow::Result<Target> {
     Ok(target)
 }
 
-/// State of the background process, if there is one.
+/// Describes the state of the background process, or returns `None` if it is not running.
 pub fn describe_progress(session: &Session, spool: &Spool) -> Option<String> {
     let Some(progress) = spool.progress()? else {
         return Some("a background process is sending queued events".to_owned());

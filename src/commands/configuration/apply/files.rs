@@ -1,4 +1,4 @@
-//! Configuration files: finds, reads and merges them (TOML, JSON or YAML), and remembers where each object came from.
+//! Finds, reads and merges configuration files (TOML, JSON or YAML), and tracks which file each object came from.
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
@@ -12,46 +12,46 @@ use serde_json::{Value, json};
 
 use crate::error::CliError;
 
-/// Limits of the number of files, and of their total size in bytes.
+/// Limits on the number of files and on their total size in bytes.
 const FILES_MAX: usize = 1_000;
 const BYTES_MAX: u64 = 12 << 20;
 /// Maximum depth of nested directories.
 const DEPTH_MAX: usize = 8;
 
-/// The merged files, and where each object came from.
+/// The merged configuration, and the file that each object came from.
 #[derive(Debug, Default)]
 pub struct Files {
     pub(crate) configuration: Configuration,
-    /// The objects by the name of their kind, while files are read.
+    /// The objects read so far, keyed by kind. Used only while the files are being read.
     lists: BTreeMap<String, Vec<Value>>,
-    /// File of each object, which is named as in errors: `services["api"]`.
+    /// The file that defines each object, keyed by the object's name in error messages, such as `services["api"]`.
     origins: BTreeMap<String, String>,
-    /// YAML files that were found in directories, and not read.
+    /// YAML files that were found in directories and skipped.
     pub(crate) skipped: Vec<PathBuf>,
 }
 
 impl Files {
-    /// For a configuration that did not come from files.
+    /// Wraps a configuration that did not come from files.
     pub fn from_configuration(configuration: Configuration) -> Self {
         Self { configuration, ..Self::default() }
     }
 
-    /// Reads files, directories of them, and `-`.
+    /// Reads the given files and directories. `-` reads standard input.
     pub(crate) fn read(paths: &[PathBuf]) -> anyhow::Result<Self> {
         let mut files = Self::default();
-        let mut left = BYTES_MAX;
+        let mut bytes_left = BYTES_MAX;
         for path in paths {
             if path.as_os_str() == "-" {
                 let mut bytes = Vec::new();
                 let stdin = std::io::stdin().lock();
-                let read = stdin.take(left + 1).read_to_end(&mut bytes);
+                let read = stdin.take(bytes_left + 1).read_to_end(&mut bytes);
                 let text = read.and_then(|_| encoding::decode_strict(bytes, None));
                 let text = text.map_err(|error| unreadable(Path::new("standard input"), &error))?;
                 if text.trim().is_empty() {
                     let hint = "check the command that writes to it; nothing was changed";
                     return Err(CliError::usage("standard input is empty", hint).into());
                 }
-                files.add("standard input", &text, guess_format(&text), &mut left)?;
+                files.add("standard input", &text, guess_format(&text), &mut bytes_left)?;
                 continue;
             }
             reject_spreadsheet(path)?;
@@ -67,15 +67,15 @@ impl Files {
             }
             for file in found {
                 let size = std::fs::metadata(&file).map_err(|error| unreadable(&file, &error))?.len();
-                if size > left {
+                if size > bytes_left {
                     return Err(size_limit_error().into());
                 }
                 let text = encoding::read_file(&file).map_err(|error| unreadable(&file, &error))?;
-                let form = FileFormat::from_extension(&file).unwrap_or_else(|| guess_format(&text));
-                files.add(&file.display().to_string(), &text, form, &mut left)?;
+                let format = FileFormat::from_extension(&file).unwrap_or_else(|| guess_format(&text));
+                files.add(&file.display().to_string(), &text, format, &mut bytes_left)?;
             }
         }
-        // A failed export leaves an empty file, which would match any server.
+        // A failed export leaves an empty file, which would otherwise appear to match any server's configuration.
         if files.lists.is_empty() {
             let hint = "check the command that wrote the input; nothing was changed";
             return Err(CliError::usage("the input contains no configuration", hint).into());
@@ -85,9 +85,15 @@ impl Files {
         Ok(files)
     }
 
-    fn add(&mut self, origin: &str, text: &str, form: FileFormat, left: &mut u64) -> anyhow::Result<()> {
-        *left = left.checked_sub(text.len() as u64).ok_or_else(size_limit_error)?;
-        let part = parse(text, form).map_err(|error| CliError::failed(format!("{origin}: {error}")))?;
+    fn add(
+        &mut self,
+        origin: &str,
+        text: &str,
+        format: FileFormat,
+        bytes_left: &mut u64,
+    ) -> anyhow::Result<()> {
+        *bytes_left = bytes_left.checked_sub(text.len() as u64).ok_or_else(size_limit_error)?;
+        let part = parse(text, format).map_err(|error| CliError::failed(format!("{origin}: {error}")))?;
         let part = serde_json::to_value(part)?;
         let named = names(&part);
         for name in &named {
@@ -104,11 +110,11 @@ impl Files {
         Ok(())
     }
 
-    /// Adds the file to an error about one of its objects.
+    /// Prefixes an error about an object with the name of the file that defines it.
     pub(crate) fn locate(&self, error: &str) -> String {
-        let about = self.origins.iter().filter(|(name, _)| error.starts_with(*name));
-        // The longest match: a name may begin with another one.
-        match about.max_by_key(|(name, _)| name.len()) {
+        let matches = self.origins.iter().filter(|(name, _)| error.starts_with(*name));
+        // Use the longest match, because one name may be a prefix of another.
+        match matches.max_by_key(|(name, _)| name.len()) {
             Some((_, origin)) => format!("{origin}: {error}"),
             None => error.to_owned(),
         }
@@ -123,7 +129,7 @@ pub enum FileFormat {
 }
 
 impl FileFormat {
-    /// By the file name's extension, in any letter case.
+    /// Detects the format from the file extension, ignoring case.
     fn from_extension(file: &Path) -> Option<Self> {
         match file.extension()?.to_str()?.to_ascii_lowercase().as_str() {
             "json" => Some(Self::Json),
@@ -134,19 +140,22 @@ impl FileFormat {
     }
 }
 
-/// TOML never starts with a brace, and has no colon after its first name.
+/// Guesses the format from the content. Unlike JSON, TOML never starts with a brace, and unlike YAML it has no
+/// colon after its first key.
 fn guess_format(text: &str) -> FileFormat {
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let first = lines.next().unwrap_or_default();
-    let named = first.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '_');
+    let after_key = first.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '_');
     match first.chars().next() {
         Some('{') => FileFormat::Json,
-        _ if first == "---" || (named.len() < first.len() && named.starts_with(':')) => FileFormat::Yaml,
+        _ if first == "---" || (after_key.len() < first.len() && after_key.starts_with(':')) => {
+            FileFormat::Yaml
+        }
         _ => FileFormat::Toml,
     }
 }
 
-/// Points to `pd import` for the files that it reads.
+/// Rejects spreadsheets and calendars, with a hint to use `pd import` instead.
 fn reject_spreadsheet(path: &Path) -> Result<(), CliError> {
     let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
     let file = encoding::shell_quote(&path.display().to_string());
@@ -172,15 +181,16 @@ fn unreadable(path: &Path, error: &std::io::Error) -> anyhow::Error {
     CliError::usage(format!("cannot read {}: {error}", path.display()), hint).into()
 }
 
-/// The file itself, or the .toml and .json files of a directory, sorted by name; hidden ones are skipped.
+/// Adds `path` to `found` if it is a file. For a directory, adds its .toml and .json files in name order, skipping
+/// hidden ones.
 fn find(
     path: &Path,
     depth: usize,
     found: &mut Vec<PathBuf>,
     skipped: &mut Vec<PathBuf>,
 ) -> anyhow::Result<()> {
-    let kind = std::fs::metadata(path).map_err(|error| unreadable(path, &error))?;
-    if !kind.is_dir() {
+    let metadata = std::fs::metadata(path).map_err(|error| unreadable(path, &error))?;
+    if !metadata.is_dir() {
         found.push(path.to_owned());
         return Ok(());
     }
@@ -192,12 +202,13 @@ fn find(
     paths.sort();
     for path in paths {
         let hidden = path.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.'));
-        // YAML files in a directory mostly belong to other programs: they are read only if they are named.
-        let fits = matches!(FileFormat::from_extension(&path), Some(FileFormat::Toml | FileFormat::Json));
+        // YAML files in a directory usually belong to other tools, so they are read only when named explicitly.
+        let is_supported =
+            matches!(FileFormat::from_extension(&path), Some(FileFormat::Toml | FileFormat::Json));
         if !hidden && !path.is_dir() && FileFormat::from_extension(&path) == Some(FileFormat::Yaml) {
             skipped.push(path.clone());
         }
-        if hidden || (!path.is_dir() && !fits) || (path.is_dir() && depth >= DEPTH_MAX) {
+        if hidden || (!path.is_dir() && !is_supported) || (path.is_dir() && depth >= DEPTH_MAX) {
             continue;
         }
         find(&path, depth + 1, found, skipped)?;
@@ -209,15 +220,15 @@ fn find(
     Ok(())
 }
 
-pub fn parse(text: &str, form: FileFormat) -> Result<Configuration, String> {
-    parse_as(text, form).map_err(|error| match find_hidden_space(text) {
+pub fn parse(text: &str, format: FileFormat) -> Result<Configuration, String> {
+    parse_as(text, format).map_err(|error| match find_hidden_space(text) {
         Some(cause) => format!("{error}\n  {cause}"),
         None => error,
     })
 }
 
-fn parse_as(text: &str, form: FileFormat) -> Result<Configuration, String> {
-    let value = match form {
+fn parse_as(text: &str, format: FileFormat) -> Result<Configuration, String> {
+    let value = match format {
         FileFormat::Json => serde_json::from_str(text).map_err(|error| format!("invalid JSON: {error}"))?,
         FileFormat::Yaml => serde_saphyr::from_str(text).map_err(|error| {
             format!("invalid YAML: {}", error.to_string().lines().next().unwrap_or_default())
@@ -233,13 +244,14 @@ fn parse_as(text: &str, form: FileFormat) -> Result<Configuration, String> {
         }
     };
     // An empty YAML file means the same as an empty TOML file.
-    if value.is_null() && matches!(form, FileFormat::Yaml) {
+    if value.is_null() && matches!(format, FileFormat::Yaml) {
         return Ok(Configuration::default());
     }
     from_json(&value)
 }
 
-/// Every file format goes through JSON, because each further deserializer of this large type slows down the build.
+/// Deserializes the configuration from JSON. Every file format is converted to JSON first, because each additional
+/// deserializer for this large type slows down the build.
 pub(crate) fn from_json(value: &Value) -> Result<Configuration, String> {
     serde_path_to_error::deserialize(value).map_err(|error| {
         let path = object_path(value, &error.path().to_string());
@@ -247,7 +259,7 @@ pub(crate) fn from_json(value: &Value) -> Result<Configuration, String> {
     })
 }
 
-/// Replaces the index in `services[3].urgency` by the service's name, if it has one.
+/// Replaces the index in a path such as `services[3].urgency` with the object's name, if it has one.
 fn object_path(value: &Value, path: &str) -> String {
     let named = path.split_once('[').and_then(|(kind, rest)| {
         let (index, rest) = rest.split_once(']')?;
@@ -258,13 +270,13 @@ fn object_path(value: &Value, path: &str) -> String {
     named.unwrap_or_else(|| if path == "." { "the file".to_owned() } else { path.to_owned() })
 }
 
-/// Times of TOML become strings.
+/// Converts a TOML value to JSON. Datetimes become strings.
 fn toml_to_json(value: toml::Value) -> Value {
     match value {
         toml::Value::String(text) => Value::String(text),
         toml::Value::Integer(number) => number.into(),
         toml::Value::Float(number) => number.into(),
-        toml::Value::Boolean(is) => is.into(),
+        toml::Value::Boolean(flag) => flag.into(),
         toml::Value::Datetime(at) => Value::String(at.to_string()),
         toml::Value::Array(items) => items.into_iter().map(toml_to_json).collect(),
         toml::Value::Table(parts) => {
@@ -273,7 +285,7 @@ fn toml_to_json(value: toml::Value) -> Value {
     }
 }
 
-/// The objects of a file, named as in errors.
+/// Returns the names of a file's objects, as they appear in error messages.
 fn names(part: &Value) -> Vec<String> {
     let named = |(kind, field): (Kind, Option<&str>)| {
         let kind = kind.names().plural;
@@ -302,8 +314,8 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_is_read_whole_and_errors_are_located() {
-        let both = files(&[
+    fn directory_is_read_recursively_and_errors_name_their_file() {
+        let merged = files(&[
             ("b.toml", "[[services]]\nname = \"api\"\nescalation_policy = \"default\"\n"),
             ("deep/a.json", r#"{"users": [{"email": "ann@example.org", "name": "Ann"}]}"#),
             (".hidden.toml", "nonsense"),
@@ -311,16 +323,16 @@ mod tests {
             ("c.yaml", "nonsense"),
         ])
         .unwrap();
-        assert!(matches!(&both.skipped[..], [only] if only.ends_with("c.yaml")));
-        assert_eq!(both.configuration.users.as_ref().unwrap()[0].name, "Ann");
-        assert_eq!(both.configuration.schedules, None);
-        assert!(both.locate("services[\"api\"].urgency: bad").contains("b.toml: services"));
-        assert!(both.locate("users[\"ann@example.org\"].role: bad").contains("a.json: users"));
-        assert_eq!(both.locate("elsewhere: bad"), "elsewhere: bad");
+        assert!(matches!(&merged.skipped[..], [only] if only.ends_with("c.yaml")));
+        assert_eq!(merged.configuration.users.as_ref().unwrap()[0].name, "Ann");
+        assert_eq!(merged.configuration.schedules, None);
+        assert!(merged.locate("services[\"api\"].urgency: bad").contains("b.toml: services"));
+        assert!(merged.locate("users[\"ann@example.org\"].role: bad").contains("a.json: users"));
+        assert_eq!(merged.locate("elsewhere: bad"), "elsewhere: bad");
     }
 
     #[test]
-    fn what_is_wrong_is_told_with_file_object_and_field() {
+    fn errors_name_the_file_object_and_field() {
         let check = |name: &str, text: &str, parts: &[&str]| {
             let error = files(&[(name, text)]).unwrap_err().to_string();
             for part in parts {
@@ -349,13 +361,13 @@ mod tests {
     }
 
     #[test]
-    fn the_same_in_every_form() {
+    fn all_formats_are_detected_and_parse_identically() {
         let json = r#"{"services": [{"name": "Kühlung", "escalation_policy": "default"}]}"#;
         let toml = "# all of it\n[[services]]\nname = \"Kühlung\"\nescalation_policy = \"default\"\n";
         let yaml = "# all of it\nservices:\n  - name: Kühlung\n    escalation_policy: default\n";
-        for (text, form) in [(json, FileFormat::Json), (toml, FileFormat::Toml), (yaml, FileFormat::Yaml)] {
-            assert_eq!(guess_format(text), form, "{text}");
-            assert_eq!(parse(text, form), parse(json, FileFormat::Json), "{text}");
+        for (text, format) in [(json, FileFormat::Json), (toml, FileFormat::Toml), (yaml, FileFormat::Yaml)] {
+            assert_eq!(guess_format(text), format, "{text}");
+            assert_eq!(parse(text, format), parse(json, FileFormat::Json), "{text}");
         }
         assert_eq!(FileFormat::from_extension(Path::new("a.b.YML")), Some(FileFormat::Yaml));
         assert!(
@@ -365,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_may_be_in_two_files() {
+    fn object_defined_in_two_files_is_rejected() {
         let text = "[[services]]\nname = \"api\"\nescalation_policy = \"default\"\n";
         let error = files(&[("a.toml", text), ("b.toml", text)]).unwrap_err().to_string();
         assert!(
@@ -375,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn times_of_toml_are_read_as_they_are_written() {
+    fn toml_datetimes_are_preserved_as_written() {
         let text = "[[schedules]]\nname = \"p\"\ntime_zone = \"UTC\"\n[[schedules.layers]]\nname = \"l\"\n\
                     users = []\nrotation_start = 2026-01-05T09:00:00\nturn = \"7d\"\nend = 2027-01-01T00:00:00Z\n";
         let read = parse(text, FileFormat::Toml).unwrap();

@@ -1,4 +1,4 @@
-//! Formats a plan: its changes, and who will be on call instead of whom.
+//! Formats a plan: its changes and their effect on who is on call.
 
 use jiff::tz::TimeZone;
 use pd_base::kind::Kind;
@@ -10,14 +10,14 @@ use pd_wire::configuration::{Change, Field, Plan, ShiftChange};
 use crate::output::{Tone, escape};
 use crate::time_args;
 
-/// Maximum number of items shown of lists that are only for information.
+/// Maximum number of items to show in a purely informational list.
 const SHOWN_MAX: usize = 10;
 
 pub(super) fn removes(change: &Change) -> bool {
     change.action == "remove"
 }
 
-/// Whether it creates or updates a maintenance window.
+/// Whether the change creates or updates a maintenance window.
 pub(super) fn sets_window(change: &Change) -> bool {
     change.kind == Kind::Window.names().label && !removes(change)
 }
@@ -29,7 +29,7 @@ pub(super) fn disabled_services(plan: &Plan) -> Vec<String> {
     services.filter(|change| change.fields.iter().any(disables)).map(|change| change.name.clone()).collect()
 }
 
-/// The changes and their effects, without the summary.
+/// Formats the changes and their effects, without the summary.
 pub fn describe(plan: &Plan) -> String {
     let mut lines: Vec<String> = plan.changes.iter().flat_map(change).collect();
     if !plan.effects.is_empty() {
@@ -45,7 +45,7 @@ pub fn describe(plan: &Plan) -> String {
             "{} {are} not in the files and would be removed by --prune:",
             count_of(count, "object")
         ));
-        let unnamed = plan.unnamed.iter().map(|it| escape(&format!("{} {}", it.kind, it.name)));
+        let unnamed = plan.unnamed.iter().map(|object| escape(&format!("{} {}", object.kind, object.name)));
         let unnamed = shorten(unnamed, SHOWN_MAX, "more");
         lines.extend(unnamed.iter().map(|line| Tone::Faint.paint(&format!("  {line}"))));
     }
@@ -61,11 +61,13 @@ pub fn summary(plan: &Plan, dry_run: bool) -> String {
         return Tone::Good.paint("nothing to do: the configuration matches the files");
     }
     let count = |action: &str| plan.changes.iter().filter(|change| change.action == action).count();
-    let (made, changed, removed) = (count("create"), count("update"), count("remove"));
+    let created = count("create");
+    let changed = count("update");
+    let removed = count("remove");
     if dry_run {
-        format!("{made} to create, {changed} to change, {removed} to remove (dry run)")
+        format!("{created} to create, {changed} to change, {removed} to remove (dry run)")
     } else {
-        Tone::Good.paint(&format!("{made} created, {changed} changed, {removed} removed"))
+        Tone::Good.paint(&format!("{created} created, {changed} changed, {removed} removed"))
     }
 }
 
@@ -98,14 +100,15 @@ pub fn effect(effect: &ShiftChange) -> Vec<String> {
     let at =
         |iso: &str| Timestamp::parse(iso).map_or_else(|| escape(iso), |at| time_args::short_time(at, &zone));
     let span = format!("{} to {}", at(&effect.start), at(&effect.end));
-    let happens = match (effect.from.as_deref().map(escape), effect.to.as_deref().map(escape)) {
+    let description = match (effect.from.as_deref().map(escape), effect.to.as_deref().map(escape)) {
         (Some(from), Some(to)) => format!("moves from {from} to {to}"),
         (None, Some(to)) => Tone::Good.paint(&format!("is now covered by {to}")),
         (Some(from), None) => format!("{}, previously {from}", Tone::Bad.paint("has nobody on call")),
         (None, None) => Tone::Bad.paint("has nobody on call"),
     };
-    let (name, zone) = (escape(&effect.schedule), escape(&effect.time_zone));
-    let mut lines = vec![format!("  {name}: {span} {happens} ({zone})")];
+    let name = escape(&effect.schedule);
+    let zone = escape(&effect.time_zone);
+    let mut lines = vec![format!("  {name}: {span} {description} ({zone})")];
     if effect.more > 0 {
         lines.push(format!("  {name}: and {} more", effect.more));
     }
@@ -121,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_reads_like_what_it_does() {
+    fn plan_lists_changes_and_on_call_effects() {
         let effect = |from: Option<&str>, to: Option<&str>, more| ShiftChange {
             schedule: "primary".to_owned(),
             time_zone: "Europe/Berlin".to_owned(),

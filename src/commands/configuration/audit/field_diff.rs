@@ -1,4 +1,4 @@
-//! Shows an update field by field, each on a line that is cut to the terminal's width.
+//! Formats an audited update with one line per changed field, truncated to the terminal width.
 
 use std::collections::BTreeSet;
 
@@ -9,13 +9,13 @@ use serde_json::{Map, Value};
 use crate::output::escape;
 use crate::time_args;
 
-/// Fields that hold instants, in milliseconds.
+/// Fields that hold timestamps in milliseconds.
 const TIMESTAMP_FIELDS: [&str; 5] = ["start", "end", "until", "expires_at", "rotation_virtual_start"];
-/// Fields of no use to people.
+/// Fields that are not useful to a human reader.
 const HIDDEN_FIELDS: [&str; 2] = ["id", "created_at"];
 /// Maximum number of lines per field.
 const LINES_MAX: usize = 20;
-/// Minimum length of a shown value, however narrow the terminal is.
+/// Minimum number of characters to show of a value, however narrow the terminal is.
 const SHOWN_MIN: usize = 12;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -25,15 +25,15 @@ struct FieldChange {
     after: String,
 }
 
-/// `layers[0].users: P1A2B3C -> P4D5E6F`, a line for each changed part of an update. Nothing for created and deleted
-/// objects: all of their fields would be too much.
+/// Returns a line for each value that an update changed, such as `layers[0].users: P1A2B3C -> P4D5E6F`. Creations
+/// and deletions produce no lines, since listing all of their fields would be too noisy.
 pub(super) fn lines(record: &Record, width: usize) -> Vec<String> {
     if record.action != "update" {
         return Vec::new();
     }
     let mut lines = Vec::new();
     for field in &record.details.fields {
-        let [before, after] = [&field.before_value, &field.value].map(|it| it.as_deref().map(read));
+        let [before, after] = [&field.before_value, &field.value].map(|value| value.as_deref().map(read));
         let mut leaves = Vec::new();
         compare(&field.name, before.as_ref(), after.as_ref(), &mut leaves);
         let more = leaves.len().saturating_sub(LINES_MAX);
@@ -45,7 +45,7 @@ pub(super) fn lines(record: &Record, width: usize) -> Vec<String> {
     lines
 }
 
-/// A value that was cut is not valid JSON, and stays text.
+/// Parses a recorded value as JSON. A truncated value is not valid JSON, so it is kept as a string.
 fn read(value: &str) -> Value {
     serde_json::from_str(value).unwrap_or_else(|_| Value::String(value.to_owned()))
 }
@@ -60,11 +60,12 @@ fn compare(path: &str, before: Option<&Value>, after: Option<&Value>, leaves: &m
             }
         }
         (Some(Value::Array(old)), Some(Value::Array(new))) if !old.iter().chain(new).all(is_scalar) => {
-            let (old, new) = (keyed(old), keyed(new));
+            let old = keyed(old);
+            let new = keyed(new);
             let find =
                 |all: &[(String, &'_ Value)], key: &str| all.iter().position(|(known, _)| known == key);
             for (key, item) in &new {
-                let known = find(&old, key).map(|place| old[place].1);
+                let known = find(&old, key).map(|index| old[index].1);
                 compare(&format!("{path}{}", label(key, item)), known, Some(item), leaves);
             }
             for (key, item) in old.iter().filter(|(key, _)| find(&new, key).is_none()) {
@@ -72,19 +73,20 @@ fn compare(path: &str, before: Option<&Value>, after: Option<&Value>, leaves: &m
             }
         }
         (before, after) => {
-            let side = |value: Option<&Value>| value.map_or("none".to_owned(), |it| value_text(path, it));
+            let side =
+                |value: Option<&Value>| value.map_or("none".to_owned(), |present| value_text(path, present));
             leaves.push(FieldChange { path: path.to_owned(), before: side(before), after: side(after) });
         }
     }
 }
 
-/// Items by id, so that a moved one is found; by index if they have none.
+/// Keys the items by ID, so that they can be matched after moving. Items without an ID are keyed by index.
 fn keyed(list: &[Value]) -> Vec<(String, &Value)> {
-    let key = |(place, item): (usize, &Value)| item["id"].as_str().map_or(place.to_string(), str::to_owned);
-    list.iter().enumerate().map(|(place, item)| (key((place, item)), item)).collect()
+    let key = |(index, item): (usize, &Value)| item["id"].as_str().map_or(index.to_string(), str::to_owned);
+    list.iter().enumerate().map(|(index, item)| (key((index, item)), item)).collect()
 }
 
-/// The item's name if it has one, else the key.
+/// Returns the path segment for an item: its name if it has one, otherwise its key.
 fn label(key: &str, item: &Value) -> String {
     item["name"].as_str().map_or_else(|| format!("[{key}]"), |name| format!("[\"{name}\"]"))
 }
@@ -93,7 +95,7 @@ fn is_scalar(value: &Value) -> bool {
     !value.is_array() && !value.is_object()
 }
 
-/// Seconds of a serialized duration.
+/// Returns the number of seconds if the object is a serialized `Duration`.
 fn seconds(parts: &Map<String, Value>) -> Option<u64> {
     parts.get("secs").filter(|_| parts.len() == 2 && parts.contains_key("nanos"))?.as_u64()
 }
@@ -104,14 +106,15 @@ fn value_text(path: &str, value: &Value) -> String {
         Value::Null => "none".to_owned(),
         Value::Array(items) if items.is_empty() => "none".to_owned(),
         Value::Array(items) => {
-            let between = if items.iter().all(is_scalar) { ", " } else { "; " };
-            items.iter().map(|item| value_text(path, item)).collect::<Vec<_>>().join(between)
+            let separator = if items.iter().all(is_scalar) { ", " } else { "; " };
+            items.iter().map(|item| value_text(path, item)).collect::<Vec<_>>().join(separator)
         }
         Value::Object(parts) => match seconds(parts) {
             Some(seconds) => format!("{seconds} s"),
             None => {
-                let loud = parts.iter().filter(|(name, _)| !HIDDEN_FIELDS.contains(&name.as_str()));
-                loud.map(|(name, part)| format!("{name} {}", value_text(name, part)))
+                let visible = parts.iter().filter(|(name, _)| !HIDDEN_FIELDS.contains(&name.as_str()));
+                visible
+                    .map(|(name, part)| format!("{name} {}", value_text(name, part)))
                     .collect::<Vec<_>>()
                     .join(", ")
             }
@@ -123,35 +126,38 @@ fn value_text(path: &str, value: &Value) -> String {
                 None => number.to_string(),
             }
         }
-        Value::Bool(is) => is.to_string(),
+        Value::Bool(flag) => flag.to_string(),
     }
 }
 
 impl FieldChange {
     fn line(&self, width: usize) -> String {
-        let (path, before, after) = (escape(&self.path), escape(&self.before), escape(&self.after));
-        let arrows = path.chars().count() + ": ".len() + " -> ".len();
-        let room = width.saturating_sub(arrows).max(2 * SHOWN_MIN);
+        let path = escape(&self.path);
+        let before = escape(&self.before);
+        let after = escape(&self.after);
+        let overhead = path.chars().count() + ": ".len() + " -> ".len();
+        let room = width.saturating_sub(overhead).max(2 * SHOWN_MIN);
         let length = |text: &str| text.chars().count();
         // Space that one side does not need goes to the other.
         let share = |other: &str| room.saturating_sub(length(other)).max(room / 2);
-        let same = before.chars().zip(after.chars()).take_while(|(a, b)| a == b).count();
+        let common_prefix_len = before.chars().zip(after.chars()).take_while(|(a, b)| a == b).count();
         format!(
             "{path}: {} -> {}",
-            excerpt(&before, same, share(&after)),
-            excerpt(&after, same, share(&before))
+            excerpt(&before, common_prefix_len, share(&after)),
+            excerpt(&after, common_prefix_len, share(&before))
         )
     }
 }
 
-/// The text cut to `room` characters, around the first difference.
-fn excerpt(text: &str, same: usize, room: usize) -> String {
+/// Truncates the text to `room` characters, keeping the part around the first difference.
+fn excerpt(text: &str, common_prefix_len: usize, room: usize) -> String {
     let length = text.chars().count();
     if length <= room {
         return text.to_owned();
     }
-    // Start a few characters before the difference, but fill the room.
-    let from = if same < room / 2 { 0 } else { (same - room / 4).min(length - room + 1) };
+    // Start a few characters before the difference, but early enough to use all of the available width.
+    let from =
+        if common_prefix_len < room / 2 { 0 } else { (common_prefix_len - room / 4).min(length - room + 1) };
     let head = if from > 0 { "…" } else { "" };
     let kept = room - head.chars().count();
     let tail = if from + kept < length { "…" } else { "" };
@@ -171,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn each_part_that_is_another_is_told_on_a_line() {
+    fn each_changed_value_gets_one_line() {
         let check = |before: Option<Value>, after: Option<Value>, expected: &[&str]| {
             let side = |value: &Option<Value>| match value {
                 Some(Value::String(text)) => json!(text),
@@ -192,7 +198,7 @@ mod tests {
             Some(json!([rule(90, "P1"), {"n": 1}])),
             &["it[0].delay: 60 s -> 90 s", "it[1]: none -> n 1"],
         );
-        // An item with an id is found where it has moved to.
+        // Items are matched by ID even if they have moved.
         let shift = |id: &str, user: &str| json!({"id": id, "created_at": 5, "user": user, "start": 1_767_225_600_000_i64});
         check(
             Some(json!([shift("P1", "ann"), shift("P2", "bob")])),
@@ -221,9 +227,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wide_is_cut_to_where_it_differs() {
-        let check = |text: &str, same: usize, room: usize, expected: &str| {
-            let cut = excerpt(text, same, room);
+    fn long_value_is_truncated_around_first_difference() {
+        let check = |text: &str, common_prefix_len: usize, room: usize, expected: &str| {
+            let cut = excerpt(text, common_prefix_len, room);
             assert_eq!(cut, expected);
             assert!(cut.chars().count() <= room.max(text.chars().count().min(room)), "{cut}");
         };

@@ -1,4 +1,4 @@
-//! Updates from a server without a stream: polls it at a constant interval and compares the results.
+//! Gets updates from a server that has no event stream, by polling at a fixed interval and comparing the results.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -11,16 +11,16 @@ use pd_wire::{endpoints, param};
 
 use super::{ConnectionChange, POLL_INTERVAL, SeenIds, Update, UpdateFilter};
 
-/// Maximum number of open incidents, and of new timeline entries, per round.
+/// Maximum number of open incidents, and of new timeline entries, fetched per poll.
 const INCIDENTS_MAX: usize = 1_000;
 const ENTRIES_MAX: usize = 500;
-/// Maximum number of closed incidents that are fetched per round.
+/// Maximum number of closed incidents fetched per poll.
 const CLOSED_MAX: usize = 50;
 
 #[derive(Debug)]
 pub(super) struct Poller {
     filter: UpdateFilter,
-    /// Open incidents by id; or the one that is followed.
+    /// The open incidents by ID, or only the followed incident if the filter names one.
     known: BTreeMap<String, Typed<Incident>>,
     seen: SeenIds,
     /// Time of the newest entry seen.
@@ -48,8 +48,8 @@ impl Poller {
     pub(super) async fn next(&mut self, client: &Client) -> Result<Update, Error> {
         let clock = client.clock().clone();
         loop {
-            if let Some(news) = self.ready.pop_front() {
-                return Ok(news);
+            if let Some(update) = self.ready.pop_front() {
+                return Ok(update);
             }
             if let Some(at) = self.next_at {
                 clock.sleep(at.saturating_sub(clock.monotonic())).await;
@@ -129,14 +129,15 @@ impl Poller {
         }
     }
 
-    /// The first round only finds where to start: earlier entries are up to the command.
+    /// Polls for new timeline entries. The first poll only establishes a starting point, and leaves earlier entries
+    /// for the caller to fetch.
     async fn entries(&mut self, client: &Client) -> Result<(), Error> {
         let mut request = crate::incidents::log::request(self.filter.incident_id.as_deref());
         if let Some(since) = &self.since {
             request = request.with(param::SINCE, since);
         }
-        let most = if self.is_started { ENTRIES_MAX } else { 100 };
-        let listed = client.list::<LogEntry>(&request, most).await?.items;
+        let limit = if self.is_started { ENTRIES_MAX } else { 100 };
+        let listed = client.list::<LogEntry>(&request, limit).await?.items;
         for entry in listed.into_iter().rev() {
             if self.since.as_deref().is_none_or(|since| since < entry.created_at.as_str()) {
                 self.since = Some(entry.created_at.clone());

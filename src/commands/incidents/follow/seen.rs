@@ -1,11 +1,11 @@
-//! Ids of what was already shown, so that a repeated update is not shown twice.
+//! Tracks which IDs have been shown, so that a repeated update is not shown twice.
 
 use std::collections::{BTreeSet, VecDeque};
 
-/// Maximum number of remembered ids.
+/// Maximum number of IDs to remember.
 const IDS_MAX: usize = 20_000;
 
-/// The latest ids that were shown.
+/// A bounded set of the most recently shown IDs.
 #[derive(Debug, Default)]
 pub(crate) struct SeenIds {
     ids: BTreeSet<String>,
@@ -13,7 +13,7 @@ pub(crate) struct SeenIds {
 }
 
 impl SeenIds {
-    /// Remembers an id; returns whether it is new.
+    /// Records an ID and returns whether it is new.
     pub(crate) fn add(&mut self, id: &str) -> bool {
         if !self.ids.insert(id.to_owned()) {
             return false;
@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn remembers_the_latest() {
+    fn oldest_ids_are_evicted_at_capacity() {
         let mut seen = SeenIds::default();
         assert!(seen.add("a") && seen.add("b") && !seen.add("a"));
         for n in 0..IDS_MAX {

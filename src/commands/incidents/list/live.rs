@@ -19,20 +19,21 @@ use crate::incidents::view;
 use crate::session::Session;
 use crate::time_args;
 
-/// Shortest and longest time between redraws; the times in the list change even when no incident does.
+/// Minimum and maximum time between redraws. Periodic redraws are needed because the displayed times change even
+/// when no incident does.
 const DRAW_MIN: Duration = Duration::from_millis(200);
 const DRAW_MAX: Duration = Duration::from_secs(15);
 
-/// The filters of the list, as far as an incident itself shows whether it matches.
+/// The list's filters that can be evaluated on the client, from the incident alone.
 #[derive(Clone, Debug)]
 pub(super) struct ListFilter {
     statuses: Vec<String>,
     urgency: Option<String>,
-    /// Ids.
+    /// Service IDs.
     pub(super) services: Vec<String>,
-    /// IDs, or `none`.
+    /// Priority IDs, or `none`.
     pub(super) priorities: Vec<String>,
-    /// Only this user's incidents.
+    /// If set, only this user's incidents match.
     pub(super) user: Option<String>,
     held: bool,
     key: Option<String>,
@@ -41,7 +42,7 @@ pub(super) struct ListFilter {
 }
 
 impl ListFilter {
-    /// From the options; the caller adds the ids of the services.
+    /// Builds the filter from the options. The caller fills in the service, priority and user IDs.
     pub(super) fn from_args(args: &Args, since: Option<Timestamp>) -> Self {
         let statuses = match (args.all, args.status.is_empty()) {
             (true, _) => vec!["triggered", "acknowledged", "resolved"],
@@ -67,7 +68,7 @@ impl ListFilter {
     }
 
     fn matches(&self, incident: &Incident) -> bool {
-        let since = || Timestamp::parse(&incident.created_at);
+        let created_at = || Timestamp::parse(&incident.created_at);
         self.statuses.iter().any(|status| status == incident.status.as_str())
             && self.held == incident.hold.is_some()
             && self.has_priority(incident)
@@ -75,7 +76,7 @@ impl ListFilter {
             && self.urgency.as_deref().is_none_or(|urgency| urgency == incident.urgency.as_str())
             && (self.services.is_empty() || self.services.contains(&incident.service.id))
             && (self.key.is_none() || self.key == incident.incident_key)
-            && self.since.is_none_or(|earliest| since().is_some_and(|at| earliest <= at))
+            && self.since.is_none_or(|earliest| created_at().is_some_and(|at| earliest <= at))
     }
 }
 
@@ -84,16 +85,18 @@ impl ListFilter {
 struct List(BTreeMap<Reverse<u64>, Typed<Incident>>);
 
 impl List {
-    /// Updates an incident; returns whether that changes the list. One that was listed for a reason that only the
-    /// server knows (the key of a further alert, or a handoff) stays while nothing else excludes it.
+    /// Applies an incident update and returns whether the list changed.
+    ///
+    /// An incident may be listed for a reason that only the server knows, such as a later alert's key or a handoff.
+    /// It stays in the list unless another filter excludes it.
     fn observe(&mut self, incident: Typed<Incident>, filter: &ListFilter) -> bool {
         let number = Reverse(incident.incident_number);
         let known = self.0.get(&number);
         let was_own = |user: &String| known.is_some_and(|known| known.involves(user));
         let user = filter.user.clone().filter(|user| was_own(user) && incident.resolved_at.is_none());
         let keyless = ListFilter { key: None, user, ..filter.clone() };
-        let takes = filter.matches(&incident) || (known.is_some() && keyless.matches(&incident));
-        match (takes, known) {
+        let belongs = filter.matches(&incident) || (known.is_some() && keyless.matches(&incident));
+        match (belongs, known) {
             (true, Some(known)) if *known == incident => false,
             (true, _) => {
                 self.0.insert(number, incident);
@@ -105,9 +108,9 @@ impl List {
                 true
             }
             (false, known) => {
-                let was = known.is_some();
+                let was_listed = known.is_some();
                 self.0.remove(&number);
-                was
+                was_listed
             }
         }
     }
@@ -125,8 +128,8 @@ pub(super) async fn run(
     let mut shown =
         LiveList { filter, list: List::default(), lines: BTreeMap::new(), listed: false, footer: None };
     let clock = session.clock().clone();
-    let screen = session.out.can_redraw();
-    // Time of the first change since the list was drawn.
+    let can_redraw = session.out.can_redraw();
+    // When the first change since the last redraw happened.
     let mut stale_since: Option<Duration> = None;
     loop {
         let now = clock.monotonic();
@@ -136,15 +139,15 @@ pub(super) async fn run(
             shown.draw(session)?;
             continue;
         }
-        let Some(news) = within(&*clock, left, changes.next()).await else {
-            if screen && shown.listed {
+        let Some(update) = within(&*clock, left, changes.next()).await else {
+            if can_redraw && shown.listed {
                 stale_since = None;
                 shown.draw(session)?;
             }
             continue;
         };
-        let changed = shown.handle(session, client, request, news?).await?;
-        if changed && screen {
+        let changed = shown.handle(session, client, request, update?).await?;
+        if changed && can_redraw {
             stale_since = stale_since.or(Some(now));
         }
     }
@@ -153,23 +156,23 @@ pub(super) async fn run(
 struct LiveList {
     filter: ListFilter,
     list: List,
-    /// The last printed line of each incident, where output is line by line.
+    /// The last line printed for each incident, used when output is line by line.
     lines: BTreeMap<u64, String>,
     listed: bool,
-    /// State of the connection.
+    /// The connection status, shown below the list.
     footer: Option<String>,
 }
 
 impl LiveList {
-    /// Handles an update; returns whether the screen must be redrawn.
+    /// Handles an update and returns whether the screen must be redrawn.
     async fn handle(
         &mut self,
         session: &mut Session,
         client: &Client,
         request: &Call<Paged<Incident>>,
-        news: Update,
+        update: Update,
     ) -> anyhow::Result<bool> {
-        match news {
+        match update {
             Update::Reset => self.listed = false,
             // Only the server knows which resolved incidents belong to the list.
             Update::Synced if !self.listed => {
@@ -206,7 +209,8 @@ impl LiveList {
         Ok(false)
     }
 
-    /// Prints an incident where output is line by line, unless its line for people is the same as before.
+    /// Prints an incident when output is line by line. In human-readable formats, a line that has not changed is
+    /// skipped.
     fn print(&mut self, session: &mut Session, incident: &Typed<Incident>) -> anyhow::Result<()> {
         if session.out.can_redraw() {
             return Ok(());
@@ -214,9 +218,9 @@ impl LiveList {
         let number = incident.incident_number;
         let now = session.now();
         if !session.out.has_whole_objects() {
-            let moment = session.out.time_format(now);
+            let time_format = session.out.time_format(now);
             let cells =
-                view::INCIDENT_COLUMNS.iter().map(|column| (column.cell)(incident, &moment).to_string());
+                view::INCIDENT_COLUMNS.iter().map(|column| (column.cell)(incident, &time_format).to_string());
             let line = cells.collect::<Vec<_>>().join("\t");
             if self.lines.get(&number) == Some(&line) {
                 return Ok(());
@@ -281,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn takes_what_the_server_would_list() {
+    fn filter_matches_what_the_server_would_list() {
         assert!(filter().matches(&read(incident(1))));
         for (field, value) in [
             ("status", json!("resolved")),
@@ -300,20 +304,20 @@ mod tests {
     }
 
     #[test]
-    fn a_list_changes_when_it_looks_different() {
+    fn observe_reports_only_visible_changes() {
         let mut list = List::default();
-        let mut note = |incident: Value| list.observe(read(incident), &filter());
-        assert!(note(incident(1)));
-        assert!(!note(incident(1)));
+        let mut observe = |incident: Value| list.observe(read(incident), &filter());
+        assert!(observe(incident(1)));
+        assert!(!observe(incident(1)));
         let mut other_key = incident(1);
         other_key["incident_key"] = json!("later");
-        assert!(note(other_key.clone()));
+        assert!(observe(other_key.clone()));
         other_key["incident_number"] = json!(9);
-        assert!(!note(other_key));
-        assert!(note(incident(2)) && note(incident(3)));
+        assert!(!observe(other_key));
+        assert!(observe(incident(2)) && observe(incident(3)));
         let mut resolved = incident(3);
         resolved["status"] = json!("resolved");
-        assert!(note(resolved.clone()) && !note(resolved));
+        assert!(observe(resolved.clone()) && !observe(resolved));
         let numbers: Vec<u64> = list.0.keys().map(|number| number.0).collect();
         assert_eq!(numbers, [2]);
     }

@@ -1,4 +1,4 @@
-//! Runs the user's command for each incident that opens: a few at a time, with a time limit.
+//! Runs the user's command for each new incident, with limited concurrency and a timeout.
 
 use std::collections::VecDeque;
 use std::ffi::{OsStr, OsString};
@@ -17,9 +17,9 @@ use tokio::task::JoinSet;
 
 use crate::child::pid;
 
-/// Maximum number of running commands.
+/// Maximum number of commands that run concurrently.
 const RUNNING_MAX: usize = 4;
-/// Maximum number of waiting commands.
+/// Maximum number of queued commands.
 const WAITING: usize = 1_000;
 
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub(super) struct Jobs {
 
 #[derive(Debug)]
 struct Job {
-    /// `#12`.
+    /// The incident number as shown in messages, such as `#12`.
     name: String,
     environment: Vec<(&'static str, String)>,
     input: Vec<u8>,
@@ -44,7 +44,7 @@ impl Jobs {
         Self { command, limit, clock, running: JoinSet::new(), waiting: VecDeque::new() }
     }
 
-    /// Runs the command for this incident, at once or when another one ends.
+    /// Runs the command for this incident, or queues it if too many commands are already running.
     pub(super) fn add(&mut self, incident: &Typed<Incident>) -> Result<(), String> {
         let job = Job::for_incident(incident);
         if self.waiting.len() >= WAITING {
@@ -55,18 +55,18 @@ impl Jobs {
         Ok(())
     }
 
-    /// The next failure of a command; never returns if there is none.
+    /// Waits for a command to fail and returns its error message. Stays pending if no command fails.
     pub(super) async fn next_failure(jobs: &mut Option<Self>) -> String {
         let Some(jobs) = jobs else { return std::future::pending().await };
         loop {
             match jobs.running.join_next().await {
-                Some(ended) => {
+                Some(result) => {
                     jobs.start();
-                    if let Some(failure) = ended.unwrap_or_else(|error| Some(error.to_string())) {
+                    if let Some(failure) = result.unwrap_or_else(|error| Some(error.to_string())) {
                         return failure;
                     }
                 }
-                // Nothing runs, so nothing waits; the caller tries again after an `add`.
+                // No job is running, so none is queued either. The caller calls this again after an `add`.
                 None => return std::future::pending().await,
             }
         }
@@ -76,7 +76,9 @@ impl Jobs {
         while self.running.len() < RUNNING_MAX
             && let Some(job) = self.waiting.pop_front()
         {
-            let (command, limit, clock) = (self.command.clone(), self.limit, self.clock.clone());
+            let command = self.command.clone();
+            let limit = self.limit;
+            let clock = self.clock.clone();
             self.running.spawn(async move {
                 let failure = job.run(&command, limit, &clock).await.err()?;
                 Some(format!("{}: command failed: {failure}", job.name))
@@ -88,26 +90,26 @@ impl Jobs {
 impl Job {
     fn for_incident(incident: &Typed<Incident>) -> Self {
         let number = incident.incident_number;
-        // The environment cannot hold NUL.
-        let plain = |text: &str| text.replace('\0', "");
+        // Environment variables cannot contain NUL.
+        let strip_nul = |text: &str| text.replace('\0', "");
         Self {
             name: format!("#{number}"),
             environment: vec![
-                ("PD_INCIDENT_ID", plain(&incident.head.id)),
+                ("PD_INCIDENT_ID", strip_nul(&incident.head.id)),
                 ("PD_INCIDENT_NUMBER", number.to_string()),
-                ("PD_INCIDENT_TITLE", plain(&incident.title)),
-                ("PD_INCIDENT_STATUS", plain(incident.status.as_str())),
-                ("PD_INCIDENT_URGENCY", plain(incident.urgency.as_str())),
-                ("PD_INCIDENT_SERVICE", plain(incident.service.name())),
-                ("PD_INCIDENT_KEY", plain(incident.incident_key.as_deref().unwrap_or_default())),
-                ("PD_INCIDENT_URL", plain(incident.head.html_url.as_deref().unwrap_or_default())),
+                ("PD_INCIDENT_TITLE", strip_nul(&incident.title)),
+                ("PD_INCIDENT_STATUS", strip_nul(incident.status.as_str())),
+                ("PD_INCIDENT_URGENCY", strip_nul(incident.urgency.as_str())),
+                ("PD_INCIDENT_SERVICE", strip_nul(incident.service.name())),
+                ("PD_INCIDENT_KEY", strip_nul(incident.incident_key.as_deref().unwrap_or_default())),
+                ("PD_INCIDENT_URL", strip_nul(incident.head.html_url.as_deref().unwrap_or_default())),
             ],
             input: format!("{}\n", incident.json()).into_bytes(),
         }
     }
 
     async fn run(&self, command: &OsStr, limit: Duration, clock: &SharedClock) -> Result<(), String> {
-        // Standard output is for `pd` itself.
+        // Standard output is reserved for `pd` itself, so the command writes to standard error.
         let output = io::stderr().as_fd().try_clone_to_owned().map_err(|error| error.to_string())?;
         let mut child = Command::new("/bin/sh")
             .arg("-c")
@@ -115,7 +117,7 @@ impl Job {
             .envs(self.environment.iter().map(|(name, value)| (name, value)))
             .stdin(Stdio::piped())
             .stdout(Stdio::from(output))
-            // A group of its own, so that its children end with it.
+            // Use a separate process group, so that the command's children can be killed along with it.
             .process_group(0)
             .kill_on_drop(true)
             .spawn()
@@ -129,12 +131,12 @@ impl Job {
             }
             child.wait().await
         };
-        let ended = within(&**clock, limit, work).await;
-        let Some(ended) = ended else {
+        let result = within(&**clock, limit, work).await;
+        let Some(result) = result else {
             drop(group);
             return Err(format!("timed out after {}s and was killed", limit.as_secs()));
         };
-        let status: ExitStatus = ended.map_err(|error| error.to_string())?;
+        let status: ExitStatus = result.map_err(|error| error.to_string())?;
         group.release();
         if status.success() { Ok(()) } else { Err(status.to_string()) }
     }
@@ -144,7 +146,7 @@ impl Job {
 struct ProcessGroup(Option<Pid>);
 
 impl ProcessGroup {
-    /// The process has exited by itself; children that it left running on purpose continue.
+    /// Disarms the guard after the process has exited, so that any background children it started keep running.
     fn release(mut self) {
         self.0 = None;
     }

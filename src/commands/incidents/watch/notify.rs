@@ -12,7 +12,7 @@ const TEXT_MAX: usize = 200;
 /// Notifies the user at the terminal, even if the streams are redirected. Does nothing without a terminal.
 pub(super) fn notify(text: &str) {
     let bytes = sequence(text, env("TMUX").is_some());
-    // A notification that fails is no reason to fail.
+    // Notifications are best effort, so errors are ignored.
     let _ = if io::stderr().is_terminal() {
         io::stderr().write_all(bytes.as_bytes())
     } else {
@@ -20,7 +20,8 @@ pub(super) fn notify(text: &str) {
     };
 }
 
-/// The bell, by which tmux marks its window, and OSC 9, which tmux passes on to the outer terminal if it is allowed to.
+/// Returns the escape sequences for a notification: a bell, which makes tmux flag the window, followed by OSC 9.
+/// Inside tmux, OSC 9 is wrapped so that tmux forwards it to the outer terminal if passthrough is enabled.
 fn sequence(text: &str, tmux: bool) -> String {
     let text: String = escape(text).chars().take(TEXT_MAX).collect();
     let notification = format!("\x1b]9;{text}\x07");
@@ -37,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_in_a_text_ends_the_sequence() {
+    fn text_cannot_terminate_escape_sequence() {
         assert_eq!(sequence("db: #1 a\x07\x1b\\b", false), "\x07\x1b]9;db: #1 a\\x07\\x1b\\b\x07");
         assert_eq!(sequence("a", true), "\x07\x1bPtmux;\x1b\x1b]9;a\x07\x1b\\");
         assert_eq!(sequence(&"é".repeat(500), false).chars().count(), 1 + 4 + TEXT_MAX + 1);

@@ -1,4 +1,4 @@
-//! Derives what happened to an incident from its current and its last known state. Pure.
+//! Derives what happened to an incident by comparing its current state with the last known one. Performs no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,14 +10,14 @@ use pd_wire::rest::incident::{Incident, IncidentStatus};
 pub(super) enum IncidentChange {
     Opened,
     Acknowledged,
-    /// Again, after it was acknowledged or resolved.
+    /// Triggered again after being acknowledged or resolved.
     Triggered,
     Resolved,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Status {
-    /// It pages nobody for now.
+    /// The incident is on hold and does not page anyone.
     Held,
     Triggered,
     Acknowledged,
@@ -27,22 +27,22 @@ enum Status {
 #[derive(Debug, Default)]
 pub(super) struct Tracker {
     known: BTreeMap<String, Status>,
-    /// Start of the tracking. An incident that was opened earlier is not reported.
+    /// When tracking started. Incidents that were opened before then are not reported as new.
     started_at: Option<Timestamp>,
-    /// During a sync: incidents that are not confirmed as open yet.
+    /// Known incidents that the current sync has not yet confirmed as open, or `None` if no sync is in progress.
     unconfirmed: Option<BTreeSet<String>>,
     /// Whether the first sync is complete.
     synced: bool,
 }
 
 impl Tracker {
-    /// Starts a sync: all open incidents follow.
-    pub(super) fn start_sync(&mut self, began: Timestamp) {
-        self.started_at.get_or_insert(began);
+    /// Starts a sync. The caller then passes every open incident to `observe`.
+    pub(super) fn start_sync(&mut self, started_at: Timestamp) {
+        self.started_at.get_or_insert(started_at);
         self.unconfirmed = Some(self.known.keys().cloned().collect());
     }
 
-    /// Whether the first sync is not complete yet.
+    /// Whether the first sync has yet to complete.
     pub(super) fn is_first_sync(&self) -> bool {
         !self.synced
     }
@@ -52,17 +52,17 @@ impl Tracker {
         self.known.values().filter(|status| **status != Status::Held).count()
     }
 
-    /// Ends a sync; returns the incidents that it did not confirm as open.
+    /// Finishes a sync and returns the IDs of the incidents that it did not confirm as open.
     pub(super) fn finish_sync(&mut self) -> BTreeSet<String> {
         self.synced = true;
         self.unconfirmed.take().unwrap_or_default()
     }
 
-    /// Updates an incident; returns what happened to it.
+    /// Records the current state of an incident and returns the changes since it was last seen.
     pub(super) fn observe(&mut self, incident: &Incident) -> Vec<IncidentChange> {
         let id = &incident.head.id;
-        if let Some(doubtful) = &mut self.unconfirmed {
-            doubtful.remove(id);
+        if let Some(unconfirmed) = &mut self.unconfirmed {
+            unconfirmed.remove(id);
         }
         let known = self.known.get(id).copied();
         let status = match incident.status.known() {
@@ -82,7 +82,7 @@ impl Tracker {
         match (known, status) {
             (None | Some(Status::Held), Some(Status::Triggered)) => vec![Opened],
             (None | Some(Status::Held), Some(Status::Acknowledged)) => vec![Opened, Acknowledged],
-            // It was opened and resolved between two updates.
+            // The incident was opened and resolved between two updates.
             (None, None) if self.is_new(incident) => vec![Opened, Resolved],
             (None | Some(Status::Held), Some(Status::Held) | None) => Vec::new(),
             (Some(Status::Acknowledged), Some(Status::Triggered)) => vec![Triggered],
@@ -94,9 +94,9 @@ impl Tracker {
 
     fn is_new(&self, incident: &Incident) -> bool {
         let created = Timestamp::parse(&incident.created_at);
-        // Times of incidents have no fractions of seconds.
+        // Incident timestamps have a resolution of one second.
         let second = std::time::Duration::from_secs(1);
-        created.is_some_and(|at| self.started_at.is_some_and(|began| began <= at.plus(second)))
+        created.is_some_and(|at| self.started_at.is_some_and(|started_at| started_at <= at.plus(second)))
             && incident.hold.is_none()
     }
 }
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn tells_what_has_happened() {
+    fn reports_status_transitions() {
         for (id, statuses, created_at, expected) in [
             (
                 "n",
@@ -146,33 +146,33 @@ mod tests {
             ("n", vec!["resolved"], AFTER, vec!["opened", "resolved"]),
             ("n", vec!["held", "held", "resolved"], AFTER, vec![]),
             ("n", vec!["held", "triggered"], AFTER, vec!["opened"]),
-            // A note on an incident that ended long ago.
+            // A note was added to an incident that was resolved long ago.
             ("n", vec!["resolved"], BEFORE, vec![]),
-            // It was reopened.
+            // The incident was reopened.
             ("n", vec!["triggered"], BEFORE, vec!["opened"]),
             ("t", vec!["triggered", "resolved", "triggered"], BEFORE, vec!["resolved", "opened"]),
             ("a", vec!["acknowledged", "resolved"], BEFORE, vec!["resolved"]),
             ("h", vec!["triggered", "held"], BEFORE, vec!["opened"]),
         ] {
             let mut tracker = tracker();
-            let told: Vec<_> = statuses
+            let reported: Vec<_> = statuses
                 .iter()
                 .flat_map(|status| tracker.observe(&incident(id, status, created_at)))
                 .map(<&str>::from)
                 .collect();
-            assert_eq!(told, expected, "{id} {statuses:?}");
+            assert_eq!(reported, expected, "{id} {statuses:?}");
         }
     }
 
     #[test]
-    fn what_happened_while_nobody_told_is_told_afterwards() {
+    fn resync_reports_missed_changes() {
         let mut tracker = tracker();
         tracker.start_sync(Timestamp::EPOCH);
         assert_eq!(tracker.observe(&incident("t", "acknowledged", BEFORE)), [IncidentChange::Acknowledged]);
         assert_eq!(tracker.observe(&incident("n", "triggered", AFTER)), [IncidentChange::Opened]);
         assert_eq!(tracker.observe(&incident("h", "held", BEFORE)), []);
-        let doubtful: Vec<_> = tracker.finish_sync().into_iter().collect();
-        assert_eq!(doubtful, ["a"]);
+        let unconfirmed: Vec<_> = tracker.finish_sync().into_iter().collect();
+        assert_eq!(unconfirmed, ["a"]);
         assert_eq!(tracker.observe(&incident("a", "resolved", BEFORE)), [IncidentChange::Resolved]);
     }
 }

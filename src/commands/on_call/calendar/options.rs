@@ -41,7 +41,8 @@ fn parse_alias(text: &str) -> Result<(String, String), String> {
 }
 
 impl FeedOptions {
-    /// A request with these options and `users`. Options that were not given stay unchanged.
+    /// Builds an update request from these options and `users`. Settings whose option was not given are left
+    /// unchanged.
     pub(super) async fn request(self, client: &Client, users: &[String]) -> anyhow::Result<CalendarUpdate> {
         let mut filter = CalendarFilter {
             events: self.events,

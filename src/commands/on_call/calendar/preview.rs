@@ -1,4 +1,4 @@
-//! `pd calendar preview`: shows what each event of a calendar means for who is on call.
+//! `pd calendar preview`: shows which events in a calendar count as time off, and for whom.
 
 use std::path::PathBuf;
 
@@ -61,8 +61,9 @@ const COLUMNS: [Column<PreviewEvent>; 5] = [
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     session.out.check_columns(&COLUMNS)?;
-    let typed = args.source.to_string_lossy();
-    let is_feed = typed.contains("://") || typed == "-" || typed.ends_with(".ics") || args.source.is_file();
+    let source = args.source.to_string_lossy();
+    let is_feed =
+        source.contains("://") || source == "-" || source.ends_with(".ics") || args.source.is_file();
     if is_feed && args.user.is_empty() && !args.options.all_users {
         let hint = "add --user USER for a personal calendar, or --all-users for a company feed";
         return Err(CliError::usage("specify who the calendar applies to", hint).into());
@@ -72,7 +73,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let call = if is_feed {
         endpoints::PREVIEW_NEW_CALENDAR.send(One(super::with_source(request, &args.source)?))
     } else {
-        let id = lookup::id(&client, Kind::Calendar, &typed).await?;
+        let id = lookup::id(&client, Kind::Calendar, &source).await?;
         endpoints::PREVIEW_CALENDAR.send_to(&id, One(request))
     };
     let preview = super::with_import_timeout(&client).submit(call).await?.into_inner();
@@ -84,15 +85,15 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     Ok(Exit::Ok)
 }
 
-/// Reads the feed as an import would, and returns the number of events that are time off.
+/// Parses the feed as an import would, without saving it, and returns the number of events that count as time off.
 pub(super) async fn dry_run_import(
     session: &mut Session,
     client: &Client,
-    known: Option<&Calendar>,
+    existing: Option<&Calendar>,
     request: &CalendarUpdate,
 ) -> anyhow::Result<usize> {
-    let call = match known {
-        Some(known) => endpoints::PREVIEW_CALENDAR.send_to(&known.head.id, One(request.clone())),
+    let call = match existing {
+        Some(existing) => endpoints::PREVIEW_CALENDAR.send_to(&existing.head.id, One(request.clone())),
         None => endpoints::PREVIEW_NEW_CALENDAR.send(One(request.clone())),
     };
     let preview = super::with_import_timeout(client).submit(call).await?.into_inner();
@@ -128,7 +129,7 @@ fn event_users(event: &PreviewEvent) -> String {
     if event.all_users { "all".to_owned() } else { names(&event.users) }
 }
 
-/// The event's dates as its user would see them. An all-day event is shown through its last day.
+/// Formats the event's dates as its user would see them. For an all-day event, the end date is inclusive.
 fn event_dates(event: &PreviewEvent) -> String {
     let local = |iso: &Option<String>| iso.as_deref()?.get(..19)?.parse::<DateTime>().ok();
     let (Some(start), Some(end)) = (local(&event.start), local(&event.end)) else { return String::new() };

@@ -1,4 +1,4 @@
-//! `pd override swap`: two users exchange a turn each.
+//! `pd override swap`: swaps shifts between two users.
 
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
@@ -52,14 +52,13 @@ pub(super) struct Swap {
 }
 
 pub(super) async fn run(session: &mut Session, args: Swap) -> anyhow::Result<Exit> {
-    let (client, now) = (session.client().await?, session.now());
+    let client = session.client().await?;
+    let now = session.now();
     let schedule = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
     let mut zones = args.clock.zones(&schedule, now)?;
-    let (one, other) = (
-        lookup::find_as::<User>(&client, Kind::User, &args.user).await?,
-        lookup::find_as::<User>(&client, Kind::User, &args.with).await?,
-    );
-    if one.head.id == other.head.id {
+    let first_user = lookup::find_as::<User>(&client, Kind::User, &args.user).await?;
+    let second_user = lookup::find_as::<User>(&client, Kind::User, &args.with).await?;
+    if first_user.head.id == second_user.head.id {
         return Err(CliError::usage(
             "both shifts belong to the same user",
             "pass a different user to --with",
@@ -68,15 +67,18 @@ pub(super) async fn run(session: &mut Session, args: Swap) -> anyhow::Result<Exi
     }
     let [on, their] = zones.parse(session, |clock| {
         let on = clock.parse_start(&args.on)?;
-        Ok([on, args.their.as_ref().map_or(Ok(on), |typed| clock.parse_start(typed))?])
+        Ok([on, args.their.as_ref().map_or(Ok(on), |input| clock.parse_start(input))?])
     })?;
-    let first = shift_periods(&client, &schedule.head.id, &one, on).await?;
+    let first = shift_periods(&client, &schedule.head.id, &first_user, on).await?;
     let first_end = first.last().map_or(now, |(_, end)| *end);
     let their = if args.their.is_some() { their } else { first_end };
-    let second = shift_periods(&client, &schedule.head.id, &other, their).await?;
-    let (mut overrides, mut lines) = (Vec::new(), String::new());
-    for (user, (start, end)) in
-        first.into_iter().map(|it| (&other, it)).chain(second.into_iter().map(|it| (&one, it)))
+    let second = shift_periods(&client, &schedule.head.id, &second_user, their).await?;
+    let mut overrides = Vec::new();
+    let mut lines = String::new();
+    for (user, (start, end)) in first
+        .into_iter()
+        .map(|period| (&second_user, period))
+        .chain(second.into_iter().map(|period| (&first_user, period)))
     {
         overrides.push(new_override(user, start, end));
         lines += &format!("\n  {} {}", escape(&user.name), zones.format_span(start, end));
@@ -91,7 +93,8 @@ pub(super) async fn run(session: &mut Session, args: Swap) -> anyhow::Result<Exi
     Ok(Exit::Ok)
 }
 
-/// The shifts of the user's turn at this time, or of the next.
+/// Returns the on-call periods of the user's shift at time `at`, or of their next shift if they are not on call
+/// then.
 async fn shift_periods(
     client: &Client,
     schedule: &str,
@@ -103,8 +106,10 @@ async fn shift_periods(
         .with(param::USER_ID, &user.head.id)
         .with(param::AT, at.to_iso());
     let shifts = client.many::<Period>(&request).await?;
-    let shifts: Vec<_> =
-        shifts.iter().filter_map(|it| Timestamp::parse(&it.start).zip(Timestamp::parse(&it.end))).collect();
+    let shifts: Vec<_> = shifts
+        .iter()
+        .filter_map(|period| Timestamp::parse(&period.start).zip(Timestamp::parse(&period.end)))
+        .collect();
     if shifts.is_empty() {
         let message = format!(
             "{} has no shift to swap in the 90 days from {}",

@@ -1,4 +1,4 @@
-//! `pd policy level`: the levels of an escalation policy.
+//! `pd policy level`: adds, updates and removes the levels of an escalation policy.
 
 use std::time::Duration;
 
@@ -85,7 +85,8 @@ pub(super) struct Settings {
 
 pub(super) async fn run(session: &mut Session, command: Command) -> anyhow::Result<Exit> {
     let (Command::Add { of, .. } | Command::Set { of, .. } | Command::Remove { of, .. }) = &command;
-    let (client, dry) = (session.client().await?, of.dry);
+    let client = session.client().await?;
+    let dry = of.dry;
     let mut policy = Found::<Policy>::find(&client, &of.policy).await?;
     let levels = &mut policy.new.levels;
     let count = levels.len();
@@ -108,7 +109,9 @@ pub(super) async fn run(session: &mut Session, command: Command) -> anyhow::Resu
                         "run `pd policy show` to list its targets",
                     )
                 };
-                level.targets.remove(level.targets.iter().position(|it| *it == target).ok_or_else(missing)?);
+                level.targets.remove(
+                    level.targets.iter().position(|existing| *existing == target).ok_or_else(missing)?,
+                );
             }
             for target in targets(&client, &add).await? {
                 if !level.targets.contains(&target) {
@@ -138,11 +141,11 @@ fn index(number: usize, count: usize) -> Result<usize, CliError> {
 pub(super) async fn targets(client: &Client, names: &[String]) -> anyhow::Result<Vec<Target>> {
     let mut targets = Vec::new();
     for name in names {
-        let (kind, it) = lookup::find_target(client, name).await?;
+        let (kind, found) = lookup::find_target(client, name).await?;
         targets.push(Target {
-            user: it.email.clone(),
-            schedule: it.name.clone().filter(|_| kind == Kind::Schedule),
-            team: it.name.clone().filter(|_| kind == Kind::Team),
+            user: found.email.clone(),
+            schedule: found.name.clone().filter(|_| kind == Kind::Schedule),
+            team: found.name.clone().filter(|_| kind == Kind::Team),
         });
     }
     Ok(targets)

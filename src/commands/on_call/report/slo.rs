@@ -1,4 +1,4 @@
-//! `pd report promise`: how well the server has kept its promise.
+//! `pd report promise`: shows how well the server met its SLOs.
 
 use pd_client::Client;
 use pd_wire::endpoints;
@@ -9,7 +9,7 @@ use crate::error::Exit;
 use crate::output::{TimeFormat, Tone, escape};
 use crate::session::Session;
 
-/// The share of urgent first pages that should be in time.
+/// The target fraction of high-urgency first pages that are sent on time.
 const TARGET: f64 = 0.9999;
 
 pub(super) async fn run(session: &mut Session, client: &Client, period: Period) -> anyhow::Result<Exit> {
@@ -23,13 +23,15 @@ pub(super) async fn run(session: &mut Session, client: &Client, period: Period) 
 }
 
 fn describe(slo: &Promise, times: &TimeFormat) -> String {
-    let aim = match slo.in_time_share {
+    let verdict = match slo.in_time_share {
         Some(share) if share < TARGET => Tone::Bad.paint("; below the 99.99% target"),
         Some(_) => Tone::Good.paint("; meets the 99.99% target"),
         None => String::new(),
     };
-    let (accepted, rejected) = (slo.events_accepted, slo.events_refused);
-    let (in_time, pages) = (slo.pages_in_time, slo.urgent_first_pages);
+    let accepted = slo.events_accepted;
+    let rejected = slo.events_refused;
+    let in_time = slo.pages_in_time;
+    let pages = slo.urgent_first_pages;
     let caveat = if slo.counts_incomplete { "; may be incomplete due to an outage" } else { "" };
     let mut lines = vec![
         format!("from {} to {}", times.date(&slo.since), times.date(&slo.until)),
@@ -39,7 +41,7 @@ fn describe(slo: &Promise, times: &TimeFormat) -> String {
             accepted + rejected
         ),
         format!(
-            "first high-urgency pages within 5s   {}  {in_time} of {pages}{aim}",
+            "first high-urgency pages within 5s   {}  {in_time} of {pages}{verdict}",
             percent(slo.in_time_share)
         ),
         format!("downtime                             {:>9}", format_seconds(slo.away_seconds)),
@@ -47,17 +49,19 @@ fn describe(slo: &Promise, times: &TimeFormat) -> String {
     if slo.outage_pages > 0 {
         lines.push(format!("outage pages                         {:>9}", slo.outage_pages));
     }
-    lines.extend((!slo.misses.is_empty()).then(String::new));
+    if !slo.misses.is_empty() {
+        lines.push(String::new());
+    }
     lines.extend(slo.misses.iter().map(|miss| describe_miss(miss, times)));
     lines.join("\n")
 }
 
 fn describe_miss(miss: &Miss, times: &TimeFormat) -> String {
-    let lasted = miss.seconds.map(|seconds| format!(" ({})", format_seconds(seconds))).unwrap_or_default();
-    format!("{}  {}{lasted}: {}", times.show(&miss.at), escape(&miss.summary), escape(&miss.cause))
+    let duration = miss.seconds.map(|seconds| format!(" ({})", format_seconds(seconds))).unwrap_or_default();
+    format!("{}  {}{duration}: {}", times.show(&miss.at), escape(&miss.summary), escape(&miss.cause))
 }
 
-/// Rounded down, so that a miss never shows as 100%.
+/// Formats a percentage, rounding down so that a period with a miss never shows as 100%.
 fn percent(share: Option<f64>) -> String {
     let text = share
         .map_or_else(|| "none".to_owned(), |share| format!("{:.3}%", (share * 100_000.0).floor() / 1000.0));
@@ -77,8 +81,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_miss_never_shows_as_all() {
+    fn percent_never_rounds_up_to_100() {
         let shown = [Some(1.0), Some(0.999_999_9), Some(0.5), None].map(percent);
-        assert_eq!(shown.each_ref().map(|it| it.trim()), ["100.000%", "99.999%", "50.000%", "none"]);
+        assert_eq!(shown.each_ref().map(|text| text.trim()), ["100.000%", "99.999%", "50.000%", "none"]);
     }
 }

@@ -1,4 +1,4 @@
-//! `pd schedule create` and `pd schedule layer`: rotations, in words.
+//! `pd schedule create` and `pd schedule layer`: define rotations with command-line options.
 
 use pd_base::kind::Kind;
 use pd_base::time::parse_time_of_day;
@@ -108,13 +108,15 @@ pub(super) struct Rotation {
 }
 
 pub(super) async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
-    let (client, clock) = (session.client().await?, args.zone.clock(session.now())?);
+    let client = session.client().await?;
+    let clock = args.zone.clock(session.now())?;
     lookup::check_new(&client, Kind::Schedule, &args.name).await?;
     let schedule = Schedule {
         name: args.name,
         description: None,
         time_zone: clock.zone_name()?.to_owned(),
-        teams: Some(lookup::file_names(&client, Kind::Team, &args.team).await?).filter(|it| !it.is_empty()),
+        teams: Some(lookup::file_names(&client, Kind::Team, &args.team).await?)
+            .filter(|teams| !teams.is_empty()),
         layers: vec![args.rotation.layer(&client, &clock).await?],
     };
     save(session, &client, schedule, args.dry).await
@@ -132,13 +134,14 @@ pub(super) async fn layer(session: &mut Session, command: LayerCommand) -> anyho
         .schedules
         .into_iter()
         .flatten()
-        .find(|it| found.name.as_ref() == Some(&it.name));
+        .find(|schedule| found.name.as_ref() == Some(&schedule.name));
     let mut schedule = schedule.ok_or_else(|| CliError::failed("the schedule no longer exists"))?;
-    let (name, hint) = (escape(&named.name), "run `pd schedule show` to list the layers");
-    match (&command, schedule.layers.iter().position(|it| it.name.eq_ignore_ascii_case(&named.name))) {
+    let name = escape(&named.name);
+    let hint = "run `pd schedule show` to list the layers";
+    match (&command, schedule.layers.iter().position(|layer| layer.name.eq_ignore_ascii_case(&named.name))) {
         (LayerCommand::Add { rotation, zone, .. }, None) => {
             let clock = WallClock::new(zone.as_deref(), Some(&schedule.time_zone), session.now())?;
-            let time_zone = Some(clock.zone_name()?.to_owned()).filter(|it| *it != schedule.time_zone);
+            let time_zone = Some(clock.zone_name()?.to_owned()).filter(|name| *name != schedule.time_zone);
             let layer = rotation.layer(&client, &clock).await?;
             schedule.layers.push(Layer { name: named.name.clone(), time_zone, ..layer });
         }
@@ -146,7 +149,7 @@ pub(super) async fn layer(session: &mut Session, command: LayerCommand) -> anyho
             if !named.dry.is_set() {
                 confirmation.ask(session, &format!("remove layer {name} from {}", escape(&schedule.name)))?;
             }
-            schedule.layers.retain(|it| !it.name.eq_ignore_ascii_case(&named.name))
+            schedule.layers.retain(|layer| !layer.name.eq_ignore_ascii_case(&named.name))
         }
         (_, Some(_)) => {
             return Err(CliError::usage(format!("layer `{name}` already exists"), hint).into());
@@ -171,10 +174,21 @@ async fn save(
     .await
 }
 
-/// The first user's turn began when it last was `handoff`.
-pub fn new_layer(users: Vec<String>, turn: u64, handoff: &str, clock: &WallClock) -> anyhow::Result<Layer> {
+/// Creates a rotation layer in which the first user's shift starts at the most recent occurrence of `handoff`.
+pub fn new_layer(
+    users: Vec<String>,
+    shift_length: u64,
+    handoff: &str,
+    clock: &WallClock,
+) -> anyhow::Result<Layer> {
     let rotation_start = Zone::from(clock.zone.clone()).to_iso(clock.parse(handoff, Direction::Back)?);
-    Ok(Layer { name: "Rotation".to_owned(), users, rotation_start, turn: length(turn), ..Layer::default() })
+    Ok(Layer {
+        name: "Rotation".to_owned(),
+        users,
+        rotation_start,
+        turn: length(shift_length),
+        ..Layer::default()
+    })
 }
 
 impl Rotation {
@@ -182,39 +196,44 @@ impl Rotation {
         [&self.weekly, &self.daily, &self.working_days, &self.hourly].iter().any(|users| !users.is_empty())
     }
 
-    /// The first user's turn is the one at the clock's time.
+    /// Builds the layer so that the first user has the shift in progress at the clock's current time.
     pub(super) async fn layer(&self, client: &Client, clock: &WallClock) -> anyhow::Result<Layer> {
         let units = [(&self.daily, DAY), (&self.working_days, DAY), (&self.hourly, HOUR)];
         let (names, unit) =
             units.into_iter().find(|(names, _)| !names.is_empty()).unwrap_or((&self.weekly, WEEK));
         let restrictions = self.restrictions()?;
         let day = if unit == WEEK {
-            restrictions.first().and_then(|it| it.day.as_deref()).unwrap_or("monday")
+            restrictions.first().and_then(|restriction| restriction.day.as_deref()).unwrap_or("monday")
         } else {
             ""
         };
-        let usual = format!("{day} {}", restrictions.first().map_or("09:00", |it| &it.start));
+        let default_handoff =
+            format!("{day} {}", restrictions.first().map_or("09:00", |restriction| &restriction.start));
         let users = lookup::file_names(client, Kind::User, names).await?;
-        let layer = new_layer(users, unit * self.every, self.at.as_deref().unwrap_or(usual.trim()), clock)?;
+        let layer =
+            new_layer(users, unit * self.every, self.at.as_deref().unwrap_or(default_handoff.trim()), clock)?;
         Ok(Layer { restrictions, working_days: !self.working_days.is_empty(), ..layer })
     }
 
     fn restrictions(&self) -> anyhow::Result<Vec<Restriction>> {
         let [start, end] = time_args::hours(self.hours.as_deref().unwrap_or("0-24"))?
-            .map(|it| u64::from(parse_time_of_day(&it).unwrap_or_default()));
-        let on = |day| restriction(day, start, (end + DAY - start - 1) % DAY + 1);
-        let Some(days) = &self.days else { return Ok(self.hours.iter().map(|_| on(None)).collect()) };
+            .map(|time| u64::from(parse_time_of_day(&time).unwrap_or_default()));
+        let restriction_for = |day| restriction(day, start, (end + DAY - start - 1) % DAY + 1);
+        let Some(days) = &self.days else {
+            return Ok(self.hours.iter().map(|_| restriction_for(None)).collect());
+        };
         let day = |name: &str| {
             maintenance::parse_weekday(name.trim())
                 .map(u64::from)
                 .map_err(|hint| CliError::usage(format!("invalid weekday `{}`", escape(name)), hint))
         };
-        let mut all = Vec::new();
+        let mut restrictions = Vec::new();
         for part in days.split(',') {
             let (first, last) = part.split_once(['-', '–']).unwrap_or((part, part));
-            let (first, last) = (day(first)?, day(last)?);
-            all.extend((0..=(last + 7 - first) % 7).map(|n| on(Some(first - 1 + n))));
+            let first = day(first)?;
+            let last = day(last)?;
+            restrictions.extend((0..=(last + 7 - first) % 7).map(|n| restriction_for(Some(first - 1 + n))));
         }
-        Ok(all)
+        Ok(restrictions)
     }
 }

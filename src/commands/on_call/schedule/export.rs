@@ -1,4 +1,4 @@
-//! `pd schedule export`: prints shifts as CSV, in the form that `pd import rota` reads.
+//! `pd schedule export`: prints shifts as CSV, in the format that `pd import rota` reads.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -62,15 +62,15 @@ pub(super) async fn run(session: &mut Session, args: Export) -> anyhow::Result<E
         users.iter().map(|user| (user.head.id.as_str(), user.email.as_str())).collect();
     let mut shifts = Vec::new();
     for name in &args.schedules {
-        let known = lookup::find_as::<Schedule>(&client, Kind::Schedule, name).await?;
-        let clock = WallClock::new(None, Some(&known.time_zone), session.now())?;
+        let found = lookup::find_as::<Schedule>(&client, Kind::Schedule, name).await?;
+        let clock = WallClock::new(None, Some(&found.time_zone), session.now())?;
         let since = clock.parse(args.since.as_deref().unwrap_or("today"), Direction::Near)?;
         let until = since.plus(Duration::from_hours(u64::from(args.days) * 24));
         let request = endpoints::GET_SCHEDULE
-            .call_at(&known.head.id)
+            .call_at(&found.head.id)
             .with(param::SINCE, since.to_iso())
             .with(param::UNTIL, until.to_iso())
-            .with(param::TIME_ZONE, &known.time_zone);
+            .with(param::TIME_ZONE, &found.time_zone);
         let schedule = client.one::<Schedule>(&request).await?;
         shifts.extend(super::entries(schedule.final_schedule.as_ref()).iter().map(|entry| Shift {
             schedule: schedule.name.clone(),

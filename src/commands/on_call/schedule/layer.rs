@@ -1,4 +1,4 @@
-//! `pd schedule layer set`: other people in a rotation, or another rhythm.
+//! `pd schedule layer set`: changes a layer's users or replaces its rotation.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -82,76 +82,85 @@ pub(super) async fn set(session: &mut Session, args: &Set) -> anyhow::Result<Exi
         let found = lookup::find_all(&client, Kind::User, names).await?;
         Ok(found.iter().map(|user| ReferenceInput::new(Kind::User, &user.head.id)).collect())
     };
-    let (order, add, remove) =
-        (users(&args.order).await?, users(&args.add).await?, users(&args.remove).await?);
+    let order = users(&args.order).await?;
+    let add = users(&args.add).await?;
+    let remove = users(&args.remove).await?;
     let schedule = lookup::find(&client, Kind::Schedule, &args.schedule).await?;
-    let mut what = format!("rotation changes for {}", escape(schedule.display_name().unwrap_or_default()));
+    let mut heading = format!("rotation changes for {}", escape(schedule.display_name().unwrap_or_default()));
     let mut from = None;
-    if let Some(typed) = &args.from {
+    if let Some(input) = &args.from {
         let current = Found::<Schedule>::find(&client, &args.schedule).await?.new;
-        let place = find_layer(&current.layers, args)?;
-        let zone = current.layers[place].time_zone.as_deref().unwrap_or(&current.time_zone);
-        let (start, shown) = parse_from(session, args, typed, zone)?;
-        what += &format!(" from {shown}");
+        let index = find_layer(&current.layers, args)?;
+        let zone = current.layers[index].time_zone.as_deref().unwrap_or(&current.time_zone);
+        let (start, shown) = parse_from(session, args, input, zone)?;
+        heading += &format!(" from {shown}");
         from = Some(start.to_iso());
     }
     let update = One(RotationUpdate { layer: args.layer.clone(), order, add, remove, from });
     let request = endpoints::CHANGE_ROTATION.send_to(&schedule.head.id, update);
-    Consent { yes: true, dry: args.dry }.submit(session, &client, request, &format!("{what}:")).await
+    Consent { yes: true, dry: args.dry }.submit(session, &client, request, &format!("{heading}:")).await
 }
 
-/// The position of the latest layer with the given name.
+/// Returns the index of the most recent layer with the requested name. The name may be omitted if all layers share
+/// one.
 fn find_layer(layers: &[Layer], args: &Set) -> anyhow::Result<usize> {
     let is_named =
         |layer: &Layer| args.layer.as_ref().is_none_or(|name| name.trim().eq_ignore_ascii_case(&layer.name));
-    let is_one = BTreeSet::from_iter(layers.iter().filter(|it| is_named(it)).map(|it| &it.name)).len() == 1;
-    layers.iter().rposition(is_named).filter(|_| is_one).ok_or_else(|| {
-        let names = Vec::from_iter(BTreeSet::from_iter(layers.iter().map(|it| escape(&it.name)))).join(", ");
+    let is_unambiguous =
+        BTreeSet::from_iter(layers.iter().filter(|layer| is_named(layer)).map(|layer| &layer.name)).len()
+            == 1;
+    layers.iter().rposition(is_named).filter(|_| is_unambiguous).ok_or_else(|| {
+        let names =
+            Vec::from_iter(BTreeSet::from_iter(layers.iter().map(|layer| escape(&layer.name)))).join(", ");
         CliError::usage("cannot determine which layer to change", format!("specify one of: {names}")).into()
     })
 }
 
-/// The time of `--from`, and how it is shown. The past cannot be changed, so it is now at the earliest.
+/// Parses `--from` and returns the time along with its display form. A time in the past becomes the current time,
+/// because past shifts cannot be changed.
 fn parse_from(
     session: &mut Session,
     args: &Set,
-    typed: &str,
+    input: &str,
     layer_zone: &str,
 ) -> anyhow::Result<(Timestamp, String)> {
     let now = session.now();
     let mut zones = ZoneChoice::for_schedule(args.zone.as_deref(), layer_zone, now)?;
-    let [from] = zones.parse(session, |clock| Ok([clock.parse_start(typed)?.max(now)]))?;
+    let [from] = zones.parse(session, |clock| Ok([clock.parse_start(input)?.max(now)]))?;
     Ok((from, zones.format(from)))
 }
 
-/// Ends the layer, and begins one of the same name.
+/// Ends the current layer and starts a new one with the same name.
 async fn replace(session: &mut Session, client: &Client, args: &Set) -> anyhow::Result<Exit> {
-    let (mut found, now) = (Found::<Schedule>::find(client, &args.schedule).await?, session.now());
-    let Schedule { layers, time_zone: own_zone, .. } = &mut found.new;
-    let place = find_layer(layers, args)?;
-    let zone = args.zone.as_deref().or(layers[place].time_zone.as_deref());
+    let mut found = Found::<Schedule>::find(client, &args.schedule).await?;
+    let now = session.now();
+    let Schedule { layers, time_zone: schedule_zone, .. } = &mut found.new;
+    let index = find_layer(layers, args)?;
+    let zone = args.zone.as_deref().or(layers[index].time_zone.as_deref());
     let mut from = None;
-    if let Some(typed) = &args.from {
+    if let Some(input) = &args.from {
         let (start, shown) =
-            parse_from(session, args, typed, layers[place].time_zone.as_deref().unwrap_or(own_zone))?;
+            parse_from(session, args, input, layers[index].time_zone.as_deref().unwrap_or(schedule_zone))?;
         if session.out.is_text() {
             session.out.note(&format!("new rotation from {shown}"));
         }
         from = Some(start);
     }
     let from = from.unwrap_or(now).max(now).whole_second();
-    let clock = WallClock::new(zone, Some(own_zone), from.plus(Duration::from_secs(1)))?;
-    let time_zone = Some(clock.zone_name()?.to_owned()).filter(|zone| zone != own_zone);
-    let (name, start) = (layers[place].name.clone(), Some(from.to_iso()));
+    let clock = WallClock::new(zone, Some(schedule_zone), from.plus(Duration::from_secs(1)))?;
+    let time_zone = Some(clock.zone_name()?.to_owned()).filter(|zone| zone != schedule_zone);
+    let name = layers[index].name.clone();
+    let start = Some(from.to_iso());
     let new = Layer { name, start, time_zone, ..args.rotation.layer(client, &clock).await? };
     let time = |text: &Option<String>| text.as_deref().and_then(Timestamp::parse);
-    for old in
-        layers.iter_mut().filter(|it| it.name == new.name && time(&it.end).is_none_or(|end| end > from))
+    for old in layers
+        .iter_mut()
+        .filter(|layer| layer.name == new.name && time(&layer.end).is_none_or(|end| end > from))
     {
         old.end.clone_from(&new.start);
     }
-    layers.insert(place + 1, new);
-    // A layer that ends now is replaced in place, and one that would only have begun later never does.
+    layers.insert(index + 1, new);
+    // Drop layers that end now, which are replaced in place, and future layers that would end before they start.
     layers.retain(|layer| time(&layer.end).is_none_or(|end| end > now && time(&layer.start) < Some(end)));
     found.save(session, client, args.dry).await
 }

@@ -1,4 +1,4 @@
-//! `pd user test` and `pd user verify`: whether messages reach a user.
+//! `pd user test` and `pd user verify`: check that messages reach a user.
 
 use std::time::Duration;
 
@@ -20,9 +20,9 @@ use crate::session::Session;
 use crate::time_args::length;
 
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(300);
-/// People take longer than providers.
+/// Polling for an acknowledgment is less frequent, because people take longer to respond than providers.
 const ACK_POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// A provider has 40 seconds to answer, and a message may wait for its turn before.
+/// Covers the 40 seconds that a provider has to respond, plus any time that the message spends queued.
 pub(crate) const RESULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 const TEST_EXAMPLES: &str = "\
@@ -84,17 +84,17 @@ pub(super) struct Card {}
 struct TestResult {
     #[serde(flatten)]
     method: Typed<ContactMethod>,
-    /// `sent`, `failed`, `unconfirmed` or `pending`; with `--wait` also `answered`.
+    /// One of `sent`, `failed`, `unconfirmed` or `pending`. With `--wait`, it can also be `answered`.
     result: String,
     reason: String,
 }
 
 const COLUMNS: [Column<TestResult>; 5] = [
-    column("RESULT", |it, _| Cell::new(&it.result).tone(tone(&it.result))),
-    shrinking("CONTACT METHOD", |it, _| Cell::new(&it.method.address)),
-    column("LABEL", |it, _| Cell::new(&it.method.label)),
-    shrinking("REASON", |it, _| Cell::new(&it.reason)),
-    column("ID", |it, _| Cell::new(&it.method.head.id)),
+    column("RESULT", |tested, _| Cell::new(&tested.result).tone(tone(&tested.result))),
+    shrinking("CONTACT METHOD", |tested, _| Cell::new(&tested.method.address)),
+    column("LABEL", |tested, _| Cell::new(&tested.method.label)),
+    shrinking("REASON", |tested, _| Cell::new(&tested.reason)),
+    column("ID", |tested, _| Cell::new(&tested.method.head.id)),
 ];
 
 fn tone(result: &str) -> Tone {
@@ -111,34 +111,36 @@ pub async fn test(session: &mut Session, args: Test) -> anyhow::Result<Exit> {
     let user = lookup::id(&client, Kind::User, args.user.as_deref().unwrap_or("me")).await?;
     let request = endpoints::SEND_TEST_PAGE.call_at(&user);
     let before = client.many::<ContactMethod>(&request.with_key(session.fresh_key())).await?;
-    let mut open: Vec<_> = before.iter().collect();
-    let began = session.clock().monotonic();
+    let mut pending: Vec<_> = before.iter().collect();
+    let started = session.clock().monotonic();
     let list = endpoints::LIST_CONTACT_METHODS.call_at(&user);
     let mut results = Vec::new();
-    while !open.is_empty() && session.clock().monotonic().saturating_sub(began) < RESULT_TIMEOUT {
+    while !pending.is_empty() && session.clock().monotonic().saturating_sub(started) < RESULT_TIMEOUT {
         session.clock().sleep(POLL_INTERVAL).await;
         for method in client.many::<ContactMethod>(&list).await? {
-            let known = open
+            let index = pending
                 .iter()
                 .position(|old| old.head.id == method.head.id && has_new_result(&old.health, &method.health));
-            if let Some(known) = known {
-                open.remove(known);
+            if let Some(index) = index {
+                pending.remove(index);
                 let result = method.health.last_result.clone().unwrap_or_default();
                 let reason = method.health.last_failure.clone().unwrap_or_default();
                 results.push(report(session, TestResult { method, result, reason })?);
             }
         }
     }
-    for method in open.into_iter().cloned() {
+    for method in pending.into_iter().cloned() {
         let reason = "no result after one minute; check later with `pd user show`".to_owned();
         results.push(report(session, TestResult { method, result: "pending".to_owned(), reason })?);
     }
     let is_sent = |tested: &TestResult| tested.result == "sent";
-    if session.out.is_text() && results.iter().any(|it| is_sent(it) && it.method.health.unverified) {
-        // Without it, the code would be tried for the token's user.
-        let whose = if args.user.is_some() { format!(" --user {user}") } else { String::new() };
+    if session.out.is_text()
+        && results.iter().any(|tested| is_sent(tested) && tested.method.health.unverified)
+    {
+        // Without `--user`, the code would be checked against the user who owns the API token.
+        let user_option = if args.user.is_some() { format!(" --user {user}") } else { String::new() };
         session.out.note(&format!(
-            "to verify a new contact method, use the code sent to it: pd user verify CODE{whose}"
+            "to verify a new contact method, use the code sent to it: pd user verify CODE{user_option}"
         ));
     }
     let mut has_passed = results.iter().any(is_sent);
@@ -153,10 +155,10 @@ pub async fn test(session: &mut Session, args: Test) -> anyhow::Result<Exit> {
             session.out.note("the test page was not acknowledged in time");
         }
     } else if has_passed && session.out.is_text() {
-        let whose = escape(&shell_quote(args.user.as_deref().unwrap_or("me")));
-        session
-            .out
-            .note(&format!("acknowledge the test like a real page, then check with `pd user show {whose}`"));
+        let user_arg = escape(&shell_quote(args.user.as_deref().unwrap_or("me")));
+        session.out.note(&format!(
+            "acknowledge the test like a real page, then check with `pd user show {user_arg}`"
+        ));
     }
     if !session.out.is_prose() {
         let now = session.now();
@@ -165,7 +167,8 @@ pub async fn test(session: &mut Session, args: Test) -> anyhow::Result<Exit> {
     Ok(if has_passed { Exit::Ok } else { Exit::Failed })
 }
 
-/// The contact method by which a test is answered within this time. As with a page, one answer is enough.
+/// Waits up to `wait` for the test page to be acknowledged, and returns the contact method that was used. As with a
+/// real page, one acknowledgment is enough.
 async fn wait_for_acknowledgment(
     session: &Session,
     client: &Client,
@@ -177,22 +180,22 @@ async fn wait_for_acknowledgment(
         let old = before.iter().find(|old| old.head.id == new.head.id);
         old.is_some_and(|old| old.health.test_answered_at < new.health.test_answered_at)
     };
-    let began = session.clock().monotonic();
+    let started = session.clock().monotonic();
     loop {
         let acknowledged = client.many::<ContactMethod>(list).await?.into_iter().find(is_acknowledged);
-        if acknowledged.is_some() || session.clock().monotonic().saturating_sub(began) >= wait {
+        if acknowledged.is_some() || session.clock().monotonic().saturating_sub(started) >= wait {
             return Ok(acknowledged);
         }
         session.clock().sleep(ACK_POLL_INTERVAL).await;
     }
 }
 
-/// Whether a result was recorded since.
+/// Whether a delivery result was recorded between `before` and `after`.
 pub(crate) fn has_new_result(before: &ContactHealth, after: &ContactHealth) -> bool {
     before.last_sent_at != after.last_sent_at || before.last_failed_at != after.last_failed_at
 }
 
-/// People see each result at once.
+/// Prints a result immediately if the output is human-readable, and returns it.
 fn report(session: &mut Session, tested: TestResult) -> anyhow::Result<TestResult> {
     if session.out.is_prose() {
         let TestResult { method, result, reason } = &tested;
@@ -244,7 +247,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_new_result_counts() {
+    fn detects_only_new_delivery_results() {
         let at = |second: u8| Some(format!("2026-01-05T07:00:0{second}.000Z"));
         let old = ContactHealth {
             last_result: Some("sent".to_owned()),

@@ -1,4 +1,5 @@
-//! `pd user contact` and `pd user rule`: how a user is reached. They use REST, by which users may change themselves.
+//! `pd user contact` and `pd user rule`: manage a user's contact methods and notification rules. They call the REST
+//! endpoints, which let users edit their own settings.
 
 use std::time::Duration;
 
@@ -117,19 +118,17 @@ pub(super) struct RuleArgs {
 pub(super) async fn contact(session: &mut Session, command: Contact) -> anyhow::Result<Exit> {
     match command {
         Contact::Add { of, channel, address, label } => {
-            let (edit, label) = (
-                Edit::new(session, &of, "contact_method").await?,
-                label.unwrap_or_else(|| channel.name().to_owned()),
-            );
+            let edit = Edit::new(session, &of, "contact_method").await?;
+            let label = label.unwrap_or_else(|| channel.name().to_owned());
             let new = ContactMethodUpdate {
                 kind: Some(channel.spec().contact_type.to_owned()),
                 address: Some(address.clone()),
                 label: Some(label.clone()),
                 ..ContactMethodUpdate::default()
             };
-            let what = describe_contact_method(&*Typed::read(json!(new))?);
+            let description = describe_contact_method(&*Typed::read(json!(new))?);
             let call = endpoints::CREATE_CONTACT_METHOD.send_to(&edit.user.head.id, One(new.clone()));
-            let added = edit.submit(session, call, &new, &what).await?;
+            let added = edit.submit(session, call, &new, &description).await?;
             if let Some(reason) = added.as_ref().and_then(|method| method["blocked_reason"].as_str()) {
                 session.out.warn(&format!("this contact method cannot be paged yet: {}", escape(reason)));
             }
@@ -162,22 +161,23 @@ pub(super) async fn contact(session: &mut Session, command: Contact) -> anyhow::
             let edit = Edit::new(session, &of, "contact_method").await?;
             let method = edit.method(&method)?;
             let call = endpoints::DELETE_CONTACT_METHOD.call_at((&edit.user.head.id, &method.head.id));
-            let mut what = describe_contact_method(method);
+            let mut description = describe_contact_method(method);
             let rules = edit.rules_using(method);
             if !rules.is_empty() {
-                what = format!(
-                    "{what} and its {} ({})",
+                description = format!(
+                    "{description} and its {} ({})",
                     count_of(rules.len(), "notification rule"),
                     escape(&rules.join("; "))
                 );
             }
-            edit.confirm_removal(session, confirmation, &what)?;
-            edit.submit(session, call, method, &what).await.map(|_| Exit::Ok)
+            edit.confirm_removal(session, confirmation, &description)?;
+            edit.submit(session, call, method, &description).await.map(|_| Exit::Ok)
         }
     }
 }
 
-/// `@` needs no quotes, but the apostrophe in `o'brien@example.org` does.
+/// Quotes an email address for the shell if needed. `@` needs no quotes, but the apostrophe in
+/// `o'brien@example.org` does.
 fn email_argument(email: &str) -> String {
     let without_at = email.replace('@', "");
     if shell_quote(&without_at) == without_at { email.to_owned() } else { shell_quote(email) }
@@ -185,7 +185,8 @@ fn email_argument(email: &str) -> String {
 
 pub(super) async fn rule(session: &mut Session, command: Rule) -> anyhow::Result<Exit> {
     let (Rule::Add(args) | Rule::Remove { rule: args, .. }) = &command;
-    let (edit, seconds) = (Edit::new(session, &args.of, "notification_rule").await?, args.after.as_secs());
+    let edit = Edit::new(session, &args.of, "notification_rule").await?;
+    let seconds = args.after.as_secs();
     if seconds % 60 != 0 {
         return Err(CliError::usage(
             "--after must be a whole number of minutes",
@@ -194,23 +195,23 @@ pub(super) async fn rule(session: &mut Session, command: Rule) -> anyhow::Result
         .into());
     }
     let method = edit.method(&args.method)?;
-    let occasion = describe_page_trigger(&args.urgency, seconds / 60);
-    let what = format!("the rule `{occasion}: {}`", describe_contact_method(method));
-    let known = edit.user.embedded::<NotificationRule>()?.into_iter().find(|rule| {
+    let trigger = describe_page_trigger(&args.urgency, seconds / 60);
+    let description = format!("the rule `{trigger}: {}`", describe_contact_method(method));
+    let existing = edit.user.embedded::<NotificationRule>()?.into_iter().find(|rule| {
         rule.contact_method.id == method.head.id
             && rule.urgency.as_str() == args.urgency
             && rule.start_delay_in_minutes == seconds / 60
     });
     let hint = "run `pd user show` to list notification rules";
-    match (&command, known) {
-        (Rule::Add(_), Some(_)) => Err(CliError::usage(format!("{what} already exists"), hint).into()),
+    match (&command, existing) {
+        (Rule::Add(_), Some(_)) => Err(CliError::usage(format!("{description} already exists"), hint).into()),
         (Rule::Remove { .. }, None) => {
-            Err(CliError::not_found(format!("{what} does not exist"), hint).into())
+            Err(CliError::not_found(format!("{description} does not exist"), hint).into())
         }
-        (Rule::Remove { confirmation, .. }, Some(known)) => {
-            edit.confirm_removal(session, *confirmation, &what)?;
-            let call = endpoints::DELETE_NOTIFICATION_RULE.call_at((&edit.user.head.id, &known.head.id));
-            edit.submit(session, call, &known, &what).await.map(|_| Exit::Ok)
+        (Rule::Remove { confirmation, .. }, Some(existing)) => {
+            edit.confirm_removal(session, *confirmation, &description)?;
+            let call = endpoints::DELETE_NOTIFICATION_RULE.call_at((&edit.user.head.id, &existing.head.id));
+            edit.submit(session, call, &existing, &description).await.map(|_| Exit::Ok)
         }
         (Rule::Add(_), None) => {
             let new = NotificationRuleUpdate {
@@ -223,7 +224,7 @@ pub(super) async fn rule(session: &mut Session, command: Rule) -> anyhow::Result
                 }),
             };
             let call = endpoints::CREATE_NOTIFICATION_RULE.send_to(&edit.user.head.id, One(new.clone()));
-            edit.submit(session, call, &new, &what).await?;
+            edit.submit(session, call, &new, &description).await?;
             let contact_method = format!("{} {}", channel_name(method), &method.address);
             let line = file::NotificationRule {
                 urgency: args.urgency.clone(),
@@ -240,7 +241,7 @@ fn channel_name(method: &ContactMethod) -> &'static str {
     Channel::from_contact_type(&method.head.kind).map_or("", Channel::name)
 }
 
-/// A change of one of a user's lists.
+/// An edit to a user's contact methods or notification rules.
 struct Edit {
     client: Client,
     user: Typed<User>,
@@ -250,33 +251,34 @@ struct Edit {
 }
 
 impl Edit {
-    async fn new(session: &mut Session, of: &UserArgs, kind: &'static str) -> anyhow::Result<Self> {
+    async fn new(session: &mut Session, args: &UserArgs, kind: &'static str) -> anyhow::Result<Self> {
         let client = session.client().await?;
-        let request = endpoints::GET_USER.call_at(&lookup::id(&client, Kind::User, &of.user).await?);
+        let request = endpoints::GET_USER.call_at(&lookup::id(&client, Kind::User, &args.user).await?);
         let request =
             request.with(param::INCLUDE, "contact_methods").with(param::INCLUDE, "notification_rules");
         let user = client.one::<User>(&request).await?;
-        Ok(Self { client, methods: user.embedded()?, user, kind, dry: of.dry })
+        Ok(Self { client, methods: user.embedded()?, user, kind, dry: args.dry })
     }
 
     fn method(&self, name: &str) -> Result<&Typed<ContactMethod>, CliError> {
         let all = || self.methods.iter();
-        let fits = |it: &&Typed<ContactMethod>| {
-            [channel_name(it), &it.label, &it.address, &it.head.id]
+        let is_match = |method: &&Typed<ContactMethod>| {
+            [channel_name(method), &method.label, &method.address, &method.head.id]
                 .iter()
-                .any(|it| it.eq_ignore_ascii_case(name))
+                .any(|field| field.eq_ignore_ascii_case(name))
         };
-        let known: Vec<_> =
-            all().map(|it| format!("{} {}", escape(&it.head.id), describe_contact_method(it))).collect();
-        match all().filter(fits).collect::<Vec<_>>()[..] {
+        let available: Vec<_> = all()
+            .map(|method| format!("{} {}", escape(&method.head.id), describe_contact_method(method)))
+            .collect();
+        match all().filter(is_match).collect::<Vec<_>>()[..] {
             [one] => Ok(one),
             [] => Err(CliError::not_found(
                 format!("contact method `{}` not found", escape(name)),
-                format!("available contact methods: {}", known.join("; ")),
+                format!("available contact methods: {}", available.join("; ")),
             )),
             _ => Err(CliError::usage(
                 format!("several contact methods match `{}`", escape(name)),
-                format!("specify one by ID: {}", known.join("; ")),
+                format!("specify one by ID: {}", available.join("; ")),
             )),
         }
     }
@@ -285,18 +287,18 @@ impl Edit {
         &self,
         session: &mut Session,
         confirmation: Confirmation,
-        what: &str,
+        description: &str,
     ) -> anyhow::Result<()> {
         if self.dry.is_set() {
             return Ok(());
         }
-        confirmation.ask(session, &format!("remove {what} for {}", escape(&self.user.name)))
+        confirmation.ask(session, &format!("remove {description} for {}", escape(&self.user.name)))
     }
 
-    /// When each of the rules that use this contact method notifies.
+    /// Returns a description of when each rule that uses this contact method applies.
     fn rules_using(&self, method: &ContactMethod) -> Vec<String> {
         let rules = super::rules(&self.user).into_iter();
-        rules.filter(|(_, used)| used.id == method.head.id).map(|(occasion, _)| occasion).collect()
+        rules.filter(|(_, used)| used.id == method.head.id).map(|(trigger, _)| trigger).collect()
     }
 
     async fn update(
@@ -339,20 +341,27 @@ impl Edit {
         &self,
         session: &mut Session,
         call: Call<R>,
-        it: &impl Serialize,
-        what: &str,
+        payload: &impl Serialize,
+        description: &str,
     ) -> anyhow::Result<Option<Value>> {
         let who = escape(&self.user.name);
         let (verb, done) = if call.body.is_some() { ("add", "added") } else { ("remove", "removed") };
-        if self.dry.report(session, self.kind, it, &format!("{verb} {what} for {who}"))?.is_some() {
+        if self.dry.report(session, self.kind, payload, &format!("{verb} {description} for {who}"))?.is_some()
+        {
             return Ok(None);
         }
-        let object = self.client.execute(call).await?.field(self.kind).unwrap_or_else(|_| json!(it));
-        session.out.object(self.kind, &object, |_| format!("{done} {what} for {who}"), session.now())?;
+        let object = self.client.execute(call).await?.field(self.kind).unwrap_or_else(|_| json!(payload));
+        session.out.object(
+            self.kind,
+            &object,
+            |_| format!("{done} {description} for {who}"),
+            session.now(),
+        )?;
         Ok(Some(object))
     }
 
-    /// In a dry run: the whole user, since a list of rules in a file replaces all.
+    /// In a dry run, prints the user's configuration with `change` applied. The whole user is printed, because a
+    /// list of rules in a configuration file replaces all existing rules.
     async fn print_lines(
         &self,
         session: &mut Session,
@@ -364,7 +373,7 @@ impl Edit {
                 .users
                 .into_iter()
                 .flatten()
-                .find(|it| self.user.email == it.email)
+                .find(|exported| self.user.email == exported.email)
         {
             change(&mut user);
             apply::print_configuration(

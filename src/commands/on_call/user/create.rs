@@ -1,4 +1,4 @@
-//! `pd user create`: a user who can be paged from the start.
+//! `pd user create`: creates a user who can be paged right away.
 
 use pd_base::address;
 use pd_base::kind::Kind;
@@ -45,7 +45,8 @@ pub(super) struct Create {
 
 pub(super) async fn run(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let mut user = new_user(&args.email, args.zone.clock(session.now())?.zone_name()?)?;
-    (user.name, user.role) = (args.name.unwrap_or(user.name), args.role);
+    user.name = args.name.unwrap_or(user.name);
+    user.role = args.role;
     add_high_urgency_methods(&mut user, args.phone.as_deref(), args.ntfy.as_deref());
     let client = session.client().await?;
     lookup::check_new(&client, Kind::User, &user.email).await?;
@@ -58,11 +59,11 @@ pub(super) async fn run(session: &mut Session, args: Create) -> anyhow::Result<E
     .await
 }
 
-/// From `ann@example.org` or `Ann <ann@example.org>`.
-pub fn new_user(typed: &str, zone: &str) -> anyhow::Result<User> {
-    let email = address::email(typed)?;
+/// Creates a user from an address such as `ann@example.org` or `Ann <ann@example.org>`.
+pub fn new_user(input: &str, zone: &str) -> anyhow::Result<User> {
+    let email = address::email(input)?;
     let name =
-        typed.split_once('<').map(|(name, _)| name.trim().trim_matches('"')).filter(|name| !name.is_empty());
+        input.split_once('<').map(|(name, _)| name.trim().trim_matches('"')).filter(|name| !name.is_empty());
     let name = name.or(email.split('@').next()).unwrap_or_default().to_owned();
     let mut user = User { email: email.clone(), name, time_zone: Some(zone.to_owned()), ..User::default() };
     for urgency in ["high", "low"] {
@@ -82,14 +83,14 @@ pub fn add_high_urgency_methods(user: &mut User, phone: Option<&str>, ntfy: Opti
 
 pub fn add_notification_rule(user: &mut User, kind: &str, address: &str, urgency: &str, delay: Option<&str>) {
     let methods = user.contact_methods.get_or_insert_default();
-    if !methods.iter().any(|it| it.kind == kind && it.address == address) {
+    if !methods.iter().any(|method| method.kind == kind && method.address == address) {
         methods.push(ContactMethod {
             kind: kind.to_owned(),
             address: address.to_owned(),
             ..ContactMethod::default()
         });
     }
-    let delay = delay.map(|it| DurationValue::Text(it.to_owned()));
+    let delay = delay.map(|text| DurationValue::Text(text.to_owned()));
     user.notification_rules.get_or_insert_default().push(NotificationRule {
         urgency: urgency.to_owned(),
         contact_method: format!("{kind} {address}"),

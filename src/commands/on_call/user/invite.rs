@@ -1,4 +1,4 @@
-//! `pd user invite` and `pd user login`: links and codes that sign a user in once.
+//! `pd user invite` and `pd user login`: create single-use sign-in links and codes.
 
 use pd_base::kind::Kind;
 use pd_client::{Client, Typed};
@@ -67,16 +67,16 @@ pub(super) struct Login {
 
 pub(super) async fn invite(session: &mut Session, args: Invite) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let (emails, lines) = plan_invitations(session, &client, &args).await?;
-    if lines != Configuration::default() {
-        for change in apply::apply_quietly(&client, lines, args.dry.is_set()).await?.changes {
+    let (emails, config) = plan_invitations(session, &client, &args).await?;
+    if config != Configuration::default() {
+        for change in apply::apply_quietly(&client, config, args.dry.is_set()).await?.changes {
             let sign = if change.action == "create" { "+" } else { "~" };
             session.out.note(&escape(&format!("{sign} {} {}", change.kind, change.name)));
         }
     }
     let planned = one_or_list(emails.iter().map(|email| json!({"email": email})).collect());
-    let what = format!("invite {}", escape(&emails.join(", ")));
-    if let Some(exit) = args.dry.report(session, "sign_in_code", &planned, &what)? {
+    let description = format!("invite {}", escape(&emails.join(", ")));
+    if let Some(exit) = args.dry.report(session, "sign_in_code", &planned, &description)? {
         return Ok(exit);
     }
     send(session, &client, &emails, args.print).await
@@ -111,30 +111,32 @@ pub async fn send(
     Ok(Exit::Ok)
 }
 
-/// Scripts that invite one user expect an object.
+/// Returns a single value as is and several as an array, because scripts that invite one user expect an object.
 fn one_or_list(mut values: Vec<Value>) -> Value {
     if values.len() == 1 { values.remove(0) } else { Value::Array(values) }
 }
 
-/// The users' addresses, and what must be applied before the invitations. Checks every user before any is created.
+/// Returns the users' email addresses and the configuration to apply before inviting them. Validates every user
+/// before any is created.
 async fn plan_invitations(
     session: &Session,
     client: &Client,
     args: &Invite,
 ) -> anyhow::Result<(Vec<String>, Configuration)> {
-    let mut lines = Configuration::default();
+    let mut config = Configuration::default();
     let mut emails: Vec<String> = Vec::new();
-    for who in args.who.iter().flat_map(|typed| split_addresses(typed)) {
+    for who in args.who.iter().flat_map(|input| split_addresses(input)) {
         let new = who.contains('@').then(|| new_user(who, args.zone.clock(session.now())?.zone_name()?));
         match new.transpose()? {
             Some(user) if emails.iter().any(|email| email.eq_ignore_ascii_case(&user.email)) => {}
             Some(mut user) if !lookup::exists(client, Kind::User, &user.email).await? => {
-                (user.name, user.role) = (args.name.clone().unwrap_or(user.name), args.role.clone());
+                user.name = args.name.clone().unwrap_or(user.name);
+                user.role = args.role.clone();
                 emails.push(user.email.clone());
-                lines.users.get_or_insert_default().push(user);
+                config.users.get_or_insert_default().push(user);
             }
-            known => {
-                let name = known.map_or_else(|| who.to_owned(), |user| user.email);
+            existing => {
+                let name = existing.map_or_else(|| who.to_owned(), |user| user.email);
                 for user in lookup::find_all(client, Kind::User, &[name]).await? {
                     let user = lookup::read_as::<User>(user)?.into_inner();
                     check_flags_match(session, args, &user)?;
@@ -160,33 +162,35 @@ async fn plan_invitations(
                 }
             }
         }
-        lines.teams = Some(teams);
+        config.teams = Some(teams);
     }
-    Ok((emails, lines))
+    Ok((emails, config))
 }
 
-/// A comma can also be part of a name, as in `Lee, Ann <ann@example.org>`.
-fn split_addresses(typed: &str) -> Vec<&str> {
-    let parts: Vec<&str> = typed.split(',').map(str::trim).collect();
-    if parts.iter().all(|part| part.contains('@')) { parts } else { vec![typed] }
+/// Splits a comma-separated list of addresses, unless the comma is part of a name, as in
+/// `Lee, Ann <ann@example.org>`.
+fn split_addresses(input: &str) -> Vec<&str> {
+    let parts: Vec<&str> = input.split(',').map(str::trim).collect();
+    if parts.iter().all(|part| part.contains('@')) { parts } else { vec![input] }
 }
 
-/// An interrupted invitation may have created the user already, so repeating it with the same flags must work.
+/// Returns an error if the flags contradict an existing user. Matching flags are accepted so that an interrupted
+/// invitation, which may already have created the user, can be retried.
 fn check_flags_match(session: &Session, args: &Invite, user: &User) -> anyhow::Result<()> {
-    let mut different = Vec::new();
+    let mut mismatches = Vec::new();
     if args.name.as_ref().is_some_and(|name| name.trim() != user.name) {
-        different.push(format!("the name {}", user.name));
+        mismatches.push(format!("the name {}", user.name));
     }
     if args.role.as_ref().is_some_and(|role| role != user.role.as_str()) {
-        different.push(format!("the role {}", user.role.as_str()));
+        mismatches.push(format!("the role {}", user.role.as_str()));
     }
     if args.zone.zone.is_some() && args.zone.clock(session.now())?.zone_name()? != user.time_zone {
-        different.push(format!("the time zone {}", user.time_zone));
+        mismatches.push(format!("the time zone {}", user.time_zone));
     }
-    if different.is_empty() {
+    if mismatches.is_empty() {
         return Ok(());
     }
-    let message = escape(&format!("{} already exists with {}", user.email, different.join(" and ")));
+    let message = escape(&format!("{} already exists with {}", user.email, mismatches.join(" and ")));
     Err(CliError::usage(
         message,
         "--name, --role and --zone only apply to new users; use `pd user set` to update this user",
@@ -197,9 +201,9 @@ fn check_flags_match(session: &Session, args: &Invite, user: &User) -> anyhow::R
 pub(super) async fn login(session: &mut Session, args: Login) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let user = lookup::find_as::<User>(&client, Kind::User, &args.user).await?;
-    let made = client.one(&endpoints::CREATE_SIGN_IN_CODE.call_at(&user.head.id)).await?;
-    let (url, code) =
-        (escape(made.url.as_deref().unwrap_or_default()), escape(made.code.as_deref().unwrap_or_default()));
+    let sign_in = client.one(&endpoints::CREATE_SIGN_IN_CODE.call_at(&user.head.id)).await?;
+    let url = escape(sign_in.url.as_deref().unwrap_or_default());
+    let code = escape(sign_in.code.as_deref().unwrap_or_default());
     let text = format!(
         "{}{url}\n\nOr enter {} and the code {} at {}/login. The code works once and expires in 10 minutes.",
         render_qr_code(&url, session.out.has_color()).unwrap_or_default(),
@@ -207,18 +211,19 @@ pub(super) async fn login(session: &mut Session, args: Login) -> anyhow::Result<
         title(&code),
         url.split("/login/").next().unwrap_or_default(),
     );
-    session.out.object("sign_in_code", &made, |_| text, session.now())?;
+    session.out.object("sign_in_code", &sign_in, |_| text, session.now())?;
     Ok(Exit::Ok)
 }
 
-/// A QR code with two rows in each line. Its light parts are drawn, which is right on a dark terminal; with colours, on any.
+/// Renders a QR code with two rows of modules per line. Characters draw the light modules, so without color it is
+/// correct only on a dark terminal. With color, it is correct on any background.
 fn render_qr_code(url: &str, has_color: bool) -> Option<String> {
     const MARGIN: i32 = 3;
     let code = QrCode::encode_text(url, QrCodeEcc::Low).ok()?;
-    let colours = anstyle::Ansi256Color(231).on(anstyle::Ansi256Color(16));
-    let style = if has_color { colours } else { anstyle::Style::new() };
+    let colors = anstyle::Ansi256Color(231).on(anstyle::Ansi256Color(16));
+    let style = if has_color { colors } else { anstyle::Style::new() };
     let line = |y: i32| {
-        let signs = (-MARGIN..code.size() + MARGIN).map(|x| {
+        let chars = (-MARGIN..code.size() + MARGIN).map(|x| {
             match (code.get_module(x, y), code.get_module(x, y + 1)) {
                 (false, false) => '█',
                 (false, true) => '▀',
@@ -226,7 +231,7 @@ fn render_qr_code(url: &str, has_color: bool) -> Option<String> {
                 (true, true) => ' ',
             }
         });
-        format!("{style}{}{style:#}\n", String::from_iter(signs))
+        format!("{style}{}{style:#}\n", String::from_iter(chars))
     };
     Some((-MARGIN..code.size() + MARGIN).step_by(2).map(line).collect())
 }

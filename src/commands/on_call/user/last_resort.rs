@@ -1,4 +1,4 @@
-//! `pd user last-resort`: who is paged when an escalation reaches nobody else.
+//! `pd user last-resort`: shows or sets the user who is paged when escalation reaches no one else.
 
 use pd_base::kind::Kind;
 use pd_client::{Client, Typed};
@@ -33,8 +33,8 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         None => current(&client).await?,
         Some(name) => {
             let user = lookup::find_as::<User>(&client, Kind::User, name).await?;
-            let what = format!("make {} the last resort", escape(user.head.name()));
-            if let Some(exit) = args.dry.report(session, KIND, &json!({"user": &user}), &what)? {
+            let description = format!("make {} the last resort", escape(user.head.name()));
+            if let Some(exit) = args.dry.report(session, KIND, &json!({"user": &user}), &description)? {
                 return Ok(exit);
             }
             let chosen = choose(&client, user.head.id.clone()).await?;
@@ -47,8 +47,9 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             chosen
         }
     };
-    let (said, now) = (format!("the last resort is {}", escape(last_resort.user.name())), session.now());
-    session.out.object(KIND, &last_resort, |_| said, now)?;
+    let message = format!("the last resort is {}", escape(last_resort.user.name()));
+    let now = session.now();
+    session.out.object(KIND, &last_resort, |_| message, now)?;
     Ok(Exit::Ok)
 }
 

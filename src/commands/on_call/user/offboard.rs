@@ -1,4 +1,4 @@
-//! `pd user offboard`: somebody leaves.
+//! `pd user offboard`: reassigns a departing user's duties and deletes the user.
 
 use pd_base::kind::Kind;
 use pd_client::{Client, Typed};
@@ -48,7 +48,8 @@ fn parse_assignment(text: &str) -> Result<(String, String), &'static str> {
 }
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let (client, Consent { yes, dry }) = (session.client().await?, args.consent);
+    let client = session.client().await?;
+    let Consent { yes, dry } = args.consent;
     let user = lookup::find_for_removal(session, &client, Kind::User, &args.user).await?;
     let name = escape(user.display_name().unwrap_or_default());
     let mut requested = OffboardingRequest::default();
@@ -59,10 +60,10 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         requested.successors.insert(duty.clone(), Some(reference(&client, user).await?));
     }
     let mut plan = submit(&client, &user.head.id, &requested, true).await?;
-    let asks = !yes && !dry.is_set() && session.out.can_prompt();
+    let is_interactive = !yes && !dry.is_set() && session.out.can_prompt();
     requested =
         OffboardingRequest { to: None, successors: plan.duties.iter().map(choice).collect(), complete: true };
-    if asks && args.to.is_none() && args.give.is_empty() {
+    if is_interactive && args.to.is_none() && args.give.is_empty() {
         for duty in &plan.duties {
             if let Some(successor) = prompt_for_successor(session, &client, duty).await? {
                 requested.successors.insert(duty.id.clone(), Some(successor));
@@ -77,19 +78,19 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         session.out.note("no changes were made");
         return Ok(Exit::Ok);
     }
-    if !yes && !asks {
+    if !yes && !is_interactive {
         return Err(CliError::usage(
             format!("deleting {name} requires confirmation"),
             "review the plan, then rerun with --yes",
         )
         .into());
     }
-    if asks && !session.out.confirm(&format!("Apply this plan and permanently delete {name}?"))? {
+    if is_interactive && !session.out.confirm(&format!("Apply this plan and permanently delete {name}?"))? {
         return Err(CliError::failed("no changes were made").into());
     }
-    let done = submit(&client, &user.head.id, &requested, false).await?;
-    let plan = if yes { describe(&name, &done) + "\n" } else { String::new() };
-    session.out.object("offboarding", &done, |_| format!("{plan}deleted {name}"), session.now())?;
+    let result = submit(&client, &user.head.id, &requested, false).await?;
+    let plan = if yes { describe(&name, &result) + "\n" } else { String::new() };
+    session.out.object("offboarding", &result, |_| format!("{plan}deleted {name}"), session.now())?;
     if session.out.is_text() {
         session.out.note(
             "shared secrets remain valid; see `pd key list`, `pd key revoke-links` and \
@@ -107,7 +108,7 @@ fn choice(duty: &Duty) -> (String, Option<ReferenceInput>) {
     (duty.id.clone(), duty.successor.as_ref().map(|user| ReferenceInput::new(Kind::User, &user.id)))
 }
 
-/// `None`: as proposed.
+/// Prompts for the user who takes over a duty. Returns `None` to accept the proposed default.
 async fn prompt_for_successor(
     session: &mut Session,
     client: &Client,
@@ -155,7 +156,7 @@ fn describe(name: &str, plan: &Offboarding) -> String {
         lines.push(format!("  {} {id}: {}", escape(&duty.summary), escape(outcome(duty))));
     }
     lines.extend(["Shifts:".to_owned(), effect::describe(&plan.effect), "Revoked immediately:".to_owned()]);
-    lines.extend(plan.ends.iter().map(|it| format!("  {}", escape(it))));
+    lines.extend(plan.ends.iter().map(|item| format!("  {}", escape(item))));
     if !plan.kept.is_empty() {
         lines.push("Kept (review these, because the user may know their secrets):".to_owned());
         lines.extend(plan.kept.iter().map(|item| format!("  {}", escape(item))));

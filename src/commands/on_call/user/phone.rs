@@ -1,4 +1,4 @@
-//! `pd user set --phone`: one number for SMS and voice calls.
+//! `pd user set --phone`: sets the number that is used for both SMS and voice calls.
 
 use pd_base::address;
 use pd_client::{Client, Typed};
@@ -13,10 +13,10 @@ use pd_wire::rest::reference::ReferenceInput;
 use super::{describe_contact_method, describe_page_trigger};
 use crate::error::CliError;
 
-/// The channels that use the number, and after how many minutes they page, as in `pd user create`.
+/// The channels that use the number, each with its paging delay in minutes. These match `pd user create`.
 const CHANNELS: [(Channel, u64); 2] = [(Channel::Sms, 0), (Channel::Phone, 2)];
 
-/// A new number that has been checked, but not saved.
+/// A new phone number that has been validated but not yet saved.
 pub(super) struct NewPhone {
     user_id: String,
     number: String,
@@ -88,7 +88,8 @@ impl NewPhone {
         ))
     }
 
-    /// A user who has chosen SMS without calls, or the reverse, keeps that choice.
+    /// Whether the user already has an SMS or voice number. If so, the other channel is not added, which preserves
+    /// a choice of SMS without calls or the reverse.
     fn has_number(&self) -> bool {
         CHANNELS.iter().any(|(channel, _)| self.methods_of(*channel).next().is_some())
     }

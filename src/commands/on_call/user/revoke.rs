@@ -1,4 +1,4 @@
-//! `pd user revoke` and `pd user unlink`: remove ways to sign in as a user.
+//! `pd user revoke` and `pd user unlink`: revoke a user's sign-in credentials and unlink their SSO account.
 
 use pd_base::kind::Kind;
 use pd_wire::rest::sign_in::Revocation;

@@ -1,4 +1,4 @@
-//! `pd user set`. It uses REST, by which users may change themselves.
+//! `pd user set`: updates a user. It calls the REST endpoints, which let users edit their own settings.
 
 use pd_base::kind::Kind;
 use pd_wire::endpoints;
@@ -54,7 +54,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Some(number) => Some(NewPhone::check(&client, &user.head.id, number).await?),
         None => None,
     };
-    let notices = args.shift_notices.map(|is_told| if is_told { "yes" } else { "no" }.to_owned());
+    let notices = args.shift_notices.map(|is_enabled| if is_enabled { "yes" } else { "no" }.to_owned());
     let fields = [
         ("name", &args.name),
         ("email", &args.email),
@@ -64,11 +64,11 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         ("title", &args.title),
         ("shift notices", &notices),
     ];
-    let given: Vec<_> =
+    let requested: Vec<_> =
         fields.iter().filter_map(|(name, value)| Some(format!("{name} {}", value.as_ref()?))).collect();
-    let what = escape(&format!(
+    let description = escape(&format!(
         "set {} for {}",
-        if given.is_empty() { "nothing".to_owned() } else { given.join(", ") },
+        if requested.is_empty() { "nothing".to_owned() } else { requested.join(", ") },
         user.name
     ));
     let update = UserUpdate {
@@ -79,7 +79,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         job_title: args.title.map(|title| Some(title).filter(|title| !title.is_empty())),
         ..UserUpdate::default()
     };
-    if let Some(exit) = args.dry.report(session, "user", &update, &what)? {
+    if let Some(exit) = args.dry.report(session, "user", &update, &description)? {
         return Ok(exit);
     }
 
@@ -115,7 +115,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     Ok(Exit::Ok)
 }
 
-/// Each field that differs, with its value as the server stored it.
+/// Returns each field that changed, with its value as stored by the server.
 fn changed_fields(before: &User, after: &User) -> Vec<String> {
     let fields = |user: &User| {
         [

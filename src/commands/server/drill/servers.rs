@@ -1,4 +1,4 @@
-//! Finds drills behind a load balancer. Only the server that runs a drill knows about it.
+//! Finds drills behind a load balancer. A drill is known only to the server that runs it.
 
 use pd_client::{Client, Error, Typed};
 use pd_wire::endpoint::Call;
@@ -6,7 +6,7 @@ use pd_wire::endpoints;
 use pd_wire::rest::drill::Drill;
 use pd_wire::rest::envelope::One;
 
-/// Enough to reach every server even if the load balancer picks them at random.
+/// Enough attempts to reach every server, even if the load balancer picks one at random.
 const ATTEMPTS_PER_SERVER: usize = 10;
 const ATTEMPTS_MAX: usize = 100;
 
@@ -22,7 +22,7 @@ impl<'a> Servers<'a> {
         Ok(Self { client, attempts })
     }
 
-    /// Repeats a request about one drill until it reaches the drill's server.
+    /// Retries a request about a drill until it reaches the server that runs the drill.
     pub(super) async fn send_to_owner(&self, request: &Call<One<Drill>>) -> Result<Typed<Drill>, Error> {
         for _ in 1..self.attempts {
             match self.client.one(request).await {
@@ -33,7 +33,7 @@ impl<'a> Servers<'a> {
         self.client.one(request).await
     }
 
-    /// The drills of all servers, newest first.
+    /// Returns the drills from all servers, newest first.
     pub(super) async fn drills(&self) -> Result<Vec<Typed<Drill>>, Error> {
         let mut drills: Vec<Typed<Drill>> = Vec::new();
         for _ in 0..self.attempts {

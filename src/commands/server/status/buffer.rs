@@ -8,17 +8,19 @@ use pd_wire::status::Process;
 use crate::output::{TimeFormat, Tone, escape};
 use crate::session::Session;
 
-/// The buffer's line in `pd status`, or the outage if there is one. Empty without a buffer.
-pub(super) fn describe(process: &Process, moment: &TimeFormat) -> String {
+/// Returns the buffer's line in `pd status`, or details of the outage if there is one. Returns an empty string if
+/// the server has no buffer.
+pub(super) fn describe(process: &Process, times: &TimeFormat) -> String {
     let Some(buffer) = &process.buffer else { return String::new() };
     let Some(banner) = buffer.banner(&process.node) else {
         return if buffer.enabled { "outage buffer: empty\n".to_owned() } else { String::new() };
     };
     let mut text = format!("{}\n", Tone::Bad.paint(&escape(&banner)));
-    text += &alert_lines(process, moment).iter().map(|line| format!("{line}\n")).collect::<String>();
+    text += &alert_lines(process, times).iter().map(|line| format!("{line}\n")).collect::<String>();
     let since =
-        buffer.since.as_ref().map(|since| format!("since {}, ", moment.show(since))).unwrap_or_default();
-    let (percent, size) = (buffer.bytes * 100 / buffer.bytes_max.max(1), buffer.bytes_max >> 20);
+        buffer.since.as_ref().map(|since| format!("since {}, ", times.show(since))).unwrap_or_default();
+    let percent = buffer.bytes * 100 / buffer.bytes_max.max(1);
+    let size = buffer.bytes_max >> 20;
     let pages = buffer.outage_pages;
     text += &format!("outage buffer: {since}{percent}% of {size} MiB used, outage pages sent: {pages}\n");
     if let Some(rejections) = rejections(buffer) {
@@ -33,25 +35,27 @@ pub fn rejections(buffer: &Buffer) -> Option<String> {
         .then(|| format!("requests rejected because a routing key used up its share of the buffer: {count}"))
 }
 
-/// Prints the banner and the buffered alerts to standard error, because they are not incidents yet.
+/// Prints the outage banner and the buffered alerts to standard error, because these alerts are not incidents yet.
 pub(crate) async fn warn_of_buffered_alerts(session: &mut Session, client: &Client) {
     let Ok(status) = client.one(&endpoints::GET_STATUS.call()).await else { return };
     let process = &status.process;
     let Some(banner) = process.buffer.as_ref().and_then(|buffer| buffer.banner(&process.node)) else {
         return;
     };
-    let moment = session.out.time_format(session.now());
-    let lines = [vec![escape(&banner)], alert_lines(process, &moment)].concat();
+    let times = session.out.time_format(session.now());
+    let lines = [vec![escape(&banner)], alert_lines(process, &times)].concat();
     session.out.warn(&lines.join("\n"));
     session.forget_stale();
 }
 
-fn alert_lines(process: &Process, moment: &TimeFormat) -> Vec<String> {
+fn alert_lines(process: &Process, times: &TimeFormat) -> Vec<String> {
     let Some(buffer) = &process.buffer else { return Vec::new() };
     let mut lines = Vec::new();
     for alert in &buffer.alerts {
-        let (title, service, status) = (escape(&alert.title), escape(&alert.service), escape(&alert.status));
-        lines.push(format!("  {}  {title} ({service}, {status})", moment.show(&alert.arrived_at)));
+        let title = escape(&alert.title);
+        let service = escape(&alert.service);
+        let status = escape(&alert.status);
+        lines.push(format!("  {}  {title} ({service}, {status})", times.show(&alert.arrived_at)));
     }
     if buffer.more_alerts > 0 {
         lines.push(format!("  and {} more", buffer.more_alerts));

@@ -1,11 +1,12 @@
-//! Nodes and processes of a cluster in `pd status`.
+//! Describes a cluster's store nodes and server processes for `pd status`.
 
 use pd_base::time::Timestamp;
 use pd_wire::status::{ProcessReport, Status, Store};
 
 use crate::output::{TimeFormat, Tone, escape};
 
-/// Follows a store's line: how many nodes are up, and how many may still be lost. Empty for a file.
+/// Returns the suffix for a store's line: how many nodes are up and how many more can fail. For a store without
+/// nodes, returns its primary and its risk, if any, so the result is empty for a file.
 pub(super) fn nodes_line(store: &Store, with_risk: bool) -> String {
     let nodes = &store.nodes;
     if nodes.is_empty() {
@@ -37,12 +38,12 @@ pub(super) fn nodes_line(store: &Store, with_risk: bool) -> String {
     format!("{up}{margin}{missing}")
 }
 
-/// A process of the installation. `status` is that of the process that answered.
-pub(super) fn process_lines(report: &ProcessReport, status: &Status, moment: &TimeFormat) -> String {
+/// Describes one server process. `status` comes from the process that handled the request.
+pub(super) fn process_lines(report: &ProcessReport, status: &Status, times: &TimeFormat) -> String {
     let is_this = report.process.process == status.process.process;
-    // The stored report of the responding server can be older than its response.
+    // For the responding server, prefer its live status, because its stored report can be older.
     let process = if is_this { &status.process } else { &report.process };
-    if !is_this && let Some(state) = absent_state(report, status, moment) {
+    if !is_this && let Some(state) = absent_state(report, status, times) {
         return format!("process {}: {state}; pd {}\n", escape(&process.node), escape(&process.version));
     }
     let state = if process.health.ready { Tone::Good.paint("ready") } else { Tone::Bad.paint("not ready") };
@@ -50,13 +51,14 @@ pub(super) fn process_lines(report: &ProcessReport, status: &Status, moment: &Ti
     let report_age = Timestamp::parse(&report.told_at)
         .filter(|_| !is_this)
         .map_or(0.0, |at| status.time().since(at).as_secs_f64());
-    // A server that crashed, or one before 0.4.0 that stopped, keeps its last state until it has missed several reports.
+    // Show the report's age, because a server that crashed, or a pre-0.4.0 server that stopped, keeps its last
+    // state until it has missed several reports.
     let as_of = if is_this { String::new() } else { format!(" as of {report_age:.0}s ago") };
     let mut out = format!(
         "process {}{this}: {state}{as_of}; pd {}, started {}\n",
         escape(&process.node),
         escape(&process.version),
-        moment.phrase(&process.started_at),
+        times.phrase(&process.started_at),
     );
     for stage in &process.stages {
         let name = escape(&stage.name);
@@ -64,9 +66,9 @@ pub(super) fn process_lines(report: &ProcessReport, status: &Status, moment: &Ti
             out += &format!("  {name}: {}\n", Tone::Bad.paint(&format!("stopped: {}", escape(reason))));
             continue;
         }
-        let works = stage.works_on.as_deref().unwrap_or_default();
-        let works: Vec<_> = works.iter().map(|work| work_text(work)).collect();
-        let does = if works.is_empty() { "standby".to_owned() } else { escape(&works.join(", ")) };
+        let tasks = stage.works_on.as_deref().unwrap_or_default();
+        let tasks: Vec<_> = tasks.iter().map(|work| work_text(work)).collect();
+        let activity = if tasks.is_empty() { "standby".to_owned() } else { escape(&tasks.join(", ")) };
         let oldest = match stage.oldest_undone_seconds {
             age if age > 0.0 => format!(", oldest pending {age:.1}s"),
             _ => String::new(),
@@ -74,7 +76,7 @@ pub(super) fn process_lines(report: &ProcessReport, status: &Status, moment: &Ti
         let replica = stage
             .replica_age_seconds
             .map_or(String::new(), |age| format!(", as of {:.1}s ago", age + report_age));
-        out += &format!("  {name} at position {}{replica}: {does}{oldest}\n", stage.position);
+        out += &format!("  {name} at position {}{replica}: {activity}{oldest}\n", stage.position);
     }
     if !is_this {
         for reason in process.health.why_not.iter().chain(&process.hints) {
@@ -91,9 +93,9 @@ fn work_text(work: &str) -> String {
     }
 }
 
-/// The state of another server whose last report no longer describes it.
-fn absent_state(report: &ProcessReport, status: &Status, moment: &TimeFormat) -> Option<String> {
-    let last_seen = moment.show(&report.told_at);
+/// Returns the state of another server whose last report is out of date, or `None` if the report is current.
+fn absent_state(report: &ProcessReport, status: &Status, times: &TimeFormat) -> Option<String> {
+    let last_seen = times.show(&report.told_at);
     if !status.has_current_peers() {
         Some(Tone::Warning.paint(&format!("unknown, last seen {last_seen}")))
     } else if report.process.has_exited {

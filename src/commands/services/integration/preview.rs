@@ -1,4 +1,5 @@
-//! `pd integration test`: what would come of a body or a mail. It translates as the server does, and stores nothing.
+//! `pd integration test`: previews how a payload or email is parsed. It uses the same translator as the server and
+//! stores nothing.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -17,7 +18,7 @@ use crate::object::with_field;
 use crate::output::escape;
 use crate::session::Session;
 
-/// As much as the server takes of a mail by default.
+/// Matches the server's default size limit for an email.
 const FILE_BYTES_MAX: u64 = 64 << 20;
 const EXAMPLES: &str = "\
 Examples:
@@ -50,7 +51,7 @@ pub(super) struct Args {
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let body = read(&args.file).with_context(|| format!("cannot read {}", args.file.display()))?;
     let mut settings = args.settings.as_deref().map(read_settings).transpose()?.unwrap_or_default();
-    let is_email = args.file.extension().is_some_and(|it| it.eq_ignore_ascii_case("eml"))
+    let is_email = args.file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("eml"))
         || (!settings.is_empty() && settings.templates.is_none());
     let mut kind =
         args.kind.unwrap_or(if is_email { IntegrationKind::Email } else { IntegrationKind::Webhook });
@@ -58,7 +59,8 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     if let Some((service, integration)) = args.service.zip(args.integration) {
         let client = session.client().await?;
         let stored = find(&client, &Named { service, integration }).await?.into_inner();
-        (kind, settings) = (kind_of(&stored), settings.or(stored.settings));
+        kind = kind_of(&stored);
+        settings = settings.or(stored.settings);
         server = Some((client, stored.integration_key));
     }
     let translator =
@@ -88,14 +90,15 @@ fn read(path: &Path) -> std::io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// An event may be what its sender wrote, unchecked: no type fits it.
+/// Takes untyped JSON, because an event may be passed through from the alert source without validation and so may
+/// not fit any type.
 fn describe(result: &Value) -> String {
     let mut lines = Vec::new();
     for event in result["events"].as_array().into_iter().flatten() {
         let payload = &event["payload"];
         lines.push(
             [&event["event_action"], &payload["summary"]]
-                .map(|it| it.as_str().unwrap_or_default())
+                .map(|value| value.as_str().unwrap_or_default())
                 .join(": "),
         );
         let fields = ["severity", "source", "component", "group", "class"].map(|name| (name, &payload[name]));
@@ -106,7 +109,7 @@ fn describe(result: &Value) -> String {
         lines.extend(details.first().map(|_| "  details".to_owned()));
         lines.extend(details.iter().map(|line| format!("    {line}").trim_end().to_owned()));
     }
-    lines.extend(result["change"]["summary"].as_str().map(|it| format!("change: {it}")));
+    lines.extend(result["change"]["summary"].as_str().map(|summary| format!("change: {summary}")));
     lines.extend(result["ignored"].as_str().map(|why| format!("ignored: {why}")));
     lines.iter().map(|line| escape(line)).collect::<Vec<_>>().join("\n")
 }

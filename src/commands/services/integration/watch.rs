@@ -1,4 +1,4 @@
-//! `pd integration watch`: what senders send, and what becomes of it.
+//! `pd integration watch`: shows what alert sources send and how it is handled.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::session::Session;
 use crate::time_args::{Direction, ZoneArgs};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// So many earlier arrivals are shown at the start.
+/// Number of past ingest records to show at startup.
 const HISTORY_SHOWN: usize = 20;
 
 /// Watch incoming events and how they are handled
@@ -42,28 +42,30 @@ pub(super) struct Args {
 }
 
 const COLUMNS: [Column<Arrival>; 7] = [
-    column("TIME", |it, moment| follow::time_cell(&it.at, moment)),
-    column("VIA", |it, _| Cell::new(&it.via)),
-    column("STATUS", |it, _| Cell::new(&it.status)),
-    shrinking("SERVICE", |it, _| Cell::optional(&it.service)),
-    shrinking("INTEGRATION", |it, _| Cell::optional(&it.integration)),
-    shrinking("SUMMARY", |it, _| Cell::new(&it.summary)),
-    shrinking("RESULT", |it, _| Cell::new(&it.result)),
+    column("TIME", |record, times| follow::time_cell(&record.at, times)),
+    column("VIA", |record, _| Cell::new(&record.via)),
+    column("STATUS", |record, _| Cell::new(&record.status)),
+    shrinking("SERVICE", |record, _| Cell::optional(&record.service)),
+    shrinking("INTEGRATION", |record, _| Cell::optional(&record.integration)),
+    shrinking("SUMMARY", |record, _| Cell::new(&record.summary)),
+    shrinking("RESULT", |record, _| Cell::new(&record.result)),
 ];
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let clock = args.clock.clock(session.now())?;
-    let since = args.since.as_deref().map(|typed| clock.parse(typed, Direction::Back)).transpose()?;
+    let since = args.since.as_deref().map(|input| clock.parse(input, Direction::Back)).transpose()?;
     let client = session.client().await?;
     let service = match &args.service {
         Some(name) => lookup::find(&client, Kind::Service, name).await?.into_inner().name,
         None => None,
     };
-    // What has a wrong key is for no service, and is what people look for.
+    // Include records without a service. Requests with a wrong key have none, and they are often what the user is
+    // looking for.
     let matches_service =
-        |it: &&Typed<Arrival>| service.is_none() || it.service.is_none() || it.service == service;
-    let number = |it: &Typed<Arrival>| it.id.parse::<u64>().ok();
-    let (mut last, mut is_following) = (None::<u64>, false);
+        |record: &&Typed<Arrival>| service.is_none() || record.service.is_none() || record.service == service;
+    let number = |record: &Typed<Arrival>| record.id.parse::<u64>().ok();
+    let mut last = None::<u64>;
+    let mut is_following = false;
     loop {
         let mut request = endpoints::LIST_INGEST_RECORDS.call().with(param::AFTER, last.unwrap_or_default());
         if let Some(since) = since.filter(|_| last.is_none()) {
@@ -71,8 +73,8 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             request = service.iter().fold(request, |request, name| request.with(param::SERVICE, name));
         }
         let new = client.many::<Arrival>(&request).await?;
-        let is_new = |it: &&Typed<Arrival>| {
-            since.is_none_or(|since| Timestamp::parse(&it.at) >= Some(since.whole_second()))
+        let is_new = |record: &&Typed<Arrival>| {
+            since.is_none_or(|since| Timestamp::parse(&record.at) >= Some(since.whole_second()))
         };
         let mut shown: Vec<_> = new.iter().filter(matches_service).filter(is_new).cloned().collect();
         match last {
@@ -88,11 +90,11 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             }
             Some(_) => {}
         }
-        for it in &shown {
+        for record in &shown {
             let now = session.now();
-            session.out.print_item("arrival", it, &COLUMNS, now)?;
+            session.out.print_item("arrival", record, &COLUMNS, now)?;
         }
-        // The answer to `since` leaves out other services, so its last number may not be the latest.
+        // The response to a `since` request omits other services, so its highest ID may not be the latest overall.
         is_following |= !new.is_empty() && (since.is_none() || last.is_some());
         last = new.iter().filter_map(number).max().or(last).or(Some(0));
         session.clock().sleep(POLL_INTERVAL).await;

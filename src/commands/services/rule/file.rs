@@ -1,4 +1,4 @@
-//! Reads the file of `pd rule set`: rules as the API has them, or as `pd export` writes them.
+//! Reads the input file for `pd rule set`, with rules in either the API format or the `pd export` format.
 
 use std::path::Path;
 
@@ -12,18 +12,20 @@ use crate::error::CliError;
 use crate::input::file_or_stdin;
 use crate::time_args::length;
 
-/// The fields that only exported rules have. The API nests the actions, and calls `when` `condition`.
+/// Fields that appear only in exported rules. The API format nests the actions, and uses `condition` instead of
+/// `when`.
 const EXPORT_FIELDS: [&str; 9] =
     ["when", "drop", "suppress", "pause", "route", "severity", "priority", "note", "set"];
 
-/// The rules of a file, without the `counts` that API responses contain. The server checks the rest.
+/// Reads the rules from a file, dropping the `counts` field that API responses include. The server validates
+/// everything else.
 pub(super) async fn read_rules(client: &Client, file: &Path) -> anyhow::Result<Vec<Typed<EventRule>>> {
-    let given = file_or_stdin(file)?;
-    let value: Value = if given.trim_start().starts_with(['{', '[']) && !given.trim_start().starts_with("[[")
+    let input = file_or_stdin(file)?;
+    let value: Value = if input.trim_start().starts_with(['{', '[']) && !input.trim_start().starts_with("[[")
     {
-        serde_json::from_str(&given).map_err(|error| invalid_rules(&error))?
+        serde_json::from_str(&input).map_err(|error| invalid_rules(&error))?
     } else {
-        toml::from_str(&given).map_err(|error| invalid_rules(&error))?
+        toml::from_str(&input).map_err(|error| invalid_rules(&error))?
     };
     let listed = value.get("event_rules").unwrap_or(&value).as_array().cloned().ok_or_else(|| {
         CliError::usage(

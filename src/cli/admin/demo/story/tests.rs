@@ -1,4 +1,4 @@
-//! Checks that the story is consistent with itself and with the team.
+//! Checks that the scenario is internally consistent and matches the team configuration.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 use pd_commands::configuration::apply::files::{self, FileFormat};
@@ -10,28 +10,28 @@ fn team() -> Configuration {
 }
 
 #[test]
-fn the_story_goes_forward_and_names_what_was_told_of_before() {
+fn steps_are_chronological_and_refer_to_triggered_problems() {
     let mut known: Vec<&Problem> = Vec::new();
     let mut last = 0;
     for step in STORY {
         assert!(step.at >= last, "{step:?}");
         last = step.at;
         match step.action {
-            StepAction::Trigger(it) | StepAction::Storm(it, _) => {
-                assert!(!known.contains(&it), "{step:?} tells it twice");
-                known.push(it);
+            StepAction::Trigger(problem) | StepAction::Storm(problem, _) => {
+                assert!(!known.contains(&problem), "{step:?} tells it twice");
+                known.push(problem);
             }
-            StepAction::Acknowledge(_, it)
-            | StepAction::Lead(_, it)
-            | StepAction::Bridge(_, it, _)
-            | StepAction::RequestHelp(_, it, _)
-            | StepAction::Join(_, it)
-            | StepAction::Merge(_, _, it)
-            | StepAction::Update(_, it, _)
-            | StepAction::ResolveManually(_, it, _)
-            | StepAction::Postmortem(it)
-            | StepAction::AwaitLevel(it, _) => {
-                assert!(known.contains(&it), "{step:?} comes before its beginning");
+            StepAction::Acknowledge(_, problem)
+            | StepAction::Lead(_, problem)
+            | StepAction::Bridge(_, problem, _)
+            | StepAction::RequestHelp(_, problem, _)
+            | StepAction::Join(_, problem)
+            | StepAction::Merge(_, _, problem)
+            | StepAction::Update(_, problem, _)
+            | StepAction::ResolveManually(_, problem, _)
+            | StepAction::Postmortem(problem)
+            | StepAction::AwaitLevel(problem, _) => {
+                assert!(known.contains(&problem), "{step:?} comes before its beginning");
             }
             StepAction::Ping | StepAction::AwaitMissedPing | StepAction::HandOff(..) => {}
         }
@@ -39,7 +39,7 @@ fn the_story_goes_forward_and_names_what_was_told_of_before() {
 }
 
 #[test]
-fn the_story_and_the_team_fit() {
+fn steps_match_the_team_configuration() {
     let team = team();
     let services = team.services.unwrap();
     let key_of = |name: &str| {
@@ -49,8 +49,8 @@ fn the_story_and_the_team_fit() {
     let users: Vec<_> = team.users.unwrap().into_iter().map(|user| user.name).collect();
     for step in STORY {
         match step.action {
-            StepAction::Trigger(it) | StepAction::Storm(it, _) => {
-                assert_eq!(key_of(it.integration.service), it.integration.key)
+            StepAction::Trigger(problem) | StepAction::Storm(problem, _) => {
+                assert_eq!(key_of(problem.integration.service), problem.integration.key)
             }
             StepAction::Acknowledge(who, _) | StepAction::Lead(who, _) | StepAction::Join(who, _) => {
                 assert!(users.contains(&who.to_owned()))
@@ -62,13 +62,13 @@ fn the_story_and_the_team_fit() {
 }
 
 #[test]
-fn nothing_leaves_the_machine() {
+fn demo_users_have_only_console_contact_methods() {
     let methods = team().users.unwrap().into_iter().flat_map(|user| user.contact_methods.unwrap());
     assert!(methods.into_iter().all(|method| method.kind == "console"));
 }
 
 #[test]
-fn the_pace_makes_lengths_shorter_and_never_nothing() {
+fn pace_scales_durations_down_to_a_minimum() {
     let mut team = team();
     Pace(20.0).apply(&mut team);
     let policies = team.escalation_policies.unwrap();
@@ -76,7 +76,7 @@ fn the_pace_makes_lengths_shorter_and_never_nothing() {
     assert_eq!(policies[0].levels[1].delay, DurationValue::Seconds(6), "2 min");
     assert_eq!(team.heartbeats.unwrap()[0].period, Some(DurationValue::Seconds(10)), "no server takes less");
     assert_eq!(Pace(0.5).scale(Duration::from_secs(3)), Duration::from_secs(6));
-    for (text, understood) in [("2", true), ("0.5", true), ("0", false), ("fast", false), ("-1", false)] {
-        assert_eq!(pace(text).is_ok(), understood, "{text}");
+    for (text, is_valid) in [("2", true), ("0.5", true), ("0", false), ("fast", false), ("-1", false)] {
+        assert_eq!(pace(text).is_ok(), is_valid, "{text}");
     }
 }

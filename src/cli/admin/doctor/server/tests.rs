@@ -1,4 +1,4 @@
-//! Tests of the server checks of `pd doctor`.
+//! Tests for the server checks of `pd doctor`.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 use super::super::State;
@@ -11,7 +11,7 @@ fn states(findings: &[Finding]) -> Vec<(&str, State)> {
 }
 
 #[test]
-fn a_server_that_is_well_is_fine() {
+fn healthy_server_passes_all_checks() {
     let status = json!({"ready": true, "node": "a", "stages": [{"name": "incidents", "oldest_undone_seconds": 0.1}],
         "stores": [{"name": "doors", "url": "sqlite:a.db"}], "load": {"pressure": "none"}});
     assert_eq!(
@@ -30,7 +30,7 @@ fn a_backlog_is_a_warning_before_it_is_overdue() {
 }
 
 #[test]
-fn everything_that_the_server_complains_of_is_told() {
+fn every_problem_in_the_status_is_reported() {
     let status = json!({"ready": false, "why_not": ["the disk is full"], "hints": ["the clock is off"],
         "stages": [{"name": "notify", "oldest_undone_seconds": 61.0}, {"name": "incidents", "stopped": "because"}],
         "stores": [{"name": "doors", "url": "c", "error": "gone"}, {"name": "archive", "url": "c", "margin": 0},
@@ -54,7 +54,7 @@ fn everything_that_the_server_complains_of_is_told() {
 }
 
 #[test]
-fn a_provider_fails_if_it_is_the_last_of_its_channel() {
+fn provider_problem_is_a_failure_if_channel_has_no_fallback() {
     let provider =
         |channel, name, problem: Option<&str>| json!({"channel": channel, "name": name, "problem": problem});
     let status = json!({"providers": [provider("email", "smtp://mx:25", Some("denied")), provider("sms", "a", None),
@@ -65,7 +65,7 @@ fn a_provider_fails_if_it_is_the_last_of_its_channel() {
 }
 
 #[test]
-fn gaps_fail_and_warnings_warn() {
+fn coverage_problems_fail_and_coverage_warnings_warn() {
     let check = json!({"problems": 1, "warnings": 1, "more": 2,
         "findings": [{"severity": "problem", "summary": "a gap"}, {"severity": "warning", "summary": "one mail only"}]});
     let found = states(&policy_findings(&read(&check).unwrap()))
@@ -77,16 +77,17 @@ fn gaps_fail_and_warnings_warn() {
 }
 
 #[test]
-fn a_clock_that_is_off_is_told_by_how_much() {
+fn clock_skew_is_reported_with_size_and_direction() {
     let at = |text: &str| Timestamp::parse(text).unwrap();
-    let (before, after) = (at("2026-11-27T20:00:00Z"), at("2026-11-27T20:00:01Z"));
-    for (now, state, says) in [
+    let before = at("2026-11-27T20:00:00Z");
+    let after = at("2026-11-27T20:00:01Z");
+    for (now, state, expected) in [
         ("2026-11-27T20:00:00.600Z", State::Ok, "100 ms ahead"),
         ("2026-11-27T20:00:10.500Z", State::Warn, "10 s ahead"),
         ("2026-11-27T19:59:30.500Z", State::Warn, "30 s behind"),
     ] {
         let finding = clock(&read(&json!({"now": now})).unwrap(), before, after).unwrap();
-        assert!(finding.state == state && finding.says.contains(says), "{finding:?}");
+        assert!(finding.state == state && finding.says.contains(expected), "{finding:?}");
     }
 }
 
