@@ -1,7 +1,8 @@
-//! The time to decide one user's answer while few, and many, incidents of somebody else are open.
+//! Measures how long it takes to decide one user's reply while another user has few or many open incidents.
 //!
-//! `cargo bench --bench answers` prints one line for a text and one for a button: microseconds with 1,000 and with 100,000
-//! open incidents, and their ratio. The exit code is 1 if a ratio is above 3.
+//! `cargo bench --bench answers` prints one line for a text reply and one for a button press. Each has the time in
+//! microseconds with 1,000 and with 100,000 open incidents, and the ratio of the two. The exit code is 1 if a ratio
+//! is above 3.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::process::ExitCode;
@@ -23,17 +24,18 @@ use pd_kit::bench::rules::{NOW, command, event, installation, median, submit, us
 use uuid::Uuid;
 
 const OPEN_INCIDENT_COUNTS: [usize; 2] = [1_000, 100_000];
-/// The trees of the state are deeper by two thirds; a pass over the incidents would take a hundred times as long.
+/// Maximum slowdown with 100 times as many incidents. The state's trees are only two-thirds deeper, whereas a scan
+/// of all incidents would take 100 times as long.
 const RATIO_MAX: f64 = 3.0;
 const ROUNDS: usize = 1_001;
 
 fn main() -> ExitCode {
-    let [few, many] = OPEN_INCIDENT_COUNTS.map(|others| {
-        let mut state = with_incidents(others);
+    let [few, many] = OPEN_INCIDENT_COUNTS.map(|count| {
+        let mut state = with_incidents(count);
         let (number, replies) = page_ann(&mut state);
         replies.map(|reply| measure(&state, reply, number).as_secs_f64() * 1e6)
     });
-    let mut holds = true;
+    let mut passed = true;
     for (name, (few, many)) in ["a text", "a button"].into_iter().zip(few.into_iter().zip(many)) {
         println!(
             "{name}: {few:.1} us with {} open incidents, {many:.1} us with {}: {:.2} times",
@@ -41,19 +43,19 @@ fn main() -> ExitCode {
             OPEN_INCIDENT_COUNTS[1],
             many / few
         );
-        holds &= many / few <= RATIO_MAX;
+        passed &= many / few <= RATIO_MAX;
     }
-    if holds { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// The median of some rounds, each on the same state.
+/// Returns the median time to decide the reply. Every round starts from the same state.
 fn measure(state: &State, reply: Reply, number: IncidentNumber) -> Duration {
     let batch = [command(Uuid::max(), None, Operation::ReceiveAnswer(Box::new(reply)))];
     assert_eq!(decide(state, &batch, NOW).state.incidents[&number].status, Status::Acknowledged);
     median(ROUNDS, || decide(state, &batch, NOW))
 }
 
-/// An installation in which so many incidents wait for its owner.
+/// Returns an installation with `count` open incidents that are assigned to its owner.
 fn with_incidents(count: usize) -> State {
     let state = installation();
     let events: Vec<_> = (0..count).map(event).collect();
@@ -62,7 +64,7 @@ fn with_incidents(count: usize) -> State {
     state
 }
 
-/// Sends Ann a message about a new incident. Returns its number, and her answers by text and by button.
+/// Pages Ann about a new incident. Returns the incident number, and her replies by text and by button.
 fn page_ann(state: &mut State) -> (IncidentNumber, [Reply; 2]) {
     let CommandOutput::Object(ann) = submit(state, Operation::CreateUser(Box::new(user("ann", Role::User))))
     else {
@@ -106,12 +108,12 @@ fn page_ann(state: &mut State) -> (IncidentNumber, [Reply; 2]) {
     );
     (
         number,
-        [text, button].map(|(from, said)| Reply {
+        [text, button].map(|(from, content)| Reply {
             during_outage: false,
             id: Some("answer".into()),
             from,
             written_at: NOW,
-            said,
+            said: content,
         }),
     )
 }

@@ -1,5 +1,5 @@
-//! The app under load, through the real program: each screen with 10,000 open incidents, and what 200 open apps do to
-//! pages and acknowledgements during a storm.
+//! Measures the web app under load, using the real binary: the latency of each screen with 10,000 open incidents,
+//! and how 200 open apps affect paging and acknowledgment latency during an alert storm.
 //!
 //! `cargo bench --bench app` prints the times, and fails if a bound is exceeded.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
@@ -23,9 +23,9 @@ const SCREENS: &str = "/app/ /app/incidents /app/incidents?q=disk+77 /app/incide
     /app/incidents/5000 /app/on_call /app/page /app/services \
     /app/policies /app/check /app/reports /app/reports?of=services /app/reports?of=noise /app/reports?of=promise /app/me";
 const APPS: u32 = 200;
-/// As the script does it.
+/// The refresh interval that the app's script uses.
 const REFRESH: Duration = Duration::from_secs(2);
-/// Between two new incidents of the storm.
+/// The time between new incidents during the storm.
 const PACE: Duration = Duration::from_millis(5);
 const ROUND: Duration = Duration::from_secs(8);
 const ROUNDS: u64 = 3;
@@ -46,7 +46,8 @@ impl Bench {
     }
 
     fn storm(&self, keys_from: u64, end: End, connections: usize, every: Duration) {
-        let (address, template) = (self.address.clone(), Template::trigger(&self.address, STORM_KEY));
+        let address = self.address.clone();
+        let template = Template::trigger(&self.address, STORM_KEY);
         load::run(&Plan {
             address,
             template,
@@ -58,9 +59,10 @@ impl Bench {
         });
     }
 
-    /// Counts the pages that it gets.
+    /// Simulates an open app that refreshes until `has_ended` is set, and counts the full responses in `pages`.
     fn keep_open(&self, app: u32, has_ended: &AtomicBool, pages: &AtomicU32) {
-        let (mut connection, mut shown) = (Connection::open(&self.address).unwrap(), "0".to_owned());
+        let mut connection = Connection::open(&self.address).unwrap();
+        let mut shown = "0".to_owned();
         std::thread::sleep(REFRESH * app / APPS);
         while !has_ended.load(Ordering::Relaxed) {
             let response = self.get(
@@ -84,8 +86,9 @@ fn timed(work: impl FnOnce()) -> Duration {
 }
 
 fn main() -> ExitCode {
-    let (rig, pager, others) =
-        (Rig::start_with("[deliver.webhook]\nallow = '127.0.0.1'"), Server::start(), Server::start());
+    let rig = Rig::start_with("[deliver.webhook]\nallow = '127.0.0.1'");
+    let pager = Server::start();
+    let others = Server::start();
     rig.apply(&json!({
         "users": [{
             "email": "bob@example.org", "name": "bob", "contact_methods": [{"type": "webhook", "address": others.url()}],
@@ -101,30 +104,34 @@ fn main() -> ExitCode {
     let bench = Bench { address: rig.context().address.clone(), cookie: bob.cookies["pd"].clone() };
     bench.storm(0, End::Accepted(INCIDENTS), 16, Duration::ZERO);
     server::wait_opened(&rig, INCIDENTS, TIMEOUT).and(server::wait_done(&rig, TIMEOUT)).unwrap();
-    let screens_hold = time_screens(&bench);
-    if time_storm(&bench, &rig, &pager) && screens_hold { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    let screens_passed = time_screens(&bench);
+    if time_storm(&bench, &rig, &pager) && screens_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn time_screens(bench: &Bench) -> bool {
     println!(
         "{INCIDENTS} open incidents, which all wait for the reader; medians of 15, at most {SCREEN_MAX:?}"
     );
-    let (mut connection, mut holds) = (Connection::open(&bench.address).unwrap(), true);
+    let mut connection = Connection::open(&bench.address).unwrap();
+    let mut passed = true;
     for path in SCREENS.split_whitespace() {
         let times = (0..15).map(|_| timed(|| assert_eq!(bench.get(&mut connection, path, None).status, 200)));
         let median = Load::of(times.collect(), Duration::ZERO).latency(0.5);
         println!("{path:<28} {median:>8.1?}");
-        holds &= median <= SCREEN_MAX;
+        passed &= median <= SCREEN_MAX;
     }
-    holds
+    passed
 }
 
-/// Rounds without and with the apps take turns.
+/// Alternates between rounds without and with open apps. Returns whether the apps' effect on latency is within
+/// bounds.
 fn time_storm(bench: &Bench, rig: &Rig, pager: &Server) -> bool {
-    let (mut pages, mut acknowledgements) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);
+    let mut pages = [Vec::new(), Vec::new()];
+    let mut acknowledgements = [Vec::new(), Vec::new()];
     let refreshes = &AtomicU32::new(0);
     for round in 0..2 * ROUNDS {
-        let (side, has_ended) = (usize::from(round % 2 == 1), &AtomicBool::new(false));
+        let side = usize::from(round % 2 == 1);
+        let has_ended = &AtomicBool::new(false);
         std::thread::scope(|scope| {
             for app in (0..APPS).filter(|_| side == 1) {
                 scope.spawn(move || bench.keep_open(app, has_ended, refreshes));
@@ -140,26 +147,27 @@ fn time_storm(bench: &Bench, rig: &Rig, pager: &Server) -> bool {
             has_ended.store(true, Ordering::Relaxed);
         });
     }
-    let mut holds = true;
+    let mut passed = true;
     println!(
         "a new incident every {PACE:?}; without and with {APPS} apps, which got {refreshes:?} pages; medians at most {RATIO_MAX}"
     );
     for (what, times) in [("event to page", pages), ("acknowledging", acknowledgements)] {
         let loads = times.map(|times| Load::of(times, Duration::ZERO));
-        let ratios = [0.5, 0.9].map(|share| {
-            let [without, with] = loads.each_ref().map(|load| load.latency(share));
+        let ratios = [0.5, 0.9].map(|quantile| {
+            let [without, with] = loads.each_ref().map(|load| load.latency(quantile));
             let ratio = with.div_duration_f64(without);
-            println!("{what}, p{:<12} {without:>8.1?} {with:>8.1?} {ratio:>6.2}", share * 100.0);
+            println!("{what}, p{:<12} {without:>8.1?} {with:>8.1?} {ratio:>6.2}", quantile * 100.0);
             ratio
         });
-        holds &= ratios[0] <= RATIO_MAX;
+        passed &= ratios[0] <= RATIO_MAX;
     }
-    holds
+    passed
 }
 
-/// How long an event takes to its page, and its acknowledgement to be answered.
+/// Returns the latency from an event to its page, and the latency of the request that acknowledges it.
 fn probe(rig: &Rig, pager: &Server) -> (Duration, Duration) {
-    let (before, sent_at) = (pager.requests().len(), SystemClock::new().now());
+    let before = pager.requests().len();
+    let sent_at = SystemClock::new().now();
     assert_eq!(rig.trigger(&format!("probe{before}")).status, 202);
     let page = pager.wait_for(before + 1, TIMEOUT).remove(before);
     let path = format!("/incidents/{}", page.json()["event"]["data"]["id"].as_str().unwrap());

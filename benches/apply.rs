@@ -1,7 +1,8 @@
-//! The time to apply a configuration of 1,000 users, 200 schedules, and 500 services with a policy each.
+//! Measures how long it takes to apply a configuration of 1,000 users, 200 schedules, and 500 services with one
+//! policy each.
 //!
-//! `cargo bench --bench apply` applies it over HTTP with the real binary, prints one figure per line, and fails if a
-//! run takes longer than `MAX`.
+//! `cargo bench --bench apply` applies the configuration to the real binary over HTTP, prints one result per line,
+//! and fails if a run takes longer than `MAX`.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::process::ExitCode;
@@ -14,7 +15,7 @@ use serde_json::{Value, json};
 const USERS: usize = 1_000;
 const SCHEDULES: usize = 200;
 const SERVICES: usize = 500;
-/// The longest that applying or checking may take.
+/// Maximum time to apply or check the configuration.
 const MAX: Duration = Duration::from_secs(5);
 const ZONES: [&str; 5] =
     ["Europe/Berlin", "America/New_York", "Asia/Kolkata", "Australia/Sydney", "America/Santiago"];
@@ -35,8 +36,8 @@ fn main() -> ExitCode {
     assert_eq!(changes(&plan), 0);
     let (export, _) = timed(|| rig.rest("GET", "/configuration", None));
     println!("exported: {:.2} s", export.as_secs_f64());
-    let (check, found) = timed(|| rig.rest("GET", "/check?weeks=4", None));
-    let problems = &found["check"]["problems"];
+    let (check, report) = timed(|| rig.rest("GET", "/check?weeks=4", None));
+    let problems = &report["check"]["problems"];
     println!("checked for four weeks (aim: under 5 s): {:.2} s, {problems} problems", check.as_secs_f64());
     if first > MAX || second > MAX || check > MAX {
         println!("too slow: at most {} s are allowed", MAX.as_secs());

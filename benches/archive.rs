@@ -1,8 +1,8 @@
-//! The latency of the deepest page of each kind of list, in an archive of a million incidents.
+//! Measures the latency of the deepest page of each kind of list, in an archive of a million incidents.
 //!
-//! `cargo bench --bench archive [-- COUNT]` fills a temporary archive, then prints one figure per line: the median and
-//! the slowest of several runs. The deepest page has offset 9,900 and limit 100, and includes the rows of open
-//! incidents that may be merged into it.
+//! `cargo bench --bench archive [-- COUNT]` fills a temporary archive, then prints one line per query with the
+//! median and the slowest of several runs. The deepest page has offset 9,900 and limit 100, and includes the rows
+//! of open incidents that may be merged into it.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::path::Path;
@@ -39,7 +39,8 @@ async fn run(count: u64) {
     let took = clock.monotonic() - started;
     println!("fill: {count} incidents in {took:.1?}, {:.0} a second", count as f64 / took.as_secs_f64());
     println!("file: {} bytes an incident", std::fs::metadata(&path).unwrap().len() / count);
-    let (memory, started) = (resident(), clock.monotonic());
+    let memory = resident();
+    let started = clock.monotonic();
     let archive = SqliteArchive::open(&path, clock.clone()).unwrap();
     println!("open: {:.1?}", clock.monotonic() - started);
     println!("memory: {:.0} bytes an incident", resident().saturating_sub(memory) as f64 / count as f64);
@@ -55,7 +56,7 @@ async fn run(count: u64) {
     println!("slowest median: {slowest:.1?} (aim: under 50 ms)");
 }
 
-/// Measures each order of this filter in both directions, and its count; returns the slowest median.
+/// Measures counting with this filter, and listing in each sort order and direction. Returns the slowest median.
 async fn measure_filter(
     archive: &SqliteArchive,
     clock: &SystemClock,
@@ -75,15 +76,15 @@ async fn measure_filter(
                 archive.rows(filter, Sort { by, descending, then: None }, PAGE).await.unwrap();
             })
             .await;
-            let way = if descending { "descending" } else { "ascending" };
-            println!("{name}, by {by:?} {way}: {:.1?} (slowest {:.1?})", paging.0, paging.1);
+            let direction = if descending { "descending" } else { "ascending" };
+            println!("{name}, by {by:?} {direction}: {:.1?} (slowest {:.1?})", paging.0, paging.1);
             slowest = slowest.max(paging.0);
         }
     }
     slowest
 }
 
-/// The median and the slowest of some runs, after one that is not measured.
+/// Returns the median and the slowest time of several runs, after one warm-up run.
 async fn measure(clock: &SystemClock, run: impl AsyncFn()) -> (Duration, Duration) {
     run().await;
     let mut took = Vec::new();
@@ -98,7 +99,8 @@ async fn measure(clock: &SystemClock, run: impl AsyncFn()) -> (Duration, Duratio
 
 fn filters() -> Vec<(&'static str, Filter)> {
     let any = Filter::default;
-    let (since, until) = (Some(at(DAYS / 4 * DAY)), Some(at(DAYS * 3 / 4 * DAY)));
+    let since = Some(at(DAYS / 4 * DAY));
+    let until = Some(at(DAYS * 3 / 4 * DAY));
     let half = |from: u16| (from..SERVICES).step_by(2).map(service).collect::<Vec<_>>();
     vec![
         ("any", any()),
@@ -139,10 +141,11 @@ async fn fill(archive: &SqliteArchive, count: u64) {
     }
 }
 
-/// Four hundred days of incidents: busy services and quiet ones, most resolved within the hour, some after months.
+/// Generates one incident of a 400-day history, which has both busy and quiet services. Most incidents are resolved
+/// within an hour, and some only after months.
 fn incident(number: u64, count: u64) -> Closed {
-    let chance = mix(number);
-    let part = |shift: u32, of: u64| (chance >> shift) % of;
+    let random = mix(number);
+    let part = |shift: u32, modulus: u64| (random >> shift) % modulus;
     let created_at = (DAYS * DAY) / i64::try_from(count).unwrap() * i64::try_from(number).unwrap();
     let longest = [3_600_000, 3_600_000, 3_600_000, 86_400_000, 90 * 86_400_000][part(0, 5) as usize];
     // The product of two random numbers makes some services ten times as busy as others.
@@ -160,7 +163,7 @@ fn incident(number: u64, count: u64) -> Closed {
     }
 }
 
-/// The finaliser of splitmix64: the same incidents in every run.
+/// The SplitMix64 finalizer. It is deterministic, so every run generates the same incidents.
 fn mix(number: u64) -> u64 {
     let x = number.wrapping_mul(0x9E37_79B9_7F4A_7C15);
     let x = (x ^ (x >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);

@@ -1,11 +1,16 @@
-//! Three servers on five Cassandra nodes in three datacenters, under constant load, while one failure follows another.
+//! Injects a series of failures while three servers run under constant load on five Cassandra nodes in three
+//! datacenters.
 //!
-//! `cargo bench --bench datacenter [-- SCENARIO…] [--rate N] [--seconds N] [--asleep N]` prints a line for each
-//! scenario; all of them by default. `--rate` is the number of events per second for each server. `--drills SECONDS`
-//! runs each drill of `pd drill` for so long instead, and prints its report. `--store postgres` runs two servers on three
-//! nodes of Patroni instead: a server is killed, the primary is switched over, and then its node is killed.
-//! `--buffer` turns the outage buffer on.
-//! The exit code is 1 if anything was lost or repeated, or a bound was exceeded, and 2 if a scenario is unknown.
+//! `cargo bench --bench datacenter [-- SCENARIO…] [--rate N] [--seconds N] [--asleep N]` prints one line for each
+//! scenario, and runs all scenarios by default.
+//!
+//! - `--rate` is the number of events per second for each server.
+//! - `--drills SECONDS` runs each `pd drill` for that long instead, and prints its report.
+//! - `--store postgres` runs two servers on three Patroni nodes instead. It kills a server, switches the primary
+//!   over, and then kills the primary's node.
+//! - `--buffer` enables the outage buffer.
+//!
+//! The exit code is 1 if anything was lost or duplicated or a bound was exceeded, and 2 if a scenario is unknown.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::process::ExitCode;
@@ -15,7 +20,7 @@ use pd_kit::cluster::{Cluster, Speed};
 use pd_kit::datacenter::{Failure, Figures, Installation, Pace, drill, on_postgres, run, warm_up};
 use pd_kit::postgres::Patroni;
 
-/// Senders for each server.
+/// Number of alert sources per server.
 const SOURCES: usize = 16;
 const WARM_UP_ROUND: Duration = Duration::from_secs(10);
 
@@ -48,7 +53,7 @@ fn main() -> ExitCode {
     } else {
         ""
     };
-    if arguments.windows(2).any(|two| two == ["--store", "postgres"]) {
+    if arguments.windows(2).any(|pair| pair == ["--store", "postgres"]) {
         return on_patroni(&pace, config);
     }
     let cluster = match Cluster::start(Speed::Work) {
@@ -61,29 +66,29 @@ fn main() -> ExitCode {
     // Otherwise the first scenario would also measure the nodes' JIT compilers.
     warm_up(&cluster, WARM_UP_ROUND);
     let mut installation = Installation::start_configured(&cluster, config);
-    let mut held = true;
-    if let lasts @ 1.. = number("--drills", 0) {
-        return drills(&installation, lasts);
+    let mut passed = true;
+    if let drill_seconds @ 1.. = number("--drills", 0) {
+        return drills(&installation, drill_seconds);
     }
     for failure in failures {
         if failure.needs_partitioning() && !cluster.can_partition() {
             println!("{}: not run: network namespaces need root and iproute2", failure.name());
             continue;
         }
-        held &= report(&run(&cluster, &mut installation, failure, &pace), &installation);
+        passed &= report(&run(&cluster, &mut installation, failure, &pace), &installation);
     }
-    if held { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Prints the figures, and returns whether all promises and bounds have held.
+/// Prints the results, and returns whether all SLOs and bounds were met.
 fn report(figures: &Figures, installation: &Installation) -> bool {
     println!("{figures}");
-    let broken = figures.violations();
-    broken.iter().for_each(|broken| println!("BROKEN: {broken}"));
+    let violations = figures.violations();
+    violations.iter().for_each(|violation| println!("BROKEN: {violation}"));
     if std::env::var_os("PD_BENCH_LOGS").is_some() {
         println!("{}", installation.output());
     }
-    broken.is_empty()
+    violations.is_empty()
 }
 
 fn on_patroni(pace: &Pace, config: &str) -> ExitCode {
@@ -97,14 +102,14 @@ fn on_patroni(pace: &Pace, config: &str) -> ExitCode {
             on_postgres::interrupt_database(&mut installation, "failover", pace, || patroni.kill_primary())
         },
     ];
-    let broken = figures.iter().filter(|figures| !report(figures, &installation)).count();
-    if broken == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    let failed = figures.iter().filter(|figures| !report(figures, &installation)).count();
+    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Runs each drill on the server beside the first datacenter.
+/// Runs each drill on the server in the first datacenter.
 fn drills(installation: &Installation, seconds: u32) -> ExitCode {
-    let mut held = true;
-    let lasts = format!("{seconds}s");
+    let mut all_passed = true;
+    let duration = format!("{seconds}s");
     for arguments in [
         ["datacenter"].as_slice(),
         &["slow-store"],
@@ -113,16 +118,16 @@ fn drills(installation: &Installation, seconds: u32) -> ExitCode {
         &["duplicate-input"],
         &["clock"],
     ] {
-        let (report, passed) = drill(installation, 0, &[arguments, &["--for", &lasts]].concat());
-        println!("$ pd drill run {} --for {lasts}\n{report}", arguments.join(" "));
-        held &= passed;
+        let (report, passed) = drill(installation, 0, &[arguments, &["--for", &duration]].concat());
+        println!("$ pd drill run {} --for {duration}\n{report}", arguments.join(" "));
+        all_passed &= passed;
     }
-    if held { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if all_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// The scenarios that the arguments name; all by default.
+/// Returns the scenarios named in the arguments, or all scenarios if none is named.
 fn named_scenarios(arguments: &[String]) -> Result<Vec<Failure>, &str> {
-    let mut asked = Vec::new();
+    let mut requested = Vec::new();
     let mut words = arguments.iter();
     while let Some(word) = words.next() {
         if word.starts_with("--") {
@@ -132,7 +137,7 @@ fn named_scenarios(arguments: &[String]) -> Result<Vec<Failure>, &str> {
             continue;
         }
         let found = Failure::ALL.into_iter().find(|failure| failure.name() == word);
-        asked.push(found.ok_or(word.as_str())?);
+        requested.push(found.ok_or(word.as_str())?);
     }
-    Ok(if asked.is_empty() { Failure::ALL.to_vec() } else { asked })
+    Ok(if requested.is_empty() { Failure::ALL.to_vec() } else { requested })
 }

@@ -1,9 +1,10 @@
-//! Ten times the work takes about ten times the processor time, not a hundred times.
+//! Checks that CPU time grows linearly: ten times the data should take about ten times as long, not a hundred
+//! times.
 //!
-//! `cargo bench --bench growth` runs everyday operations with the real binary on two installations, one ten times as
-//! large as the other. For each operation it prints the server's processor time at N and at 10 N, their ratio and the
-//! bound; it fails if a bound is exceeded. The times are medians of rounds in turn: the speed of a shared machine changes
-//! within seconds.
+//! `cargo bench --bench growth` runs everyday operations with the real binary on two installations, one ten times
+//! as large as the other. For each operation, it prints the server's CPU time at N and at 10 N, their ratio, and
+//! the bound. It fails if a bound is exceeded. The times are medians of interleaved rounds, because the speed of a
+//! shared machine varies from second to second.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::process::ExitCode;
@@ -14,35 +15,37 @@ use pd_kit::bench::median;
 use pd_kit::rig::{self, Rig};
 use serde_json::{Value, json};
 
-/// Number of users of the smaller installation; the rest is in proportion.
+/// Number of users in the smaller installation. All other object counts are proportional to it.
 const USERS: usize = 1_000;
 /// The largest permitted ratio.
 const RATIO_MAX: f64 = 15.0;
 const ROUNDS: usize = 5;
-/// Operations that cannot be repeated, such as the first application, are measured once a round. The others are
-/// repeated until they have taken this long, because the kernel counts in hundredths of a second.
+/// Minimum CPU time to spend on a repeatable operation, because the kernel counts CPU time in hundredths of a
+/// second. Operations that cannot be repeated, such as the first `pd apply`, are measured once per round.
 const DURATION_MIN: Duration = Duration::from_millis(300);
 const TICK: Duration = Duration::from_millis(10);
-/// Number of services that group alerts. Operations that run only once must take several ticks.
+/// Number of services that group alerts. The grouping operation runs only once, so it needs enough work to take
+/// several ticks.
 const GROUPED: usize = 5;
-/// The largest page of a list.
+/// Maximum page size for lists.
 const PAGE: usize = 100;
 
 fn main() -> ExitCode {
     let round = |_| [USERS, 10 * USERS].map(|users| Installation::new(users).measure());
     let rounds: [_; ROUNDS] = std::array::from_fn(round);
     println!("\n{:<44} {:>10} {:>10} {:>7} {:>6}", "server's time (ms)", "N", "10 N", "ratio", "bound");
-    let mut broken = 0;
-    for (place, (what, _)) in rounds[0][0].iter().enumerate() {
-        let [one, ten] = [0, 1].map(|size| median(rounds.iter().map(|round| round[size][place].1).collect()));
+    let mut violations = 0;
+    for (index, (what, _)) in rounds[0][0].iter().enumerate() {
+        let [one, ten] = [0, 1].map(|size| median(rounds.iter().map(|round| round[size][index].1).collect()));
         let ratio = ten.as_secs_f64() / one.max(Duration::from_micros(1)).as_secs_f64();
-        let (one, ten) = (one.as_secs_f64() * 1000.0, ten.as_secs_f64() * 1000.0);
-        let said = if ratio > RATIO_MAX { " BROKEN" } else { "" };
-        println!("{what:<44} {one:>10.1} {ten:>10.1} {ratio:>7.1} {RATIO_MAX:>6}{said}");
-        broken += usize::from(ratio > RATIO_MAX);
+        let one = one.as_secs_f64() * 1000.0;
+        let ten = ten.as_secs_f64() * 1000.0;
+        let marker = if ratio > RATIO_MAX { " BROKEN" } else { "" };
+        println!("{what:<44} {one:>10.1} {ten:>10.1} {ratio:>7.1} {RATIO_MAX:>6}{marker}");
+        violations += usize::from(ratio > RATIO_MAX);
     }
-    if broken > 0 {
-        println!("{broken} grow faster than they may");
+    if violations > 0 {
+        println!("{violations} grow faster than they may");
         return ExitCode::FAILURE;
     }
     ExitCode::SUCCESS
@@ -72,10 +75,10 @@ impl Installation {
         self.timings
     }
 
-    /// The processor time that the server has used so far.
+    /// Returns the CPU time that the server has used so far.
     fn cpu_time(&self) -> Duration {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.rig.pid())).unwrap();
-        // The fields after the program's name, which may contain anything.
+        // Skip past the command name, which may contain spaces and parentheses.
         let fields: Vec<&str> = stat.rsplit_once(')').unwrap().1.split_whitespace().collect();
         let ticks: u32 = fields[11..13].iter().map(|field| field.parse::<u32>().unwrap()).sum();
         TICK * ticks
@@ -89,7 +92,8 @@ impl Installation {
 
     fn repeat(&mut self, what: &'static str, run: impl Fn(&Self)) {
         run(self);
-        let (before, mut rounds) = (self.cpu_time(), 0);
+        let before = self.cpu_time();
+        let mut rounds = 0;
         while rounds == 0 || self.cpu_time().saturating_sub(before) < DURATION_MIN {
             run(self);
             rounds += 1;
@@ -102,12 +106,12 @@ impl Installation {
         self.timings.push((what, took));
     }
 
-    /// Up to `most` items of a list, read page by page as the command line does.
-    fn list(&self, path: &str, name: &str, most: usize) -> Vec<Value> {
+    /// Returns up to `limit` items of a list, fetched page by page as the CLI does.
+    fn list(&self, path: &str, name: &str, limit: usize) -> Vec<Value> {
         let mut found = Vec::new();
-        let join = if path.contains('?') { '&' } else { '?' };
-        while found.len() < most {
-            let page = format!("{path}{join}limit={PAGE}&offset={}", found.len());
+        let separator = if path.contains('?') { '&' } else { '?' };
+        while found.len() < limit {
+            let page = format!("{path}{separator}limit={PAGE}&offset={}", found.len());
             let mut page = self.rig.rest("GET", &page, None);
             let Value::Array(items) = page[name].take() else { panic!("no {name} in {page}") };
             found.extend(items);
@@ -119,15 +123,17 @@ impl Installation {
     }
 
     fn configuration(&mut self) {
-        let asked = json!({ "configuration": configuration(self.users) });
+        let body = json!({ "configuration": configuration(self.users) });
         let changes = |plan: &Value| plan["plan"]["changes"].as_array().unwrap().len();
-        self.once("pd apply, all of it new", |it| {
-            assert!(changes(&it.rig.rest("POST", "/configuration", Some(&asked))) > it.users);
+        self.once("pd apply, all of it new", |installation| {
+            assert!(
+                changes(&installation.rig.rest("POST", "/configuration", Some(&body))) > installation.users
+            );
         });
-        self.repeat("pd apply, nothing to do", |it| {
-            assert_eq!(changes(&it.rig.rest("POST", "/configuration", Some(&asked))), 0);
+        self.repeat("pd apply, nothing to do", |installation| {
+            assert_eq!(changes(&installation.rig.rest("POST", "/configuration", Some(&body))), 0);
         });
-        self.repeat("pd export", |it| drop(it.rig.rest("GET", "/configuration", None)));
+        self.repeat("pd export", |installation| drop(installation.rig.rest("GET", "/configuration", None)));
     }
 
     fn lists(&mut self) {
@@ -140,26 +146,29 @@ impl Installation {
             ("services", "/services", "services", users / 5),
             ("heartbeats", "/heartbeats", "heartbeats", users / 50),
         ] {
-            self.repeat(what, |it| assert_eq!(it.list(path, name, count).len(), count));
+            self.repeat(what, |installation| assert_eq!(installation.list(path, name, count).len(), count));
         }
     }
 
     fn on_call(&mut self) {
         let until = SystemClock::new().now().plus(Duration::from_secs(28 * 86_400)).to_iso();
         let path = format!("/oncalls?time_zone=UTC&until={until}");
-        self.repeat("pd oncall --until 28d", |it| {
-            assert!(it.list(&path, "oncalls", it.users).len() > it.users / 2);
+        self.repeat("pd oncall --until 28d", |installation| {
+            assert!(installation.list(&path, "oncalls", installation.users).len() > installation.users / 2);
         });
-        self.repeat("pd oncall", |it| {
-            assert!(it.list("/oncalls?time_zone=UTC", "oncalls", it.users).len() > it.users / 10);
+        self.repeat("pd oncall", |installation| {
+            assert!(
+                installation.list("/oncalls?time_zone=UTC", "oncalls", installation.users).len()
+                    > installation.users / 10
+            );
         });
     }
 
-    /// No mail can be sent from here, so every user has a problem to report.
+    /// Email is not configured, so the check reports a problem for every user.
     fn check(&mut self) {
-        self.repeat("pd check", |it| {
-            let found = it.rig.rest("GET", "/check?weeks=4", None);
-            assert!(found["check"]["problems"].as_u64().unwrap() > it.users as u64 / 10, "{found}");
+        self.repeat("pd check", |installation| {
+            let found = installation.rig.rest("GET", "/check?weeks=4", None);
+            assert!(found["check"]["problems"].as_u64().unwrap() > installation.users as u64 / 10, "{found}");
         });
     }
 
@@ -169,35 +178,38 @@ impl Installation {
         let now = SystemClock::new().now();
         let calendars: Vec<Value> = (0..self.users / 10)
             .map(|n| {
-                let whose = (0..20).map(|k| json!({"id": users[(n * 10 + k) % users.len()]["id"], "type": "user_reference"}));
+                let members = (0..20).map(|k| json!({"id": users[(n * 10 + k) % users.len()]["id"], "type": "user_reference"}));
                 let absence = |day: u64| {
                     let at = |day| now.plus(Duration::from_secs(day * 86_400)).to_iso();
                     json!({"start": at(day), "end": at(day + 1)})
                 };
                 let absences: Vec<Value> = (0..10).map(|k| absence(k * 7 + n as u64 % 7)).collect();
-                json!({"calendar": {"name": format!("leave {n}"), "users": whose.collect::<Vec<_>>(), "absences": absences}})
+                json!({"calendar": {"name": format!("leave {n}"), "users": members.collect::<Vec<_>>(), "absences": absences}})
             })
             .collect();
-        self.once("calendars, one after the other", |it| {
+        self.once("calendars, one after the other", |installation| {
             for calendar in &calendars {
-                it.rig.rest("POST", "/calendars", Some(calendar));
+                installation.rig.rest("POST", "/calendars", Some(calendar));
             }
         });
     }
 
-    /// The same number of events, with ten times as many rules.
+    /// Measures event rules. The number of rules grows with the installation, while the number of events stays the
+    /// same.
     fn rules(&mut self) {
         let rule = |n| json!({"name": format!("rule {n}"), "condition": format!("event.summary == 'no such thing {n}'"), "actions": {"severity": "info"}});
         let rules: Vec<Value> = (0..self.users / 50).map(rule).collect();
-        self.repeat("event rules, set", |it| {
-            it.rig.rest("PUT", "/event_rules", Some(&json!({ "event_rules": rules })));
+        self.repeat("event rules, set", |installation| {
+            installation.rig.rest("PUT", "/event_rules", Some(&json!({ "event_rules": rules })));
         });
-        self.repeat("events past event rules", |it| it.events("ruled", 100, |_| 0, |_| 0));
+        self.repeat("events past event rules", |installation| {
+            installation.events("ruled", 100, |_| 0, |_| 0)
+        });
         self.rig.rest("PUT", "/event_rules", Some(&json!({ "event_rules": [] })));
     }
 
-    /// Sends `count` events, the n-th to the service and with the key that the functions give, and waits until all are
-    /// decided.
+    /// Sends `count` events and waits until all are decided. Event `n` goes to service `service(n)`, with a dedup
+    /// key based on `key(n)`.
     fn events(
         &self,
         name: &str,
@@ -213,9 +225,10 @@ impl Installation {
             ));
             assert_eq!(sent.status, 202, "{sent}");
         }
-        // An event accepted before a command is decided with it at the latest, and so before the next command.
-        for said in ["once", "twice"] {
-            let change = json!({"service": { "description": said }});
+        // An event that was accepted before a command is decided no later than in the same batch, so it has been
+        // decided once a second command completes.
+        for description in ["once", "twice"] {
+            let change = json!({"service": { "description": description }});
             self.rig.rest("PUT", &format!("/services/{}", self.service(0)), Some(&change));
         }
     }
@@ -227,14 +240,20 @@ impl Installation {
 
     fn incidents(&mut self) {
         let services = self.users / 5;
-        self.once("incidents, opened", |it| {
-            it.events("apart", it.users / 5, |n| 1 + n % (services - 1), |n| n)
+        self.once("incidents, opened", |installation| {
+            installation.events("apart", installation.users / 5, |n| 1 + n % (services - 1), |n| n)
         });
-        self.repeat("incidents", |it| {
-            assert!(it.list("/incidents", "incidents", it.users / 5).len() >= it.users / 5);
+        self.repeat("incidents", |installation| {
+            assert!(
+                installation.list("/incidents", "incidents", installation.users / 5).len()
+                    >= installation.users / 5
+            );
         });
-        self.repeat("what happened to all incidents", |it| {
-            assert!(it.list("/log_entries", "log_entries", it.users / 5).len() >= it.users / 5);
+        self.repeat("what happened to all incidents", |installation| {
+            assert!(
+                installation.list("/log_entries", "log_entries", installation.users / 5).len()
+                    >= installation.users / 5
+            );
         });
     }
 
@@ -246,18 +265,19 @@ impl Installation {
         for service in &services {
             self.rig.rest("PUT", &format!("/services/{service}"), Some(&grouped));
         }
-        self.once("alerts that join an incident", |it| {
-            it.events("joined", GROUPED * count, |n| n % GROUPED, |n| n);
+        self.once("alerts that join an incident", |installation| {
+            installation.events("joined", GROUPED * count, |n| n % GROUPED, |n| n);
         });
         let service = &services[0];
         let path = format!("/incidents?service_ids[]={service}&sort_by=created_at:desc");
         let incident = self.list(&path, "incidents", 1)[0]["id"].as_str().unwrap().to_owned();
-        self.repeat("its alerts", |it| {
-            let found = it.list(&format!("/incidents/{incident}/alerts"), "alerts", count);
+        self.repeat("its alerts", |installation| {
+            let found = installation.list(&format!("/incidents/{incident}/alerts"), "alerts", count);
             assert!(found.len() >= count / 2, "{}", found.len());
         });
-        self.repeat("its timeline", |it| {
-            let found = it.list(&format!("/incidents/{incident}/log_entries"), "log_entries", count);
+        self.repeat("its timeline", |installation| {
+            let found =
+                installation.list(&format!("/incidents/{incident}/log_entries"), "log_entries", count);
             assert!(found.len() >= count / 2, "{}", found.len());
         });
     }
@@ -273,7 +293,9 @@ fn configuration(users: usize) -> Value {
     let email = |n: usize| format!("user{}@example.org", n % users);
     let zone = |n: usize| ZONES[n % ZONES.len()];
     let people = |from: usize, count: usize| (0..count).map(|k| email(from + k)).collect::<Vec<_>>();
-    let (teams, schedules, services) = (users / 100, users / 10, users / 5);
+    let teams = users / 100;
+    let schedules = users / 10;
+    let services = users / 5;
     let user = |n| {
         json!({
             "email": email(n), "name": format!("User {n}"), "time_zone": zone(n),

@@ -1,7 +1,8 @@
-//! Imports an account of 2,800 users, 1,200 schedules and 1,000 services from a double of each source, twice.
+//! Imports an account with 2,800 users, 1,200 schedules and 1,000 services twice from a mock server for each
+//! supported product.
 //!
-//! The first attempt from each loses its connection for good. It fails if shifts differ, if the second import has something
-//! to do, or if one takes longer than `MAX`.
+//! Before that, an initial attempt loses its connection and has to be resumed. The benchmark fails if the imported
+//! shifts differ from the source, if the second import changes anything, or if an import takes longer than `MAX`.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::time::Duration;
@@ -25,8 +26,8 @@ fn import_after_interruption(kind: &str, source: &Source) -> Rig {
         format!("echo secret | pd import {kind} --from {} --from-token-file - --retry 5s 2>&1", source.url);
     source.traffic.lock().unwrap().breaks_after = Some(700);
     let output = rig.shell(&command);
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(said.contains("again to resume the import"), "{said}");
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(stdout.contains("again to resume the import"), "{stdout}");
     source.traffic.lock().unwrap().breaks_after = None;
     import_twice(&rig, kind, &command);
     println!("{kind}: {} responses for one import", source.traffic.lock().unwrap().served.len() / 2);
@@ -36,10 +37,15 @@ fn import_after_interruption(kind: &str, source: &Source) -> Rig {
 fn import_twice(rig: &Rig, kind: &str, command: &str) {
     for expected in [" created, ", "nothing to do"] {
         let clock = SystemClock::new();
-        let (began, output) = (clock.monotonic(), rig.shell(command));
-        let (took, said) = (clock.monotonic() - began, String::from_utf8_lossy(&output.stdout));
+        let began = clock.monotonic();
+        let output = rig.shell(command);
+        let took = clock.monotonic() - began;
+        let stdout = String::from_utf8_lossy(&output.stdout);
         let line = |part| {
-            said.lines().find(|it| it.contains(part)).unwrap_or_else(|| panic!("no `{part}` in {said}"))
+            stdout
+                .lines()
+                .find(|line| line.contains(part))
+                .unwrap_or_else(|| panic!("no `{part}` in {stdout}"))
         };
         println!(
             "{kind}: {:.0} s; {}; {}; {}",
@@ -48,9 +54,9 @@ fn import_twice(rig: &Rig, kind: &str, command: &str) {
             line("overrides created"),
             line("90 days")
         );
-        // The doubles have alerts whose routing differs on purpose.
+        // The mock servers deliberately include alerts whose routing differs, so ignore those lines.
         let shifts_differ =
-            said.lines().any(|line| line.contains(" in the source, ") && !line.contains(", such as `"));
-        assert!(took < MAX && !shifts_differ, "{said}");
+            stdout.lines().any(|line| line.contains(" in the source, ") && !line.contains(", such as `"));
+        assert!(took < MAX && !shifts_differ, "{stdout}");
     }
 }

@@ -1,9 +1,10 @@
-//! The time to compute who is on call, for 1,000 users, 200 schedules, and 500 services with a policy each.
+//! Measures how long it takes to compute who is on call, with 1,000 users, 200 schedules, and 500 services with one
+//! policy each.
 //!
-//! `cargo bench --bench oncall` prints one figure per line, the median of some runs. The installation is typical: half
-//! of the schedules have a day layer over a rotation for nights and weekends, every tenth has overrides, and a tenth of
-//! the users are on leave. Each figure is measured twice: on a new installation, and after three years in which every
-//! schedule was edited weekly.
+//! `cargo bench --bench oncall` prints one result per line, each the median of several runs. The installation is a
+//! typical one: half of the schedules have a daytime layer on top of a rotation for nights and weekends, every
+//! tenth schedule has overrides, and a tenth of the users have time off. Each query is measured twice: on a new
+//! installation, and after three years of weekly edits to every schedule.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::hint::black_box;
@@ -47,7 +48,9 @@ struct Installation {
 
 fn main() {
     let [fresh, edited] = [0, EDITED_WEEKS].map(Installation::after_weekly_edits);
-    let (users, schedules, services) = (fresh.users.len(), fresh.schedules.len(), fresh.services.len());
+    let users = fresh.users.len();
+    let schedules = fresh.schedules.len();
+    let services = fresh.services.len();
     println!("users, schedules, services: {users}, {schedules}, {services}");
     let now = START.plus(10 * DAY + HOUR);
     let everything = OnCallQuery {
@@ -74,7 +77,7 @@ fn main() {
     });
 }
 
-/// `run` returns how many entries it found.
+/// Times `run` on both states and prints the comparison. `run` returns the number of entries that it found.
 fn compare(name: &str, states: [&State; 2], run: impl Fn(&State) -> usize) {
     let [fresh, edited] = states.map(|state| millis(timed(|| _ = black_box(run(state)))));
     let [found, found_after] = states.map(&run);
@@ -88,7 +91,7 @@ fn millis(duration: Duration) -> f64 {
     duration.as_secs_f64() * 1000.0
 }
 
-/// The median time of some runs.
+/// Returns the median time of several runs.
 fn timed(mut run: impl FnMut()) -> Duration {
     let clock = SystemClock::new();
     let mut took: Vec<_> = (0..RUNS)
@@ -127,11 +130,11 @@ impl Installation {
         installation.state
     }
 
-    fn execute(&mut self, ask: Operation) -> CommandResult {
+    fn execute(&mut self, operation: Operation) -> CommandResult {
         self.command_count += 1;
         let id = Uuid::from_u128(self.command_count);
         let actor = Actor { user: None, token: None };
-        let command = Command { id, actor, accepted_at: self.now, idempotency_key: None, operation: ask };
+        let command = Command { id, actor, accepted_at: self.now, idempotency_key: None, operation };
         self.state = decide(&self.state, &[Input::Command(Box::new(command))], self.now).state;
         self.state.command_results[&id].clone()
     }
@@ -158,8 +161,8 @@ impl Installation {
         );
     }
 
-    fn submit(&mut self, ask: Operation) -> ObjectId {
-        match self.execute(ask) {
+    fn submit(&mut self, operation: Operation) -> ObjectId {
+        match self.execute(operation) {
             CommandResult::Done(CommandOutput::Object(object)) => object,
             other => panic!("{other:?}"),
         }

@@ -1,4 +1,5 @@
-//! How soon paging resumes after a failure, with 100,000 open incidents and full bundles in flight on every channel.
+//! Measures how soon paging resumes after a failure, with 100,000 open incidents and full bundles in flight on
+//! every channel.
 //!
 //! `cargo bench --bench recovery [-- kill|freeze|database…]` runs the named scenarios, or all of them. The server is killed or
 //! frozen on SQLite, and loses its database on PostgreSQL. The exit code is 1 if a bound is exceeded, and 2 if a scenario is
@@ -24,14 +25,14 @@ use serde_json::{Value, json};
 
 const OPEN_INCIDENTS: u64 = 100_000;
 const USERS_PER_CHANNEL: usize = 8;
-/// The alerts that fill one user's bundle.
+/// Number of alerts that fill one user's bundle.
 const BUNDLE_SIZE: u64 = 200;
-/// The time between two messages to a user. It is twice as long for calls.
+/// The time between two messages to a user. It is twice as long for phone calls.
 const BUNDLE_WINDOW: Duration = Duration::from_secs(30);
-/// The longest that every channel allows.
+/// The longest provider timeout that all channels allow.
 const PROVIDER_TIMEOUT: Duration = Duration::from_secs(8);
 const RESUMED_MAX: Duration = Duration::from_secs(10);
-/// How long the benchmark waits for anything.
+/// The timeout for every wait in the benchmark.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 #[derive(Clone, Copy, PartialEq, Eq, strum::Display, strum::EnumString)]
@@ -70,7 +71,7 @@ fn main() -> ExitCode {
     if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Prints the figures, and returns whether they are within their bounds.
+/// Runs a scenario, prints the results, and returns whether they are within bounds.
 fn run(scenario: Scenario) -> bool {
     let mut installation = Installation::start(scenario);
     installation.open_incidents();
@@ -130,14 +131,15 @@ impl Installation {
         wait_done(&self.rig, TIMEOUT).expect("the incidents are paged");
     }
 
-    /// Returns when every channel is sending full bundles to a provider that hangs.
+    /// Sets up every channel to be sending full bundles to a provider that hangs.
     fn fill_bundles(&self) {
         let trigger_each = |count: u64, includes: &dyn Fn(Channel) -> bool| {
             for responder in self.responders.iter().filter(|responder| includes(responder.channel)) {
                 self.trigger(&responder.routing_key, count);
             }
         };
-        // A first page starts each user's window. Those of calls start earlier, so that all end together.
+        // A first page starts each user's bundle window. Phone windows are twice as long, so start them earlier to
+        // make all windows end together.
         trigger_each(1, &|channel| channel == Channel::Phone);
         sleep(BUNDLE_WINDOW);
         let clock = SystemClock::new();
@@ -160,14 +162,15 @@ impl Installation {
             address,
             connections: count.min(32) as usize,
             end: End::Accepted(count),
-            // A service's two calls differ in their counts, and so in their keys.
+            // The two batches sent to a service have different sizes, so this gives them distinct dedup keys.
             keys_from: Some(count * 10),
             pause: Duration::from_millis(50),
             every: Duration::ZERO,
         });
     }
 
-    /// Causes the failure, during which the providers recover. The clock starts when the failure ends.
+    /// Injects the failure, and lets the providers recover halfway through it. Returns a clock that starts when the
+    /// failure ends.
     fn interrupt(&mut self, scenario: Scenario) -> SystemClock {
         // Long enough for every claim to expire.
         let duration = Duration::from_secs(if scenario == Scenario::Database { 600 } else { 75 });
@@ -191,7 +194,8 @@ impl Installation {
         clock
     }
 
-    /// Opens an incident for each probe. Returns when each page was recorded as sent.
+    /// Opens an incident for each probe. Returns, for each channel, the time at which its page was recorded as
+    /// sent.
     fn page_every_channel(&self, clock: &SystemClock) -> BTreeMap<Channel, Option<Duration>> {
         let dedup_key = |channel: Channel| format!("probe-{}", channel.name());
         for probe in &self.probes {
@@ -217,8 +221,9 @@ impl Installation {
         timeline["log_entries"].as_array().is_some_and(|entries| entries.iter().any(is_sent))
     }
 
-    /// Returns when the last unreached incident was paged. The bundles in flight become unreached only once their claims
-    /// have expired, so the count must stay at zero for a while.
+    /// Returns the time at which the last unreached incident was paged, or `None` on timeout. Incidents in the
+    /// bundles that were in flight count as unreached only after their claims expire, so the count must stay at
+    /// zero for a while.
     fn wait_until_caught_up(&self, clock: &SystemClock) -> Option<Duration> {
         let mut unreached_at = clock.monotonic();
         let has_caught_up = poll(TIMEOUT, || {

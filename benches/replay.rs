@@ -1,14 +1,21 @@
-//! A replay of the outage of 2014-03-25 on five Cassandra nodes that all stages share: shows what overload protection
-//! is for, and checks its bounds.
+//! Replays the outage of 2014-03-25 on five Cassandra nodes shared by all stages, to show why overload protection
+//! is needed and to check its bounds.
 //!
-//! `cargo bench --bench replay [-- jobs|overload|repair…] [--seconds N]` measures the capacity, sends 70 % of it, and
-//! then adds a day's worth of scheduled jobs (first without overload protection, which must do harm, or the replay
-//! proves nothing; then with it), three times the capacity, or a load like that of a repair. With the jobs, one second
-//! stands for a minute: a page after more than 5 s counts as one after more than five minutes, and what is archived
-//! after a day is archived after 20 s. Otherwise a page is late after 60 s. The return to normal may take 60 real
-//! seconds. The exit code is 1 if a bound was exceeded or no harm was done, and 2 for an unknown argument.
+//! `cargo bench --bench replay [-- jobs|overload|repair…] [--seconds N]` measures the capacity, sends events at 70%
+//! of it, and then adds one of these loads:
 //!
-//! `--against PROGRAM`, which can be repeated, only compares the capacity with that of other releases.
+//! - `jobs`: a day's worth of scheduled jobs. This runs first without overload protection, which must cause harm
+//!   for the replay to prove anything, and then with it.
+//! - `overload`: three times the capacity.
+//! - `repair`: a load like that of a Cassandra repair.
+//!
+//! In `jobs`, one second represents a minute, so a page that takes more than 5 s counts as taking more than five
+//! minutes. Data that is normally archived after a day is archived after 20 s. In the other scenarios, a page is
+//! late after 60 s. Recovery may take up to 60 s of real time. The exit code is 1 if a bound was exceeded or the
+//! unprotected run caused no harm, and 2 for an unknown argument.
+//!
+//! `--against PROGRAM` skips the replay and only compares the capacity with that of another release. It can be
+//! repeated.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::process::ExitCode;
@@ -23,12 +30,14 @@ const SCENARIOS: [(&str, OverloadCause); 3] =
 const ROUNDS: usize = 3;
 
 fn main() -> ExitCode {
-    let mut part = Duration::from_secs(30);
-    let (mut asked, mut others) = (Vec::new(), Vec::new());
+    let mut phase_duration = Duration::from_secs(30);
+    let mut requested = Vec::new();
+    let mut others = Vec::new();
     let mut words = std::env::args().skip(1).filter(|word| word != "--bench");
     while let Some(word) = words.next() {
         if word == "--seconds" {
-            part = words.next().and_then(|it| it.parse().ok()).map_or(part, Duration::from_secs);
+            phase_duration =
+                words.next().and_then(|value| value.parse().ok()).map_or(phase_duration, Duration::from_secs);
             continue;
         }
         if word == "--against" {
@@ -36,7 +45,7 @@ fn main() -> ExitCode {
             continue;
         }
         match SCENARIOS.iter().find(|(name, _)| *name == word) {
-            Some((_, trouble)) => asked.push(*trouble),
+            Some((_, trouble)) => requested.push(*trouble),
             None => {
                 println!("unknown replay `{word}`: use {}", SCENARIOS.map(|(name, _)| name).join(", "));
                 return ExitCode::from(2);
@@ -50,45 +59,53 @@ fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let warming: Vec<_> = warm_up(&cluster, part).iter().map(|rate| format!("{rate:.0}")).collect();
-    println!("the nodes, until they were warm: {} pages/s", warming.join(", "));
+    let warm_up_rates: Vec<_> =
+        warm_up(&cluster, phase_duration).iter().map(|rate| format!("{rate:.0}")).collect();
+    println!("the nodes, until they were warm: {} pages/s", warm_up_rates.join(", "));
     if !others.is_empty() {
-        compare(&cluster, &[vec![pd_kit::program()], others].concat(), part);
+        compare(&cluster, &[vec![pd_kit::program()], others].concat(), phase_duration);
         return ExitCode::SUCCESS;
     }
-    let mut held = true;
-    for (_, trouble) in SCENARIOS.iter().filter(|(_, it)| asked.is_empty() || asked.contains(it)) {
-        // Only the jobs caused the real outage; the others show that overload protection keeps its bounds.
+    let mut passed = true;
+    for (_, trouble) in
+        SCENARIOS.iter().filter(|(_, trouble)| requested.is_empty() || requested.contains(trouble))
+    {
+        // Only the jobs caused the real outage. The other scenarios just check that overload protection stays
+        // within its bounds.
         if *trouble == OverloadCause::Jobs {
-            let seen =
-                replay(&cluster, ReplayParams { cause: *trouble, controls: false, phase_duration: part });
-            println!("{seen}");
-            if !seen.had_impact() {
-                held = false;
+            let result = replay(&cluster, ReplayParams { cause: *trouble, controls: false, phase_duration });
+            println!("{result}");
+            if !result.had_impact() {
+                passed = false;
                 println!("BLIND: no harm was done without overload protection");
             }
         }
-        let seen = replay(&cluster, ReplayParams { cause: *trouble, controls: true, phase_duration: part });
-        println!("{seen}");
-        for broken in seen.violations() {
-            held = false;
-            println!("BROKEN: {broken}");
+        let result = replay(&cluster, ReplayParams { cause: *trouble, controls: true, phase_duration });
+        println!("{result}");
+        for violation in result.violations() {
+            passed = false;
+            println!("BROKEN: {violation}");
         }
     }
-    if held { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Measures the programs in turn, and prints the median of each with the ratio of the first to it.
-fn compare(cluster: &Cluster, programs: &[String], part: Duration) {
+/// Measures the capacity of each binary in interleaved rounds. Prints each one's median, and the ratio of the first
+/// binary's median to it.
+fn compare(cluster: &Cluster, programs: &[String], phase_duration: Duration) {
     let mut rates = vec![Vec::new(); programs.len()];
     for _ in 0..ROUNDS {
         for (program, rates) in programs.iter().zip(&mut rates) {
-            rates.push(capacity(cluster, program, part));
+            rates.push(capacity(cluster, program, phase_duration));
         }
     }
     rates.iter_mut().for_each(|rates| rates.sort_by(f64::total_cmp));
-    for (program, of_program) in programs.iter().zip(&rates) {
-        let (ours, theirs) = (rates[0][ROUNDS / 2], of_program[ROUNDS / 2]);
-        println!("{program}: {theirs:.0} pages/s, ratio {:.2}; all rounds: {of_program:.0?}", ours / theirs);
+    for (program, program_rates) in programs.iter().zip(&rates) {
+        let ours = rates[0][ROUNDS / 2];
+        let theirs = program_rates[ROUNDS / 2];
+        println!(
+            "{program}: {theirs:.0} pages/s, ratio {:.2}; all rounds: {program_rates:.0?}",
+            ours / theirs
+        );
     }
 }

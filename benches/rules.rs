@@ -1,7 +1,8 @@
-//! The cost of event rules: deciding events without rules, with rules of another service, and with rules that are
-//! evaluated.
+//! Measures the cost of event rules by deciding events with no rules, with rules that belong to another service,
+//! and with rules that have to be evaluated.
 //!
-//! `cargo bench --bench rules` prints one line per case: microseconds per event, and the ratio to no rules.
+//! `cargo bench --bench rules` prints one line per case, with the microseconds per event and the ratio to the case
+//! without rules.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 #![allow(clippy::cast_precision_loss, reason = "figures for people")]
 
@@ -64,7 +65,7 @@ fn with_rules(state: &State, scope: RuleScope, count: usize) -> State {
     state
 }
 
-/// The median of some rounds; each decides the same batch of new alerts, and frees the result.
+/// Returns the median time of several rounds. Each round decides the same batch of new alerts and drops the result.
 fn measure(state: &State) -> Duration {
     let batch: Vec<_> = (0..EVENTS).map(event).collect();
     median(ROUNDS, || drop(std::hint::black_box(decide(state, &batch, NOW))))

@@ -1,8 +1,8 @@
-//! An alert storm through the real program: 5,000 events on 50 services, for 20 people with push, SMS and mail. In the
-//! middle, the provider of push messages stops answering. Then so many services of one person fail that the cap of text
-//! messages is reached.
+//! Sends an alert storm through the real binary: 5,000 events on 50 services, for 20 people with push, SMS and
+//! email. Halfway through, the push provider stops responding. In a second phase, enough of one person's services
+//! fail to reach the hourly SMS cap.
 //!
-//! `cargo bench --bench storm` prints what the providers have seen, and fails if a bound is exceeded.
+//! `cargo bench --bench storm` prints what the providers received, and fails if a bound is exceeded.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,15 +18,15 @@ use serde_json::{Value, json};
 
 const SERVICES: usize = 50;
 const PEOPLE: usize = 20;
-/// Of each service. Every fifth is critical, so minor ones are always ahead of it.
+/// Number of alerts per service. Every fifth alert is critical, so each critical alert arrives behind minor ones.
 const ALERTS: usize = 20;
 const REPEATS: usize = 5;
-/// From one service's failure to the next.
+/// The time between one service failing and the next.
 const PACE: Duration = Duration::from_millis(500);
 const FIRST_PAGE_MAX: Duration = Duration::from_secs(5);
-/// Until everything must have been mentioned.
+/// Maximum time until every incident must have been mentioned in a message.
 const TIMEOUT: Duration = Duration::from_secs(150);
-/// Beyond the cap, urgent pages wait for so long.
+/// How long high-urgency pages are delayed once the cap is reached.
 const CAPPED_WAIT: Duration = Duration::from_secs(300);
 
 struct Providers {
@@ -37,16 +37,17 @@ struct Providers {
 
 impl Providers {
     fn pushes(&self, person: usize) -> Vec<String> {
-        let theirs = self.push.messages().into_iter().filter(|it| it["user"] == push_key(person));
-        theirs.map(|it| format!("{} {}", it["title"], it["message"])).collect()
+        let theirs = self.push.messages().into_iter().filter(|message| message["user"] == push_key(person));
+        theirs.map(|message| format!("{} {}", message["title"], message["message"])).collect()
     }
 
     fn texts(&self, person: usize) -> Vec<String> {
-        self.sms.sent_to(&phone(person)).iter().map(|it| it.get("Body").to_owned()).collect()
+        self.sms.sent_to(&phone(person)).iter().map(|sms| sms.get("Body").to_owned()).collect()
     }
 
     fn has_paged(&self, service: usize) -> bool {
-        let (person, title) = (service % PEOPLE, format!("critical of s{service:02}"));
+        let person = service % PEOPLE;
+        let title = format!("critical of s{service:02}");
         self.pushes(person).iter().chain(&self.texts(person)).any(|text| text.contains(&title))
     }
 }
@@ -69,12 +70,12 @@ fn main() -> ExitCode {
     let (before, after) = delays.split_at(SERVICES / 2);
     let slowest = |delays: &[Duration]| delays.iter().max().unwrap().as_secs_f64();
     let (unmentioned, mentioned_twice) = mentions(&rig, SERVICES * ALERTS);
-    let most = |messages: fn(&Providers, usize) -> Vec<String>| {
+    let max_per_person = |messages: fn(&Providers, usize) -> Vec<String>| {
         (0..PEOPLE).map(|person| messages(&providers, person).len()).max().unwrap() as f64
     };
     let cap = |channel: Channel| f64::from(channel.spec().hourly_max.unwrap());
     let mut all: Vec<String> =
-        (0..PEOPLE).flat_map(|it| [providers.pushes(it), providers.texts(it)].concat()).collect();
+        (0..PEOPLE).flat_map(|person| [providers.pushes(person), providers.texts(person)].concat()).collect();
     all.extend(providers.email.emails().iter().map(smtp::Email::message_id));
     let repeated = all.len() - all.iter().collect::<BTreeSet<_>>().len();
 
@@ -87,39 +88,40 @@ fn main() -> ExitCode {
     drop(rig);
     let capped = beyond_the_cap();
     println!("{SERVICES} services of one person: {} text messages at once", capped.texts_immediate);
-    let mut holds = true;
-    for (what, figure, bound) in [
+    let mut passed = true;
+    for (what, value, bound) in [
         ("slowest first critical page of a service, s", slowest(before), FIRST_PAGE_MAX.as_secs_f64()),
         (
             "the same by SMS while push is silent, s",
             slowest(after),
             (SLOW_PROVIDER_TIMEOUT + FIRST_PAGE_MAX).as_secs_f64(),
         ),
-        ("most push messages to a person", most(Providers::pushes), cap(Channel::Pushover)),
-        ("most text messages to a person", most(Providers::texts), cap(Channel::Sms)),
+        ("most push messages to a person", max_per_person(Providers::pushes), cap(Channel::Pushover)),
+        ("most text messages to a person", max_per_person(Providers::texts), cap(Channel::Sms)),
         ("incidents not mentioned to their assignee", unmentioned as f64, 0.0),
         ("repeated messages", (repeated + mentioned_twice) as f64, 0.0),
         ("at the cap: difference from it", (capped.texts_immediate as f64 - cap(Channel::Sms)).abs(), 0.0),
         ("at the cap: messages for the rest", capped.texts_later as f64, 1.0),
         ("at the cap: incidents not mentioned once", capped.not_mentioned_once as f64, 0.0),
     ] {
-        println!("{what:<46} {:>6} (at most {bound})", (figure * 100.0).round() / 100.0);
-        holds &= figure <= bound;
+        println!("{what:<46} {:>6} (at most {bound})", (value * 100.0).round() / 100.0);
+        passed &= value <= bound;
     }
-    if holds { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 struct Capped {
     texts_immediate: usize,
-    /// After `CAPPED_WAIT`.
+    /// Number of additional SMS messages sent after `CAPPED_WAIT`.
     texts_later: usize,
     not_mentioned_once: usize,
 }
 
-/// Each service's first page is a message of its own, until the cap is reached. The server is another one, since a clock
-/// that can be put forward is slower to read.
+/// Fails all services for one person. Each service's first page is a separate message until the cap is reached.
+/// This uses a separate server, because a controllable clock is slower to read.
 fn beyond_the_cap() -> Capped {
-    let (sms, mut rig) = (twilio::Server::start(), Rig::prepare(""));
+    let sms = twilio::Server::start();
+    let mut rig = Rig::prepare("");
     let settings = sms.config(&rig.secret_file("twilio", twilio::TOKEN));
     rig.configure(&format!("{settings}callbacks = true\n"));
     rig.control_clock();
@@ -136,19 +138,20 @@ fn beyond_the_cap() -> Capped {
         assert_eq!(rig.post_event(&event).status, 202);
     }
     rig.wait_until_idle();
-    let texts_at_once = texts();
+    let texts_immediate = texts();
     rig.advance_clock(CAPPED_WAIT);
     // Timers that have become due fire with the next input.
     rig.post_event(&rig::event(&routing_key(0), "trigger", "s00"));
     let (unmentioned, mentioned_twice) = mentions(&rig, SERVICES);
     Capped {
-        texts_immediate: texts_at_once,
-        texts_later: texts() - texts_at_once,
+        texts_immediate,
+        texts_later: texts() - texts_immediate,
         not_mentioned_once: unmentioned + mentioned_twice,
     }
 }
 
-/// For each service, the time from its first critical event until a provider has the page.
+/// Runs the storm. Returns, for each service, the time from its first critical event until a provider received the
+/// page.
 fn storm(address: &str, providers: &Providers) -> Vec<Duration> {
     let clock = &SystemClock::new();
     let fail = move |service: usize| {
@@ -189,19 +192,21 @@ fn storm(address: &str, providers: &Providers) -> Vec<Duration> {
     [before, wave(SERVICES / 2..SERVICES)].concat()
 }
 
-/// By the timelines: the number of incidents that were in no accepted message, and of those in two by the same channel.
+/// Reads the timelines, and returns the number of incidents that were not in any accepted message and the number
+/// that were sent twice on the same channel.
 fn mentions(rig: &Rig, incidents_total: usize) -> (usize, usize) {
     let mut result = (0, 0);
     poll(TIMEOUT, || {
         poll(Duration::from_secs(5), || false);
         let incidents = rig.list("/incidents", "incidents");
-        let ours = incidents.iter().filter(|it| it["service"]["summary"] != "pd");
-        let assignees: BTreeMap<_, _> =
-            ours.map(|it| (it["id"].to_string(), &it["assignments"][0]["assignee"]["id"])).collect();
+        let ours = incidents.iter().filter(|incident| incident["service"]["summary"] != "pd");
+        let assignees: BTreeMap<_, _> = ours
+            .map(|incident| (incident["id"].to_string(), &incident["assignments"][0]["assignee"]["id"]))
+            .collect();
         let mut sent = Vec::new();
         for entry in rig.list("/log_entries", "log_entries") {
-            let (incident, message) =
-                (entry["incident"]["id"].to_string(), &entry["channel"]["notification"]);
+            let incident = entry["incident"]["id"].to_string();
+            let message = &entry["channel"]["notification"];
             if message["status"] == "success" && assignees.get(&incident) == Some(&&entry["user"]["id"]) {
                 sent.push((incident, message["type"].to_string()));
             }

@@ -1,8 +1,8 @@
-//! The cost of a frame of the terminal UI with 10,000 incidents, that is of a key, its update and drawing the changes;
-//! and the memory of the model.
+//! Measures the terminal UI's frame time and its model's memory use with 10,000 incidents. A frame consists of
+//! handling a key press, updating the model, and drawing the changes.
 //!
-//! `cargo bench --bench tui` prints milliseconds, and fails if the 99th percentile exceeds 8 ms per frame, or memory
-//! exceeds 60 MB.
+//! `cargo bench --bench tui` prints the times in milliseconds. It fails if the 99th percentile exceeds 8 ms per
+//! frame, or if memory use exceeds 60 MB.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 #![allow(clippy::cast_precision_loss, reason = "figures for people")]
 
@@ -22,7 +22,7 @@ use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use serde_json::json;
 
-/// As in `pd` itself. Filtering mostly waits for memory, so the layout of the heap matters.
+/// The same allocator as `pd` uses. Filtering is mostly memory-bound, so the heap layout affects the result.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -35,9 +35,9 @@ fn main() -> ExitCode {
     let clock = SystemClock::new();
     let before = resident_mb();
     let mut model = Model::new(Settings::default(), NOW);
-    let begun = clock.monotonic();
+    let started = clock.monotonic();
     fill(&mut model);
-    let filled = clock.monotonic() - begun;
+    let filled = clock.monotonic() - started;
     let memory = resident_mb() - before;
     println!("10,000 incidents come in: {:.0} ms", millis(filled));
     println!("memory: {memory:.1} MB for them, {:.1} MB in all", resident_mb());
@@ -46,14 +46,14 @@ fn main() -> ExitCode {
         update(&mut model, Message::Resize(width, height));
         let mut frames = frames(&mut model, &clock);
         frames.sort();
-        let slow = frames[frames.len() * 99 / 100];
+        let p99 = frames[frames.len() * 99 / 100];
         println!(
             "{width}x{height}: {:.2} ms a frame, 1 in 100 {:.2}, at most {:.2}",
             millis(frames[frames.len() / 2]),
-            millis(slow),
+            millis(p99),
             millis(frames[frames.len() - 1])
         );
-        worst = worst.max(slow);
+        worst = worst.max(p99);
     }
     if worst > FRAME_MAX || resident_mb() > MEMORY_MAX_MB {
         println!("too much: at most 8 ms and {MEMORY_MAX_MB} MB are promised");
@@ -76,24 +76,25 @@ fn fill(model: &mut Model) {
     update(model, Message::Change(Change::Synced));
 }
 
-/// The keys of a user during an alert storm, with changes between them and a filter that is typed.
+/// Returns the time of each frame while a user navigates and types a filter during an alert storm. An incident
+/// changes before every key press.
 fn frames(model: &mut Model, clock: &SystemClock) -> Vec<Duration> {
     let mut terminal = Terminal::new(TestBackend::new(model.width, model.height)).unwrap();
-    let mut taken = Vec::new();
+    let mut frame_times = Vec::new();
     let keys: Vec<char> =
         "jjjjkjjjGggjjj jjvjjjjv/host-77\nS/\njjSSSSjMjM".chars().cycle().take(400).collect();
     for (n, key) in keys.into_iter().enumerate() {
         let code = if key == '\n' { KeyCode::Enter } else { KeyCode::Char(key) };
-        let begun = clock.monotonic();
+        let started = clock.monotonic();
         let changed =
             incident(n as u64 * 17 % INCIDENTS + 1, if n % 2 == 0 { "acknowledged" } else { "triggered" });
         update(model, Message::Change(changed));
         update(model, Message::Key(KeyEvent::new(code, KeyModifiers::NONE)));
         update(model, Message::Tick(NOW));
         terminal.draw(|frame| view(model, frame)).unwrap();
-        taken.push(clock.monotonic() - begun);
+        frame_times.push(clock.monotonic() - started);
     }
-    taken
+    frame_times
 }
 
 fn incident(number: u64, status: &str) -> Change {

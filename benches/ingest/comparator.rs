@@ -1,5 +1,5 @@
-//! Limits to compare with: the server's HTTP stack with nothing behind it, and with a bare store behind it. Each runs
-//! as a separate process, which is this benchmark started with a special argument.
+//! Baselines to compare the server against: its HTTP stack alone, and its HTTP stack in front of a minimal store.
+//! Each runs as a separate process, which is this benchmark's binary started with a special argument.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 /// The argument that turns this program into a comparator.
 pub(crate) const ARGUMENT: &str = "--comparator";
 
-/// The comparator's response: the server's, except for the key.
+/// The comparator's response body, which matches the server's except for the dedup key.
 const RESPONSE_BODY: &[u8] =
     br#"{"status":"success","message":"Event processed","dedup_key":"key-0000000000000000"}"#;
 
@@ -38,12 +38,12 @@ pub(crate) struct Comparator {
 }
 
 impl Comparator {
-    /// Answers without storing anything.
+    /// Starts a comparator that responds without storing anything.
     pub(crate) fn without_store() -> Self {
         Self::start(&[])
     }
 
-    /// Stores one row per event in a file of this directory.
+    /// Starts a comparator that stores one row per event in a SQLite file in `folder`.
     pub(crate) fn with_store(folder: &Path) -> Self {
         Self::start(&[&folder.join("rows.db")])
     }
@@ -70,13 +70,13 @@ impl Comparator {
 
 impl Drop for Comparator {
     fn drop(&mut self) {
-        // Both fail only if it has already ended.
+        // Both calls fail only if the process has already exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// Runs a comparator until it is killed. It stores events in `file`, if there is one.
+/// Runs a comparator until it is killed. If `file` is given, events are stored in it.
 pub(crate) fn run(file: Option<PathBuf>) {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     runtime.block_on(async {
@@ -133,7 +133,7 @@ struct Row {
     reply: oneshot::Sender<()>,
 }
 
-/// Starts the task that stores events: all that are waiting share a transaction, with a row for each.
+/// Starts the thread that stores events. All queued events are inserted in one transaction, with one row each.
 fn spawn_writer(file: &Path) -> mpsc::Sender<Row> {
     let mut store = Connection::open(file).unwrap();
     store.pragma_update_and_check(None, "journal_mode", "WAL", |row| row.get::<_, String>(0)).unwrap();
@@ -156,7 +156,7 @@ fn spawn_writer(file: &Path) -> mpsc::Sender<Row> {
             }
             transaction.commit().unwrap();
             for row in batch {
-                // If the client has gone, the run is over.
+                // This fails only if the client has disconnected, which means that the run is over.
                 let _ = row.reply.send(());
             }
         }

@@ -1,5 +1,5 @@
-//! Measures the path from event to notification on this binary and on another release, in alternating rounds. Prints
-//! medians, and the median and range of the ratios within each round.
+//! Compares this binary with another release on the path from event to notification, in alternating rounds. Prints
+//! the median for each binary, and the median and range of the per-round ratios.
 
 use std::net::TcpListener;
 use std::process::{Command, Stdio};
@@ -21,7 +21,7 @@ const BURST: u64 = 10_000;
 const OPEN_INCIDENTS: u64 = 100_000;
 const BURST_RATE: &str = "webhooks a second in a burst";
 
-/// The parts of a server, and the names of their threads.
+/// The server's components, and the names of their threads.
 const COMPONENTS: [(&str, &[&str]); 3] = [
     ("HTTP and sending", &["tokio"]),
     ("the stages", &["pd-stage"]),
@@ -32,7 +32,8 @@ type Figures = Vec<(String, f64)>;
 
 pub(crate) fn run(options: &Options, against: &str) {
     let programs = [pd_kit::program(), against.to_owned()];
-    let (mut rounds, mut of_alertmanager) = ([Vec::new(), Vec::new()], Vec::new());
+    let mut rounds = [Vec::new(), Vec::new()];
+    let mut alertmanager_rates = Vec::new();
     for _ in 0..options.rounds.max(1) {
         for (program, rounds) in programs.iter().zip(&mut rounds) {
             rounds.push(
@@ -40,19 +41,19 @@ pub(crate) fn run(options: &Options, against: &str) {
                     .concat(),
             );
         }
-        of_alertmanager.extend(alertmanager(options));
+        alertmanager_rates.extend(alertmanager(options));
     }
-    for (place, (name, _)) in rounds[0][0].iter().enumerate() {
+    for (index, (name, _)) in rounds[0][0].iter().enumerate() {
         let [ours, theirs] =
-            rounds.each_ref().map(|rounds| rounds.iter().map(|round| round[place].1).collect::<Vec<_>>());
+            rounds.each_ref().map(|rounds| rounds.iter().map(|round| round[index].1).collect::<Vec<_>>());
         figure(name, comparison(&ours, &theirs));
-        if name == BURST_RATE && !of_alertmanager.is_empty() {
-            figure("  against Alertmanager", comparison(&ours, &of_alertmanager));
+        if name == BURST_RATE && !alertmanager_rates.is_empty() {
+            figure("  against Alertmanager", comparison(&ours, &alertmanager_rates));
         }
     }
 }
 
-/// Each side has one value per round.
+/// Formats a comparison of two series, each with one value per round.
 fn comparison(ours: &[f64], theirs: &[f64]) -> String {
     let ratios: Vec<f64> = ours.iter().zip(theirs).map(|(ours, theirs)| ours / theirs).collect();
     format!(
@@ -85,34 +86,34 @@ fn load_on(rig: &Rig, options: &Options, end: End) -> Plan {
     plan(options.connections, &rig.context().address, server::template(rig), end)
 }
 
-/// Rates as shares of that of a server which only commits events in groups.
+/// Measures ingest rates as fractions of a baseline server that does nothing but group-commit events.
 fn accepting(program: &str, options: &Options) -> Figures {
     let end = End::After(options.seconds);
-    let limit = || {
+    let measure_baseline = || {
         let folder = tempfile::tempdir().unwrap();
         let comparator = Comparator::with_store(folder.path());
         let template = Template::trigger(&comparator.address, &"0".repeat(32));
         load::run(&plan(options.connections, &comparator.address, template, end)).rate()
     };
-    // Measure the limit again each time, because the speed of a shared machine changes within seconds.
+    // Measure the baseline again each time, because the speed of a shared machine varies from second to second.
     let measure = |name: &str, rig: Rig, keys_from| {
-        let limit = limit();
+        let baseline = measure_baseline();
         let load = load::run(&Plan { keys_from, ..load_on(&rig, options, end) });
-        [vec![(format!("accepting, {name}"), load.rate() / limit)], profile(name, &rig, load.accepted)]
+        [vec![(format!("accepting, {name}"), load.rate() / baseline)], profile(name, &rig, load.accepted)]
             .concat()
     };
-    let held = start(prepare(program, ""));
-    held.ok(&["maintenance", "create", "--service", "default", "--for", "1h"]);
+    let in_maintenance = start(prepare(program, ""));
+    in_maintenance.ok(&["maintenance", "create", "--service", "default", "--for", "1h"]);
     [
-        measure("no pages", held, Some(1)),
-        // Without a terminal, each page fails at once, and the next level is paged.
+        measure("no pages", in_maintenance, Some(1)),
+        // Without a terminal, each page fails immediately and the incident escalates to the next level.
         measure("two levels", start(prepare(program, "")), Some(1)),
         measure("one key", start(prepare(program, "")), None),
     ]
     .concat()
 }
 
-/// The processor time of each part for one event, until all is done with it.
+/// Waits until all events are fully processed, and returns each component's CPU time per event.
 fn profile(name: &str, rig: &Rig, events: u64) -> Figures {
     server::wait_done(rig, TIMEOUT);
     let micros = |threads| server::thread_cpu_time(rig.pid(), threads).as_secs_f64() * 1e6 / events as f64;
@@ -124,33 +125,36 @@ fn named<const N: usize>(figures: [(&str, f64); N]) -> Figures {
 }
 
 fn webhooks(program: &str, options: &Options) -> Figures {
-    let (receiver, rig) = (Receiver::start(), start(prepare(program, WEBHOOKS_ALLOWED)));
+    let receiver = Receiver::start();
+    let rig = start(prepare(program, WEBHOOKS_ALLOWED));
     let idle = server::resident(rig.pid()) as f64 / 1e6;
-    let own = server::resident_anonymous(rig.pid()) as f64 / 1e6;
+    let anonymous = server::resident_anonymous(rig.pid()) as f64 / 1e6;
     server::page_by_webhook(&rig, &receiver.url);
     let mut connection = Connection::open(&rig.context().address).unwrap();
-    let alone = |number| {
+    let single_latency = |number| {
         std::thread::sleep(Duration::from_millis(20));
         let body = event(&rig.context().routing_key, "trigger", &format!("alone {number}")).to_string();
         let sent_at = receiver.clock.monotonic();
         connection.request("POST", "/v2/enqueue", "", Some(body.as_bytes())).unwrap();
         (receiver.wait(number, TIMEOUT).unwrap().last - sent_at).as_secs_f64() * 1000.0
     };
-    let latency = median((1..=SINGLE_EVENTS).map(alone).collect());
+    let latency = median((1..=SINGLE_EVENTS).map(single_latency).collect());
     let rate = burst(&receiver, &load_on(&rig, options, End::Accepted(BURST)));
     let figures = [("one event to its webhook, p50, ms", latency), (BURST_RATE, rate)];
-    let memory = [("idle memory, MB", idle), ("  of that, not pages of files", own)];
+    let memory = [("idle memory, MB", idle), ("  of that, not pages of files", anonymous)];
     [named(memory), named(figures), profile("burst", &rig, SINGLE_EVENTS + BURST)].concat()
 }
 
-/// Webhooks a second, from the first event to the last webhook.
+/// Returns the webhooks per second, measured from the first event to the last webhook.
 fn burst(receiver: &Receiver, plan: &Plan) -> f64 {
-    let (before, began) = (receiver.seen().count, receiver.clock.monotonic());
+    let before = receiver.seen().count;
+    let began = receiver.clock.monotonic();
     let accepted = load::run(plan).accepted;
     accepted as f64 / (receiver.wait(before + accepted, TIMEOUT).unwrap().last - began).as_secs_f64()
 }
 
-/// What incidents cost that were paged through two levels, and a start with them.
+/// Measures the storage and memory cost of open incidents that have escalated through two levels, and the startup
+/// time with those incidents.
 fn many_open(program: &str, options: &Options) -> Figures {
     let mut rig = start(prepare(program, ""));
     let idle = server::resident(rig.pid());
@@ -165,8 +169,8 @@ fn many_open(program: &str, options: &Options) -> Figures {
         store.query_row("SELECT total(length(body)) FROM entry", [], |row| row.get::<_, f64>(0)).unwrap()
     };
     let journals = (stored("pd.db") + stored("pd-doors.db")) / count / 1000.0;
-    let (body, clock) =
-        (event(&rig.context().routing_key, "trigger", "first").to_string(), SystemClock::new());
+    let body = event(&rig.context().routing_key, "trigger", "first").to_string();
+    let clock = SystemClock::new();
     rig.spawn();
     let until = |method, path, body, status| {
         assert!(poll(TIMEOUT, || rig
@@ -183,9 +187,11 @@ fn many_open(program: &str, options: &Options) -> Figures {
     ])
 }
 
-/// Its webhooks a second with a group for each alert; `None` if Debian's is not installed.
+/// Returns Alertmanager's webhooks per second with one group per alert, or `None` if Debian's Alertmanager package
+/// is not installed.
 fn alertmanager(options: &Options) -> Option<f64> {
-    let (folder, receiver) = (tempfile::tempdir().unwrap(), Receiver::start());
+    let folder = tempfile::tempdir().unwrap();
+    let receiver = Receiver::start();
     let configuration = json!({
         "route": {"receiver": "hook", "group_by": ["..."], "group_wait": "0s"},
         "receivers": [{"name": "hook", "webhook_configs": [{"url": receiver.url}]}],

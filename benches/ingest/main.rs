@@ -1,19 +1,25 @@
-//! How fast events are accepted and processed by the real binary, over loopback.
+//! Measures how fast the real binary accepts and processes events over loopback.
 //!
-//! `cargo bench --bench ingest [-- PART…] [--seconds N] [--rounds N] [--idle N] [--connections N]` prints one figure
-//! per line. The parts are `accept`, `retry`, `overload`, `webhook`, `doors`, `mail` and `idle`; all by default. Three have
-//! bounds, and the exit code is 1 if one is exceeded. `--store cassandra` runs other parts on five Cassandra nodes
-//! instead: accepting alone and the complete pipeline, compared with plain inserts; statements, deleted rows, and
-//! idling for `--idle` seconds (then 60 by default). `--store postgres` runs on a primary with a synchronous standby:
-//! accepting compared with plain inserts, and the size of the tables under a steady load.
+//! `cargo bench --bench ingest [-- PART…] [--seconds N] [--rounds N] [--idle N] [--connections N]` prints one
+//! result per line. The parts are `accept`, `retry`, `overload`, `webhook`, `doors`, `mail` and `idle`, and all of
+//! them run by default. Three parts have bounds, and the exit code is 1 if a bound is exceeded.
+//!
+//! `--store cassandra` runs different measurements on five Cassandra nodes instead. It compares ingestion alone and
+//! the complete pipeline with plain inserts, counts statements and tombstones, and measures idle load for `--idle`
+//! seconds (60 by default in this mode).
+//!
+//! `--store postgres` runs on a primary with a synchronous standby. It compares ingestion with plain inserts, and
+//! measures the size of the tables under a steady load.
 //!
 //! `--buffer` compares the throughput on a healthy PostgreSQL with and without the outage buffer.
 //!
-//! `--against PROGRAM` compares the whole way with another release, and with Alertmanager if that is installed.
+//! `--against PROGRAM` compares end-to-end performance with another release, and with Alertmanager if it is
+//! installed.
 //!
-//! The server is configured as on a first start: one user whose only contact method is the console, and `pd serve`
-//! started on a terminal, so that each incident's page is printed there. This is compared with a start without a
-//! terminal: each page fails at once and its incident escalates through all levels, which is more than twice the work.
+//! The server is configured as on a first start, with one user whose only contact method is the console. `pd serve`
+//! runs on a terminal, so each incident's page is printed there. For comparison, the server is also run without a
+//! terminal. In that case each page fails immediately and its incident escalates through all levels, which is more
+//! than twice the work.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 #![allow(clippy::cast_precision_loss, reason = "figures for people")]
 
@@ -42,10 +48,10 @@ use comparator::Comparator;
 use receiver::Receiver;
 
 const CONNECTIONS: u64 = 64;
-/// Number of connections on a cluster, where each waits longer for its response.
+/// Number of connections to use with Cassandra, where each request takes longer.
 const CLUSTER_CONNECTIONS: u64 = 256;
 const RETRYING_CONNECTIONS: usize = 256;
-/// How long a server that is behind may take to finish before the run gives up.
+/// Maximum time to wait for the server to work through its backlog.
 const TIMEOUT: Duration = Duration::from_secs(120);
 const WEBHOOKS_ALLOWED: &str = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n";
 
@@ -54,7 +60,7 @@ struct Options {
     seconds: Duration,
     rounds: usize,
     idle: Duration,
-    /// Number of concurrent senders, each with one event at a time.
+    /// Number of concurrent clients, each with one event in flight at a time.
     connections: usize,
     cassandra: bool,
 }
@@ -65,11 +71,11 @@ impl Options {
             let at = arguments.iter().position(|argument| argument == name);
             at.and_then(|at| arguments.get(at + 1)?.parse().ok()).unwrap_or(default)
         };
-        let cassandra = arguments.windows(2).any(|two| two == ["--store", "cassandra"]);
+        let cassandra = arguments.windows(2).any(|pair| pair == ["--store", "cassandra"]);
         let parts = ["accept", "retry", "overload", "webhook", "doors", "mail", "idle"].map(str::to_owned);
-        let asked: Vec<_> = parts.iter().filter(|part| arguments.contains(part)).cloned().collect();
+        let requested: Vec<_> = parts.iter().filter(|part| arguments.contains(part)).cloned().collect();
         Self {
-            parts: if asked.is_empty() { parts.to_vec() } else { asked },
+            parts: if requested.is_empty() { parts.to_vec() } else { requested },
             seconds: Duration::from_secs(number("--seconds", 4)),
             rounds: usize::try_from(number("--rounds", 3)).unwrap_or(3),
             idle: Duration::from_secs(number("--idle", if cassandra { 60 } else { 10 })),
@@ -84,7 +90,7 @@ impl Options {
     }
 
     fn has(&self, part: &str) -> bool {
-        self.parts.iter().any(|asked| asked == part)
+        self.parts.iter().any(|requested| requested == part)
     }
 }
 
@@ -95,14 +101,14 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let options = Options::read(&arguments);
-    if let Some(against) = arguments.windows(2).find(|two| two[0] == "--against") {
+    if let Some(against) = arguments.windows(2).find(|pair| pair[0] == "--against") {
         compare::run(&options, &against[1]);
         return ExitCode::SUCCESS;
     }
     if arguments.iter().any(|argument| argument == "--buffer") {
         return if postgres::buffer_overhead(&options) { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
-    if arguments.windows(2).any(|two| two == ["--store", "postgres"]) {
+    if arguments.windows(2).any(|pair| pair == ["--store", "postgres"]) {
         return if postgres::run(&options) { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
     if options.cassandra {
@@ -116,16 +122,16 @@ fn main() -> ExitCode {
     if options.has("retry") {
         retry(&options);
     }
-    let mut held = !options.has("overload") || overload::run(options.seconds);
+    let mut passed = !options.has("overload") || overload::run(options.seconds);
     if options.has("webhook") {
         webhook(options.connections);
     }
-    held &= !options.has("doors") || senders::endpoints(&options);
-    held &= !options.has("mail") || senders::email();
+    passed &= !options.has("doors") || senders::endpoints(&options);
+    passed &= !options.has("mail") || senders::email();
     if options.has("idle") {
         idle(options.idle);
     }
-    if held { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn figure(name: &str, value: impl Display) {
@@ -166,7 +172,8 @@ fn plan(connections: usize, address: &str, template: Template, end: End) -> Plan
     }
 }
 
-/// The loads of one round: on a comparator that stores nothing, on one that stores a row per event, and on the server.
+/// The results of one round, for a comparator that stores nothing, a comparator that stores one row per event, and
+/// the server.
 struct Round {
     stack: Load,
     store: Load,
@@ -179,7 +186,7 @@ struct Round {
     failing_pages_done: Option<Duration>,
 }
 
-/// Generates a load, and adds the processor time that this process used for it.
+/// Runs a load, and records the CPU time that process `pid` used for it.
 fn measured(pid: u32, plan: &Plan) -> Load {
     let before = server::cpu_time(pid);
     let mut load = load::run(plan);
@@ -211,8 +218,8 @@ fn round(options: &Options) -> Round {
     let one_key_done = server::wait_done(&rig, TIMEOUT);
     drop(rig);
     let rig = Rig::start();
-    let in_vain = run(&rig, Some(1));
-    let in_vain_done = server::wait_done(&rig, TIMEOUT);
+    let failing_pages = run(&rig, Some(1));
+    let failing_pages_done = server::wait_done(&rig, TIMEOUT);
     Round {
         stack,
         store,
@@ -221,19 +228,19 @@ fn round(options: &Options) -> Round {
         until_done,
         one_key,
         one_key_done,
-        failing_pages: in_vain,
-        failing_pages_done: in_vain_done,
+        failing_pages,
+        failing_pages_done,
     }
 }
 
 /// The name of one of a round's loads, and its getter.
 type NamedLoad = (&'static str, fn(&Round) -> &Load);
-/// The name of one of a round's durations, and its getter; `None` if the server did not finish.
+/// The name of one of a round's durations, and its getter. The getter returns `None` if the server did not finish.
 type NamedTime = (&'static str, fn(&Round) -> Option<Duration>);
 
 fn accept(options: &Options) {
     let rounds: Vec<Round> = (0..options.rounds.max(1)).map(|_| round(options)).collect();
-    let of = |value: &dyn Fn(&Round) -> f64| median(rounds.iter().map(value).collect());
+    let median_of = |value: &dyn Fn(&Round) -> f64| median(rounds.iter().map(value).collect());
     let loads: [NamedLoad; 5] = [
         ("(a) the HTTP stack alone", |round| &round.stack),
         ("(b) a row an event in SQLite", |round| &round.store),
@@ -244,29 +251,29 @@ fn accept(options: &Options) {
     for (name, load) in loads {
         figure(
             &format!("{name}, events accepted a second"),
-            format!("{:.0}", of(&|round| load(round).rate())),
+            format!("{:.0}", median_of(&|round| load(round).rate())),
         );
-        for (share, called) in [(0.5, "p50"), (0.99, "p99")] {
-            let latency = of(&|round| load(round).latency(share).as_secs_f64());
-            figure(&format!("{name}, {called}"), millis(Duration::from_secs_f64(latency)));
+        for (quantile, label) in [(0.5, "p50"), (0.99, "p99")] {
+            let latency = median_of(&|round| load(round).latency(quantile).as_secs_f64());
+            figure(&format!("{name}, {label}"), millis(Duration::from_secs_f64(latency)));
         }
-        let used = of(&|round| load(round).used.as_secs_f64() / load(round).accepted as f64);
+        let used = median_of(&|round| load(round).used.as_secs_f64() / load(round).accepted as f64);
         figure(&format!("{name}, processor time an event"), format!("{:.1} us", used * 1e6));
         figure(&format!("{name}, refused"), rounds.iter().map(|round| load(round).rejected).sum::<u64>());
     }
     for (name, load) in &loads[2..] {
         for (limit, other) in [("(a)", loads[0].1), ("(b)", loads[1].1)] {
-            let rate = of(&|round| load(round).rate() / other(round).rate());
+            let rate = median_of(&|round| load(round).rate() / other(round).rate());
             figure(&format!("{name}, events a second, of {limit}"), format!("{rate:.2}"));
-            for (share, called) in [(0.5, "p50"), (0.99, "p99")] {
-                let latency = |load: &Load| load.latency(share).as_secs_f64();
-                let ratio = of(&|round| latency(load(round)) / latency(other(round)));
-                figure(&format!("{name}, {called}, of {limit}"), format!("{ratio:.1}"));
+            for (quantile, label) in [(0.5, "p50"), (0.99, "p99")] {
+                let latency = |load: &Load| load.latency(quantile).as_secs_f64();
+                let ratio = median_of(&|round| latency(load(round)) / latency(other(round)));
+                figure(&format!("{name}, {label}, of {limit}"), format!("{ratio:.1}"));
             }
         }
     }
     println!("(aim: 0.5 of (b) or more events a second)");
-    let behind: [NamedTime; 4] = [
+    let drain_times: [NamedTime; 4] = [
         ("pd, from the end of the load until the last event is an incident (aim: under 1 s)", |round| {
             round.until_incident
         }),
@@ -276,13 +283,13 @@ fn accept(options: &Options) {
             round.failing_pages_done
         }),
     ];
-    for (name, took) in behind {
-        let took = of(&|round| took(round).map_or(f64::INFINITY, |took| took.as_secs_f64()));
+    for (name, took) in drain_times {
+        let took = median_of(&|round| took(round).map_or(f64::INFINITY, |took| took.as_secs_f64()));
         figure(name, format!("{took:.2} s"));
     }
 }
 
-/// Many clients that repeat refused events at once.
+/// Measures throughput with many clients that retry rejected events immediately.
 fn retry(options: &Options) {
     let rig = Rig::start_on_terminal();
     let end = End::After(options.seconds);
@@ -306,7 +313,7 @@ fn retry(options: &Options) {
     figure("256 connections that retry at once, goodput of the peak (aim: 0.7)", format!("{goodput:.2}"));
 }
 
-/// From an event to its webhook: single events, and ten thousand at once.
+/// Measures the latency from event to webhook, for single events and for a burst of 10,000.
 fn webhook(connections: usize) {
     const SINGLE_EVENTS: u64 = 100;
     const BURST: u64 = 10_000;
@@ -342,16 +349,17 @@ fn webhook(connections: usize) {
         }
     }
     server::wait_done(&rig, TIMEOUT);
-    let more = receiver.seen().count.saturating_sub(SINGLE_EVENTS + load.accepted);
-    figure("10,000 events at once, webhooks that came twice", more);
+    let duplicates = receiver.seen().count.saturating_sub(SINGLE_EVENTS + load.accepted);
+    figure("10,000 events at once, webhooks that came twice", duplicates);
 }
 
-/// The cost of an idle server.
+/// Measures the resource use of an idle server.
 fn idle(time: Duration) {
     let rig = Rig::start();
     server::settle(&rig);
     std::thread::sleep(Duration::from_secs(3));
-    let (calls, used) = (server::write_calls(rig.pid()), server::cpu_time(rig.pid()));
+    let calls = server::write_calls(rig.pid());
+    let used = server::cpu_time(rig.pid());
     let written = server::written(rig.pid());
     std::thread::sleep(time);
     let calls = server::write_calls(rig.pid()) - calls;

@@ -1,6 +1,6 @@
-//! Several times the load that the server can take, most of it from one sender that does not wait after refusals,
-//! beside some quiet senders. Shows whether the quiet ones are affected, what is accepted, and how fast the rest is
-//! refused.
+//! Offers the server several times its capacity. Most of the load comes from one noisy alert source that ignores
+//! `Retry-After`, and the rest from a few quiet ones. Measures whether the quiet sources are affected, how much is
+//! accepted, and how quickly the rest is rejected.
 
 use std::time::Duration;
 
@@ -11,20 +11,20 @@ use serde_json::json;
 
 use crate::{TIMEOUT, figure, millis, plan};
 
-/// A small limit for waiting events, so that the load is too high for the store rather than for the processors.
+/// Sets a small limit on queued events, so that the store is the bottleneck rather than the CPU.
 const CONFIG: &str = "[limits]\nwaiting = \"1MiB\"\n";
 
-/// Large events, so that they fill the limit by their size, without much load on the processors.
+/// Padding per event, in bytes. Large events reach the queue limit without using much CPU.
 const PADDING_BYTES: usize = 16 << 10;
-/// Enough connections to keep the store busy: two batches.
+/// Enough connections to fill two batches, which keeps the store busy.
 const PEAK_CONNECTIONS: usize = 32;
-/// Connections of the noisy sender, each with one event at a time.
+/// Number of connections from the noisy source, each with one event in flight at a time.
 const NOISY_CONNECTIONS: usize = 256;
-/// Quiet senders, each with its own routing key, and the interval of each.
+/// Number of quiet sources. Each has its own routing key and sends one event every `QUIET_EVERY`.
 const QUIET_SOURCES: usize = 4;
 const QUIET_EVERY: Duration = Duration::from_millis(50);
-/// The pause of the noisy sender after a refusal, whatever `Retry-After` says: its own processor time is no server
-/// load.
+/// How long the noisy source pauses after a rejection, regardless of `Retry-After`. Without a pause, its own CPU
+/// use would be mistaken for server load.
 const NOISY_PAUSE: Duration = Duration::from_millis(100);
 
 const GOODPUT: f64 = 0.9;
@@ -39,47 +39,49 @@ struct OverloadResult {
     recovered: Option<Duration>,
 }
 
-/// Runs the benchmark and prints its figures; `false` if a bound is exceeded.
+/// Runs the benchmark, prints the results, and returns whether all bounds were met.
 pub(crate) fn run(seconds: Duration) -> bool {
-    let seen = measure(seconds);
-    let goodput = (seen.noisy.rate() + seen.quiet.iter().map(Load::rate).sum::<f64>()) / seen.peak.rate();
-    let (accepted, rejected) = seen.quiet.iter().fold((0, 0), |(a, r), l| (a + l.accepted, r + l.rejected));
+    let result = measure(seconds);
+    let goodput =
+        (result.noisy.rate() + result.quiet.iter().map(Load::rate).sum::<f64>()) / result.peak.rate();
+    let (accepted, rejected) = result.quiet.iter().fold((0, 0), |(a, r), l| (a + l.accepted, r + l.rejected));
     let quiet_rejected = rejected as f64 / (accepted + rejected).max(1) as f64;
-    let offered = (seen.noisy.accepted + seen.noisy.rejected) as f64 / seen.noisy.took.as_secs_f64();
-    let slowest = seen.quiet.iter().map(|load| load.latency(0.99)).max().unwrap_or_default();
-    let rejection = seen.noisy.rejection_latency(0.99);
-    figure("32 connections, events accepted a second", format!("{:.0}", seen.peak.rate()));
+    let offered = (result.noisy.accepted + result.noisy.rejected) as f64 / result.noisy.took.as_secs_f64();
+    let slowest = result.quiet.iter().map(|load| load.latency(0.99)).max().unwrap_or_default();
+    let rejection = result.noisy.rejection_latency(0.99);
+    figure("32 connections, events accepted a second", format!("{:.0}", result.peak.rate()));
     figure("256 connections of one sender, requests a second", format!("{offered:.0}"));
-    figure("256 connections of one sender, refused", seen.noisy.rejected);
-    figure("offered, of the peak", format!("{:.1}", offered / seen.peak.rate()));
+    figure("256 connections of one sender, refused", result.noisy.rejected);
+    figure("offered, of the peak", format!("{:.1}", offered / result.peak.rate()));
     figure("goodput, of the peak (bound: at least 0.90)", format!("{goodput:.2}"));
     figure(
         "quiet senders, share refused (bound: at most 0.001)",
         format!("{quiet_rejected:.4} of {}", accepted + rejected),
     );
     figure("quiet senders, p99", millis(slowest));
-    figure("refusals, p50", millis(seen.noisy.rejection_latency(0.5)));
+    figure("refusals, p50", millis(result.noisy.rejection_latency(0.5)));
     figure("refusals, p99 (bound: at most 1500 ms)", millis(rejection));
-    let recovered = seen.recovered.map_or("never".to_owned(), |took| format!("{:.2} s", took.as_secs_f64()));
+    let recovered =
+        result.recovered.map_or("never".to_owned(), |took| format!("{:.2} s", took.as_secs_f64()));
     figure("until all is done and the pressure is 0 (bound: under 60 s)", recovered);
     let bounds = [
         ("goodput", goodput >= GOODPUT),
-        ("the noisy sender was never refused: there was no overload", seen.noisy.rejected > 0),
+        ("the noisy sender was never refused: there was no overload", result.noisy.rejected > 0),
         ("quiet senders were refused", quiet_rejected <= QUIET_REJECTED),
         ("refusals are slow", rejection <= REJECTION_P99),
-        ("the server does not recover", seen.recovered.is_some_and(|took| took < RECOVERY)),
+        ("the server does not recover", result.recovered.is_some_and(|took| took < RECOVERY)),
     ];
-    for (name, _) in bounds.iter().filter(|(_, held)| !held) {
+    for (name, _) in bounds.iter().filter(|(_, passed)| !passed) {
         figure("BROKEN", name);
     }
-    bounds.iter().all(|(_, held)| *held)
+    bounds.iter().all(|(_, passed)| *passed)
 }
 
 fn measure(seconds: Duration) -> OverloadResult {
     let rig = Rig::start_with(CONFIG);
     let keys: Vec<String> = (0..QUIET_SOURCES).map(|n| create_service(&rig, &format!("quiet-{n}"))).collect();
     let address = rig.context().address.clone();
-    // One dedup key for each sender: the benchmark measures the door, not the pages.
+    // Use one dedup key per source, because this benchmark measures the intake rather than paging.
     let plan = |template, connections| Plan {
         keys_from: None,
         ..plan(connections, &address, template, End::After(seconds))
@@ -112,9 +114,9 @@ fn create_service(rig: &Rig, name: &str) -> String {
         "type": "service", "name": name,
         "escalation_policy": {"id": policy, "type": "escalation_policy_reference"},
     }});
-    let made = rig.rest("POST", "/services", Some(&new));
-    let id = made["service"]["id"].as_str().unwrap().to_owned();
+    let created = rig.rest("POST", "/services", Some(&new));
+    let id = created["service"]["id"].as_str().unwrap().to_owned();
     let new = json!({"integration": {"type": "events_api_v2_inbound_integration", "name": name}});
-    let made = rig.rest("POST", &format!("/services/{id}/integrations"), Some(&new));
-    made["integration"]["integration_key"].as_str().unwrap().to_owned()
+    let created = rig.rest("POST", &format!("/services/{id}/integrations"), Some(&new));
+    created["integration"]["integration_key"].as_str().unwrap().to_owned()
 }

@@ -1,4 +1,5 @@
-//! The benchmark on PostgreSQL: one server compared with plain inserts, and whether truncation gives the space back.
+//! The ingest benchmark on PostgreSQL. Compares one server with plain inserts, and checks that truncation reclaims
+//! disk space.
 
 use std::time::Duration;
 
@@ -12,11 +13,12 @@ use pd_kit::rig::Rig;
 use crate::quorum::{print_load, start_intake_only};
 use crate::{Options, TIMEOUT, figure, median, plan};
 
-/// A day in the measurement of space. The journals keep that much, as they do by default.
+/// The length of a simulated day in the disk space measurement. Journal retention is set to one such day, to mirror
+/// the default.
 const DAY: Duration = Duration::from_secs(20);
 const DAYS: u32 = 7;
 
-/// Returns whether the bounds hold.
+/// Runs the benchmark and returns whether all bounds were met.
 pub(crate) fn run(options: &Options) -> bool {
     let (primary, _standby) = Server::pair();
     let names = ["pd, accepting alone", "pd, one dedup key", "pd, each event an incident and a page"];
@@ -38,7 +40,8 @@ pub(crate) fn run(options: &Options) -> bool {
         server::wait_done(&rig, TIMEOUT);
         let paged = run(&rig, Some(1));
         rig.kill9();
-        // Nobody listens at this address, so the stages have no store; their backlog must not limit intake.
+        // Nothing listens at this address, so the stages have no store. `--without-controls` keeps their backlog
+        // from limiting intake.
         let intakes = url(&[primary.address], &schema);
         rig.configure(&format!("[store]\ndefault = \"postgres://127.0.0.1:1/nowhere\"\ndoors = {intakes:?}"));
         rig.add_arguments(&["--without-controls"]);
@@ -58,7 +61,8 @@ pub(crate) fn run(options: &Options) -> bool {
     ratios[0] >= 1.0 && space <= 3.0
 }
 
-/// Returns whether the outage buffer costs at most 3% of the throughput. Two servers take turns, in alternating order.
+/// Returns whether the outage buffer costs at most 3% of the throughput. Each round measures one server with the
+/// buffer and one without, in alternating order.
 pub(crate) fn buffer_overhead(options: &Options) -> bool {
     let (primary, _standby) = Server::pair();
     let rigs = ["", "[buffer]\nenabled = true"].map(|config| start(&primary, config).0);
@@ -83,11 +87,11 @@ pub(crate) fn buffer_overhead(options: &Options) -> bool {
     ratio >= 0.97
 }
 
-/// A server on a new schema, and the schema's name.
-fn start(primary: &Server, more: &str) -> (Rig, String) {
+/// Starts a server on a new schema, and returns it with the schema's name.
+fn start(primary: &Server, extra_config: &str) -> (Rig, String) {
     let schema = primary.new_schema();
     let url = url(&[primary.address], &schema);
-    let mut rig = Rig::prepare(&format!("[store]\ndefault = {url:?}\n{more}"));
+    let mut rig = Rig::prepare(&format!("[store]\ndefault = {url:?}\n{extra_config}"));
     rig.ok(&["store", "init", &url]);
     rig.use_terminal();
     rig.up();
@@ -95,7 +99,7 @@ fn start(primary: &Server, more: &str) -> (Rig, String) {
     (rig, schema)
 }
 
-/// Prepared inserts, each its own transaction, from as many clients as the server has senders.
+/// Measures prepared inserts, one per transaction, from as many connections as the server is tested with.
 fn inserts(primary: &Server, body: &[u8], options: &Options) -> Load {
     let table = format!("{}.bodies", primary.new_schema());
     primary
@@ -125,8 +129,8 @@ fn inserts(primary: &Server, body: &[u8], options: &Options) -> Load {
     })
 }
 
-/// The largest ratio of the tables with their indices to their live rows at the end of a day. Autovacuum looks once a
-/// second, which in such days is seventy times less often than by default.
+/// Returns the largest end-of-day ratio of the size of the tables and their indexes to the size of their live rows.
+/// Autovacuum runs once a second, which in simulated time is about 70 times less often than the default.
 fn space(primary: &Server) -> f64 {
     primary.set("autovacuum_naptime", "1s");
     let (rig, schema) = start(primary, &format!("[retention]\njournal = \"{}s\"\n", DAY.as_secs()));

@@ -1,5 +1,5 @@
-//! The benchmark on five Cassandra nodes: one server compared with plain inserts of the same bodies, the statements for
-//! each event, the deleted rows that reads meet, and the load of three idle servers.
+//! The ingest benchmark on five Cassandra nodes. Compares one server with plain inserts of the same bodies, and
+//! measures the statements per event, the tombstones that reads encounter, and the load from three idle servers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use tokio::runtime::Runtime;
 
 use crate::{Options, TIMEOUT, figure, millis, plan};
 
-/// The interval of each connection at the lower of the two loads for which statements are counted.
+/// The time between events on each connection, at the lower of the two loads for which statements are counted.
 const SLOW_INTERVAL: Duration = Duration::from_secs(1);
 /// How long each load runs before it is measured.
 const WARM_UP: Duration = Duration::from_secs(40);
@@ -58,7 +58,8 @@ pub(crate) fn run(options: &Options) {
     idle(&driver, &cluster, options.idle);
 }
 
-/// The nodes' JIT compilers need minutes; a measurement before that would be one of the compilers.
+/// Warms up the nodes. Their JIT compilers need several minutes, and an earlier measurement would mostly reflect
+/// compilation.
 fn warm_up(driver: &Driver, installation: &Installation, options: &Options) {
     driver.inserts(installation, options.connections, WARM_UP);
     let rig = &installation.servers[0];
@@ -67,7 +68,8 @@ fn warm_up(driver: &Driver, installation: &Installation, options: &Options) {
     server::wait_done(rig, TIMEOUT);
 }
 
-/// Measures the complete pipeline at two loads; returns events per second until all is done.
+/// Measures the complete pipeline under several loads. Returns the end-to-end events per second for each
+/// unthrottled load.
 fn pipeline(driver: &Driver, installation: &Installation, options: &Options) -> Vec<(&'static str, f64)> {
     let mut rates = Vec::new();
     let rig = &installation.servers[0];
@@ -81,7 +83,8 @@ fn pipeline(driver: &Driver, installation: &Installation, options: &Options) -> 
         ("pd, every event an incident and a webhook", &full),
         ("pd, one dedup key", &one_key),
     ] {
-        let (statements, clock) = (driver.statements(), SystemClock::new());
+        let statements = driver.statements();
+        let clock = SystemClock::new();
         let load = load::run(plan);
         print_load(name, &load);
         opened += if plan.keys_from.is_some() { load.accepted } else { 1 };
@@ -102,10 +105,10 @@ fn pipeline(driver: &Driver, installation: &Installation, options: &Options) -> 
     rates
 }
 
-/// A server whose stages have no store.
+/// Measures ingestion alone, on a server whose stages have no store.
 fn accepting_alone(cluster: &Cluster, installation: &mut Installation, options: &Options) -> Load {
     let intakes = cluster.url(&installation.keyspace, Datacenter::One);
-    // Nobody listens at this address.
+    // Nothing listens at this address.
     let stores = format!("default = \"cassandra://127.0.0.1:1/nowhere\"\ndoors = \"{intakes}\"");
     let configuration = configuration(Datacenter::One, &stores, &installation.email);
     let rig = &mut installation.servers[0];
@@ -130,12 +133,13 @@ pub(crate) fn print_load(name: &str, load: &Load) {
     figure(&format!("{name}, refused"), load.rejected);
 }
 
-/// Counts what three idle servers request from the nodes.
+/// Counts the requests that three idle servers send to the nodes.
 fn idle(driver: &Driver, cluster: &Cluster, time: Duration) {
     let installation = Installation::start(cluster);
     std::thread::sleep(SETTLE_TIME);
     let keyspace = &installation.keyspace;
-    let (entries, counts) = (driver.entries(keyspace), driver.requests(keyspace));
+    let entries = driver.entries(keyspace);
+    let counts = driver.requests(keyspace);
     std::thread::sleep(time);
     let now = driver.requests(keyspace);
     let name = format!("three servers, idle for {} s", time.as_secs());
@@ -146,7 +150,7 @@ fn idle(driver: &Driver, cluster: &Cluster, time: Duration) {
     figure(&format!("{name}, entries appended to journals (aim: 0)"), driver.entries(keyspace) - entries);
 }
 
-/// A separate session of the driver, which runs on the calling thread.
+/// A separate Cassandra driver session that runs on the calling thread.
 struct Driver {
     runtime: Runtime,
     session: Arc<Session>,
@@ -167,7 +171,7 @@ impl Driver {
         Self { runtime, session }
     }
 
-    /// Measures plain inserts, as many at once as the server gets events.
+    /// Measures plain inserts at the same concurrency as the server is tested with.
     fn inserts(&self, installation: &Installation, connections: usize, seconds: Duration) -> Load {
         let table = format!("{}_plain.bodies", installation.keyspace);
         let (keyspace, _) = table.split_once('.').expect("just made");
@@ -185,8 +189,10 @@ impl Driver {
             let insert = Arc::new(self.session.prepare(insert).await.unwrap());
             let clock = Arc::new(SystemClock::new());
             let inserting = (0..connections).map(|_| {
-                let (session, insert) = (Arc::clone(&self.session), Arc::clone(&insert));
-                let (clock, body) = (Arc::clone(&clock), body.clone());
+                let session = Arc::clone(&self.session);
+                let insert = Arc::clone(&insert);
+                let clock = Arc::clone(&clock);
+                let body = body.clone();
                 tokio::spawn(async move {
                     let mut took = Vec::new();
                     while clock.monotonic() < seconds {
@@ -199,14 +205,14 @@ impl Driver {
                 })
             });
             let mut took = Vec::new();
-            for one in inserting.collect::<Vec<_>>() {
-                took.extend(one.await.unwrap());
+            for task in inserting.collect::<Vec<_>>() {
+                took.extend(task.await.unwrap());
             }
             Load::of(took, clock.monotonic())
         })
     }
 
-    /// The rows that each node returns about itself, together.
+    /// Runs a node-local query on every node and returns all the rows.
     fn rows_of_all_nodes(&self, cql: &str) -> Vec<Row> {
         self.runtime.block_on(async {
             let mut rows = Vec::new();
@@ -222,7 +228,7 @@ impl Driver {
         })
     }
 
-    /// The number of statements that the nodes have executed since their start, for any client.
+    /// Returns the number of statements that the nodes have executed since they started, across all clients.
     fn statements(&self) -> f64 {
         let rows = self.rows_of_all_nodes("SELECT name, value FROM system_views.cql_metrics");
         let executed = rows.iter().filter(|row| text(row, 0).contains("executed"));
@@ -241,13 +247,13 @@ impl Driver {
         views.into_iter().map(|(name, view)| (name.to_owned(), count(view))).collect()
     }
 
-    /// The largest number of deleted rows that a single read met, by table.
+    /// Returns the largest number of tombstones that a single read encountered in each table.
     fn tombstones(&self, keyspace: &str) -> BTreeMap<String, i64> {
         let mut found = BTreeMap::new();
         let cql = "SELECT keyspace_name, table_name, max FROM system_views.tombstones_per_read";
         for row in self.rows_of_all_nodes(cql).iter().filter(|row| text(row, 0) == keyspace) {
-            let most = found.entry(text(row, 1)).or_default();
-            *most = number(row, 2).max(*most);
+            let max = found.entry(text(row, 1)).or_default();
+            *max = number(row, 2).max(*max);
         }
         found
     }
@@ -262,12 +268,12 @@ impl Driver {
     }
 }
 
-fn text(row: &Row, at: usize) -> String {
-    row.columns[at].as_ref().and_then(CqlValue::as_text).cloned().unwrap_or_default()
+fn text(row: &Row, column: usize) -> String {
+    row.columns[column].as_ref().and_then(CqlValue::as_text).cloned().unwrap_or_default()
 }
 
-fn number(row: &Row, at: usize) -> i64 {
-    match &row.columns[at] {
+fn number(row: &Row, column: usize) -> i64 {
+    match &row.columns[column] {
         Some(CqlValue::BigInt(value)) => *value,
         Some(CqlValue::Int(value)) => i64::from(*value),
         Some(CqlValue::Double(value)) => *value as i64,

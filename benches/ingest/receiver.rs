@@ -1,4 +1,4 @@
-//! A receiver of webhooks that records when they arrive. It answers at once and stores nothing, because it shares the
+//! A webhook receiver that records arrival times. It responds immediately and stores nothing, because it shares the
 //! machine with the server.
 
 use std::sync::Arc;
@@ -11,14 +11,14 @@ use tokio::sync::watch;
 
 const RESPONSE: &[u8] = b"HTTP/1.1 202 Accepted\r\ncontent-length: 0\r\n\r\n";
 
-/// The number of webhooks, and when the last one arrived, by the receiver's clock.
+/// The number of webhooks received, and when the last one arrived according to the receiver's clock.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct ReceivedWebhooks {
     pub(crate) count: u64,
     pub(crate) last: Duration,
 }
 
-/// The receiver, which runs on a separate thread until the program ends.
+/// The receiver, which runs on a separate thread until the process exits.
 pub(crate) struct Receiver {
     pub(crate) url: String,
     pub(crate) clock: Arc<SystemClock>,
@@ -32,11 +32,11 @@ impl Receiver {
         let url = format!("http://{}/hook", listener.local_addr().unwrap());
         let clock = Arc::new(SystemClock::new());
         let (publish, seen) = watch::channel(ReceivedWebhooks::default());
-        let of_thread = Arc::clone(&clock);
+        let thread_clock = Arc::clone(&clock);
         std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
             let serving = async {
-                serve(TcpListener::from_std(listener).unwrap(), &of_thread, &Arc::new(publish)).await
+                serve(TcpListener::from_std(listener).unwrap(), &thread_clock, &Arc::new(publish)).await
             };
             runtime.block_on(serving);
         });
@@ -47,7 +47,7 @@ impl Receiver {
         *self.seen.borrow()
     }
 
-    /// Waits for this number of webhooks; `None` if they do not arrive within `limit`.
+    /// Waits for `count` webhooks. Returns `None` if they do not arrive within `limit`.
     pub(crate) fn wait(&self, count: u64, limit: Duration) -> Option<ReceivedWebhooks> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let mut seen = self.seen.clone();
@@ -63,10 +63,11 @@ async fn serve(
 ) {
     loop {
         let Ok((stream, _)) = listener.accept().await else { continue };
-        let (clock, publish) = (Arc::clone(clock), Arc::clone(publish));
+        let clock = Arc::clone(clock);
+        let publish = Arc::clone(publish);
         tokio::spawn(async move {
-            // A client that disconnects only ends its connection.
-            let _gone = connection(stream, &clock, &publish).await;
+            // An error means that the client disconnected, which affects only this connection.
+            let _result = connection(stream, &clock, &publish).await;
         });
     }
 }
@@ -96,9 +97,9 @@ async fn connection(
     }
 }
 
-/// The length of the request that starts here; `None`: its head is not complete.
+/// Returns the total length of the request at the start of the buffer, or `None` if its headers are incomplete.
 fn request_length(request: &[u8]) -> Option<usize> {
-    let head = request.windows(4).position(|four| four == b"\r\n\r\n")?;
+    let head = request.windows(4).position(|window| window == b"\r\n\r\n")?;
     let text = std::str::from_utf8(&request[..head]).ok()?;
     let length = text.lines().find_map(|line| {
         let (name, value) = line.split_once(':')?;

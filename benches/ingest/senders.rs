@@ -1,4 +1,5 @@
-//! The endpoints for other senders, compared with `/v2/enqueue`; and mail, with the memory that it takes.
+//! Compares the throughput of the other alert source endpoints with `/v2/enqueue`, and measures the speed and
+//! memory use of email ingestion.
 
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_kit::bench::load::{self, End, KEY, Template};
@@ -16,7 +17,7 @@ const SESSIONS: usize = 50;
 const TO: &str = "db@pd.example.org";
 const WEBHOOK: &str = "/integration/ROUTING/enqueue";
 
-/// A body of the tests with one alert, whose key is at this place.
+/// Loads a test payload, trims it to one alert, and puts the key placeholder at the JSON pointer `key_at`.
 fn body(name: &str, key_at: &str) -> String {
     let text = std::fs::read(format!("{}/tests/payloads/{name}.json", env!("CARGO_MANIFEST_DIR"))).unwrap();
     let mut body: Value = serde_json::from_slice(&text).unwrap();
@@ -29,8 +30,8 @@ fn body(name: &str, key_at: &str) -> String {
     body.to_string()
 }
 
-/// Each request opens an incident, except for changes, and for SNS, whose one signed message is checked and stored each
-/// time. Returns whether all endpoints are fast enough.
+/// Returns whether all endpoints are fast enough. Each request opens an incident, except for change events and SNS.
+/// SNS repeats one signed message, which is verified and stored every time.
 pub(crate) fn endpoints(options: &Options) -> bool {
     let summary = "the disk of the database is nearly full: 97 % of 512 GB are used";
     let templates = format!("webhook --settings={}/docs/senders/pingdom.toml", env!("CARGO_MANIFEST_DIR"));
@@ -68,7 +69,8 @@ pub(crate) fn endpoints(options: &Options) -> bool {
         let mut rig = Rig::prepare(&format!("[cloudwatch]\nsns_url = \"{}\"\n", amazon.url()));
         rig.use_terminal();
         rig.up();
-        let (key, address) = (rig.add_integration(arguments), &rig.context().address);
+        let key = rig.add_integration(arguments);
+        let address = &rig.context().address;
         load::run(&plan(options.connections, address, template(address, &key), End::After(options.seconds)))
             .rate()
     };
@@ -91,7 +93,7 @@ pub(crate) fn endpoints(options: &Options) -> bool {
     ratios.iter().all(|ratio| *ratio >= RATIO_MIN)
 }
 
-/// Returns whether each accepted mail opened an incident, and the memory stayed within its bound.
+/// Returns whether every accepted email opened an incident and memory use stayed within its bound.
 pub(crate) fn email() -> bool {
     let lines = |kind: &str, bytes: usize| {
         format!("--b\r\nContent-Type: {kind}\r\n\r\n{}", format!("{}\r\n", "A".repeat(78)).repeat(bytes / 80))
@@ -117,32 +119,33 @@ pub(crate) fn email() -> bool {
         ("mails with 5 MB of text", 50, unlimited, parts(lines("text/plain", 1_000_000).repeat(5))),
         ("mails with a 40 MB attachment", 50, unlimited, parts(lines("application/zip", 40_000_000 / 3 * 4))),
     ];
-    let held = kinds.map(|(name, count, limits, rest)| {
+    let results = kinds.map(|(name, count, limits, rest)| {
         let mut rig = Rig::prepare(&format!("{CONFIG}{limits}"));
         rig.use_terminal();
         rig.up();
         rig.add_integration(&["email", "--address", TO]);
-        let (email, clock) = ([b"Subject: disk full\r\n", &rest[..]].concat(), SystemClock::new());
+        let email = [b"Subject: disk full\r\n", &rest[..]].concat();
+        let clock = SystemClock::new();
         let session = |mut client: Client| {
-            // A session ends after many refusals.
+            // The server closes a session after too many rejections.
             let replies = (0..count / SESSIONS)
                 .map(|_| client.send(TO, &email))
-                .take_while(|it| it.starts_with("250") || it.starts_with("451"));
-            replies.filter(|it| it.starts_with("250")).count() as u64
+                .take_while(|reply| reply.starts_with("250") || reply.starts_with("451"));
+            replies.filter(|reply| reply.starts_with("250")).count() as u64
         };
         let accepted: u64 = std::thread::scope(|scope| {
             let clients = (0..SESSIONS).map(|_| Client::connect(&rig).0);
             let sessions: Vec<_> = clients.map(|client| scope.spawn(|| session(client))).collect();
-            sessions.into_iter().map(|it| it.join().unwrap()).sum()
+            sessions.into_iter().map(|handle| handle.join().unwrap()).sum()
         });
         let took = clock.monotonic().as_secs_f64();
-        let (opened, memory) =
-            (server::wait_opened(&rig, accepted, TIMEOUT), server::resident_peak(rig.pid()));
+        let opened = server::wait_opened(&rig, accepted, TIMEOUT);
+        let memory = server::resident_peak(rig.pid());
         figure(
             &format!("{count} {name}"),
             format!("{accepted} accepted in {took:.1} s, {} MiB at most", memory >> 20),
         );
         opened.is_some() && memory <= MEMORY_MAX
     });
-    held.iter().all(|held| *held)
+    results.iter().all(|passed| *passed)
 }

@@ -1,10 +1,12 @@
 //! Runs many seeds of the simulation on all cores.
 //!
 //! `cargo bench --bench simulation [-- --seeds N] [--from SEED] [--mode safety|liveness|overload|answers|senders|upgrade|outage|providers] [--trace]`
-//! prints seeds per second. If a seed fails, it prints the seed and its trace, and the exit code is 1. `--keep-going`
-//! runs all seeds and names those that failed. `--restored` runs only seeds in which stores are restored. `--mutants
-//! [--only NAME]` searches for a seed that finds each deliberate bug, and prints how many were needed; it needs
-//! `--features mutants`.
+//! prints the number of seeds per second. If a seed fails, it prints the seed and its trace, and exits with code 1.
+//!
+//! - `--keep-going` runs all seeds and lists the ones that failed.
+//! - `--restored` runs only seeds in which stores are restored.
+//! - `--mutants [--only NAME]` searches for a seed that detects each mutant (a deliberate bug), and prints how many
+//!   steps it needed. It requires `--features mutants`.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 #![allow(clippy::cast_precision_loss, reason = "figures for people")]
 
@@ -83,10 +85,11 @@ fn main() -> ExitCode {
         let modes = if arguments.text("--mode").is_some() { modes } else { &all };
         return mutants::search(from, seeds, modes, arguments.text("--only"), arguments.has("--restored"));
     }
-    let how = RunOptions { keep_going: arguments.has("--keep-going"), restored: arguments.has("--restored") };
+    let options =
+        RunOptions { keep_going: arguments.has("--keep-going"), restored: arguments.has("--restored") };
     let mut clean = true;
     for mode in modes {
-        clean &= run_seeds(*mode, from, seeds, how);
+        clean &= run_seeds(*mode, from, seeds, options);
     }
     if clean { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
@@ -99,12 +102,13 @@ struct RunOptions {
     restored: bool,
 }
 
-/// Runs these seeds on all cores; `true` if none failed.
-fn run_seeds(mode: Mode, from: u64, seeds: u64, how: RunOptions) -> bool {
-    let RunOptions { keep_going, restored } = how;
+/// Runs the seeds on all cores, and returns whether all of them passed.
+fn run_seeds(mode: Mode, from: u64, seeds: u64, options: RunOptions) -> bool {
+    let RunOptions { keep_going, restored } = options;
     let cores = thread::available_parallelism().map_or(1, usize::from);
     let clock = SystemClock::new();
-    let (next, ran) = (AtomicU64::new(from), AtomicU64::new(0));
+    let next = AtomicU64::new(from);
+    let ran = AtomicU64::new(0);
     let sum = Mutex::new(Tally::default());
     let failed: Mutex<Vec<(u64, Report)>> = Mutex::default();
     let work = || loop {
@@ -135,30 +139,31 @@ fn run_seeds(mode: Mode, from: u64, seeds: u64, how: RunOptions) -> bool {
         }
     });
     let took = clock.monotonic().as_secs_f64();
-    let (sum, failed) = (sum.into_inner().unwrap(), failed.into_inner().unwrap());
+    let sum = sum.into_inner().unwrap();
+    let failed = failed.into_inner().unwrap();
     let done = ran.into_inner() as f64;
     println!(
         "{mode:?}: {done} seeds in {took:.1} s on {cores} cores: {:.1} a second on a core; {} failed",
         done / took / cores as f64,
         failed.len()
     );
-    let each = |total: u64| total as f64 / done;
+    let per_seed = |total: u64| total as f64 / done;
     println!(
         "a seed has {:.0} accepted events, {:.0} incidents, {:.0} messages, {:.0} answers, {:.0} forwarded events, \
          {:.0} entries, {:.1} processes",
-        each(sum.events),
-        each(sum.incidents),
-        each(sum.messages),
-        each(sum.replies),
-        each(sum.forwarded),
-        each(sum.entries),
-        each(sum.processes)
+        per_seed(sum.events),
+        per_seed(sum.incidents),
+        per_seed(sum.messages),
+        per_seed(sum.replies),
+        per_seed(sum.forwarded),
+        per_seed(sum.entries),
+        per_seed(sum.processes)
     );
     if mode == Mode::Outage {
         println!(
             "a seed has {:.0} buffered events and {:.0} outage pages",
-            each(sum.buffered),
-            each(sum.outage_pages)
+            per_seed(sum.buffered),
+            per_seed(sum.outage_pages)
         );
     }
     if let Some((seed, report)) = failed.first() {

@@ -1,4 +1,4 @@
-//! Searches for seeds that find deliberate bugs.
+//! Searches for seeds that detect mutants, which are deliberate bugs.
 
 use std::process::ExitCode;
 use std::sync::Mutex;
@@ -7,17 +7,18 @@ use std::thread;
 use pd_base::mutants::{self, Mutant};
 use pd_simulator::{Mode, Report, run};
 
-/// How many seeds are compared for each bug. The test tier should use the one with the shortest run.
+/// Number of failing seeds to compare for each mutant. The test tier should use the one with the shortest run.
 const CANDIDATES: usize = 8;
 
-/// For each bug, tries up to `seeds` seeds starting at `from`, and prints the one that finds it in the fewest steps.
-/// With `restored`, only seeds that restore a backup are run.
+/// For each mutant, tries up to `seeds` seeds starting at `from`, and prints the one that detects it in the fewest
+/// steps. If `restored` is set, only seeds that restore a backup are run.
 pub(super) fn search(from: u64, seeds: u64, modes: &[Mode], only: Option<&str>, restored: bool) -> ExitCode {
     let is_selected = |mutant: &&Mutant| only.is_none_or(|only| format!("{mutant:?}") == only);
-    let left: Mutex<Vec<_>> = Mutex::new(Mutant::ALL.iter().rev().filter(is_selected).copied().collect());
+    let remaining: Mutex<Vec<_>> =
+        Mutex::new(Mutant::ALL.iter().rev().filter(is_selected).copied().collect());
     let missed = Mutex::new(0);
     let work = || loop {
-        let Some(mutant) = left.lock().unwrap().pop() else { return };
+        let Some(mutant) = remaining.lock().unwrap().pop() else { return };
         mutants::set(Some(mutant));
         let found = find(from, seeds, modes, restored);
         mutants::set(None);

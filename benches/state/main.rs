@@ -1,8 +1,9 @@
-//! The cost of a hundred thousand open incidents: memory, restart, lists, and the rate at which events are accepted.
+//! Measures the cost of 100,000 open incidents: memory use, restart time, list latency and ingest rate.
 //!
-//! `cargo bench --bench state [-- --incidents N] [--seconds N] [--snapshot N]` prints one figure per line. All
-//! incidents are opened by events with separate dedup keys, sent to the real binary. `--snapshot` is the longest wait
-//! for a snapshot, in seconds. (`cargo bench --bench archive` measures lists with a million archived incidents.)
+//! `cargo bench --bench state [-- --incidents N] [--seconds N] [--snapshot N]` prints one result per line. The
+//! incidents are opened by sending events with distinct dedup keys to the real binary. `--snapshot` is the maximum
+//! time to wait for a snapshot, in seconds. `cargo bench --bench archive` measures lists with a million archived
+//! incidents.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 #![allow(clippy::cast_precision_loss, reason = "figures for people")]
 
@@ -19,7 +20,7 @@ use pd_kit::rig::http::Connection;
 
 const CONNECTIONS: usize = 64;
 const TIMEOUT: Duration = Duration::from_secs(300);
-/// How often each list is requested.
+/// Number of times that each list is requested.
 const RUNS: usize = 9;
 
 fn main() {
@@ -62,7 +63,7 @@ fn plan(rig: &Rig, end: End) -> Plan {
     }
 }
 
-/// Accepts events of one incident, so that the state does not grow while it is measured.
+/// Sends events that all have the same dedup key, so that the state does not grow during the measurement.
 fn one_key(rig: &Rig, time: Duration) -> Load {
     let load = load::run(&Plan { keys_from: None, ..plan(rig, End::After(time)) });
     server::wait_done(rig, TIMEOUT);
@@ -105,7 +106,7 @@ fn accept(rig: &Rig, empty: &Load, time: Duration) {
     figure("p99, full state", millis(full.latency(0.99)));
 }
 
-/// The median time of some runs.
+/// Returns the median time of several runs.
 fn timed(mut run: impl FnMut()) -> Duration {
     let clock = SystemClock::new();
     let mut took: Vec<_> = (0..RUNS)
@@ -151,14 +152,14 @@ fn lists(rig: &Rig) {
     }
 }
 
-fn restart(rig: &mut Rig, how: &str) {
+fn restart(rig: &mut Rig, label: &str) {
     let clock = SystemClock::new();
     rig.kill9();
     let before = clock.monotonic();
     rig.up();
     let took = clock.monotonic() - before;
     figure(
-        &format!("from a start after kill -9 until ready, {how} (aim: under 3 s)"),
+        &format!("from a start after kill -9 until ready, {label} (aim: under 3 s)"),
         format!("{:.2} s", took.as_secs_f64()),
     );
     assert_eq!(rig.term(), Some(0));

@@ -1,4 +1,5 @@
-//! Accepting events while a snapshot is written. A read-only connection to the store shows its progress.
+//! Measures ingest latency while a snapshot is being written. A read-only connection to the store tracks the
+//! snapshot's progress.
 
 use std::time::Duration;
 
@@ -9,32 +10,35 @@ use rusqlite::{Connection, OpenFlags};
 
 use crate::{figure, millis, plan};
 
-/// The length of a measurement window, each with its own load.
+/// The length of one measurement window. Each window is a separate load run.
 const WINDOW: Duration = Duration::from_millis(500);
-/// The interval of each connection, which keeps the machine busy, but not fully loaded.
+/// The time between events on each connection, chosen to keep the machine busy without saturating it.
 const SEND_INTERVAL: Duration = Duration::from_millis(50);
-/// Number of windows without a snapshot that are needed for the comparison.
+/// Minimum number of windows without snapshot activity, which serve as the baseline.
 const QUIET_WINDOWS: usize = 10;
 
-/// Loads the server until a snapshot of the incidents was written, for `limit` at most.
+/// Keeps the server under load until it has written a snapshot of the incidents, or until `limit` has elapsed.
 pub(crate) fn measure(rig: &Rig, limit: Duration) {
     let path = rig.data().join("pd.db");
     let store = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
-    let looked = || -> (i64, i64) {
+    let progress = || -> (i64, i64) {
         let count = |sql: &str| store.query_row(sql, [], |row| row.get(0)).unwrap();
         (
             count("SELECT count(*) FROM snapshot_part JOIN log ON log.id = log WHERE name = 'incidents'"),
             count("SELECT count(*) FROM snapshot JOIN log ON log.id = log WHERE name = 'incidents'"),
         )
     };
-    let (mut quiet, mut busy) = (Load::default(), Load::default());
+    let mut quiet = Load::default();
+    let mut busy = Load::default();
     let clock = SystemClock::new();
     let paced = Plan { keys_from: None, every: SEND_INTERVAL, ..plan(rig, End::After(WINDOW)) };
-    let (mut windows, mut began, mut took) = (0, None, None);
-    let mut before = looked();
+    let mut windows = 0;
+    let mut began = None;
+    let mut took = None;
+    let mut before = progress();
     while clock.monotonic() < limit && (took.is_none() || windows < QUIET_WINDOWS) {
         let load = load::run(&paced);
-        let after = looked();
+        let after = progress();
         if after.0 == before.0 {
             quiet.add(load);
             windows += 1;

@@ -1,4 +1,5 @@
-//! The ACME tier: automatic certificates from Pebble, a real ACME server. `docs/design/testing.md` lists what it needs.
+//! Tests automatic certificates against Pebble, a real ACME server. See `docs/design/testing.md` for the
+//! prerequisites.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::net::TcpListener;
@@ -20,7 +21,7 @@ fn free_ports<const N: usize>() -> [u16; N] {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "macOS ignores SSL_CERT_FILE")]
-fn a_certificate_is_issued_kept_and_renewed() {
+fn certificate_is_issued_persisted_and_renewed() {
     let mut rig = Rig::prepare("");
     let [directory, management, https, closed] = free_ports();
     write_certificate(&rig, 4000);
@@ -31,7 +32,7 @@ fn a_certificate_is_issued_kept_and_renewed() {
     std::fs::write(rig.home().join("pebble.json"), settings.to_string()).unwrap();
     let mut command = Command::new("pebble");
     command.args(["-config", "pebble.json"]).current_dir(rig.home()).stdout(Stdio::null());
-    // It would refuse some nonces, and skip some checks, at random.
+    // By default, Pebble randomly rejects some nonces and skips some validations.
     command.envs([("PEBBLE_VA_NOSLEEP", "1"), ("PEBBLE_WFE_NONCEREJECT", "0"), ("PEBBLE_AUTHZREUSE", "0")]);
     let _pebble = Running(command.spawn().expect("`pebble` must be installed: see docs/design/testing.md"));
     let fetch_root = format!(
@@ -46,26 +47,26 @@ fn a_certificate_is_issued_kept_and_renewed() {
             "public_url = 'https://localhost:{https}'\n[tls]\n{tls}\n[watch]\nresolve_after = '3s'"
         ));
     };
-    let served = |rig: &Rig| {
+    let served_certificate = |rig: &Rig| {
         let get = format!(
             "curl -sSf --noproxy '*' --cacert root.pem -w '%{{certs}}' https://localhost:{https}/health"
         );
         Some(rig.shell(&get)).filter(|output| output.status.success()).map(|output| output.stdout)
     };
 
-    // The authority does not reach the server.
+    // Listen on the wrong port, so that the certificate authority cannot reach the server.
     configure(&mut rig, 0);
     rig.up();
     assert_contains_all(&own_incident(&rig, "triggered", "no TLS certificate for localhost"), &["connect"]);
     configure(&mut rig, https);
     rig.restart();
-    rig.wait_until("HTTPS works", LIMIT, || served(&rig).is_some());
-    let first = served(&rig);
+    rig.wait_until("HTTPS works", LIMIT, || served_certificate(&rig).is_some());
+    let first = served_certificate(&rig);
     own_incident(&rig, "resolved", "no TLS certificate");
     rig.restart();
-    assert_eq!(served(&rig), first, "a start has ordered another one");
+    assert_eq!(served_certificate(&rig), first, "a start has ordered another one");
 
-    // Those of pebble last five years.
+    // Pebble's certificates are valid for five years.
     rig.advance_clock(4 * YEAR);
-    rig.wait_until("it is renewed", LIMIT, || served(&rig).is_some_and(|now| Some(now) != first));
+    rig.wait_until("it is renewed", LIMIT, || served_certificate(&rig).is_some_and(|now| Some(now) != first));
 }

@@ -1,4 +1,5 @@
-//! Authentication and access over REST: tokens, scopes, rate limits, `From`, and the errors.
+//! Tests authentication and access control in the REST API: tokens, scopes, rate limits, the `From` header, and
+//! error responses.
 
 use std::time::Duration;
 
@@ -9,8 +10,8 @@ use uuid::Uuid;
 use super::fixture::{Fixture, TOKEN};
 
 #[tokio::test]
-async fn a_token_is_taken_in_every_spelling_and_nothing_else_is() {
-    let world = Fixture::new();
+async fn only_valid_tokens_in_supported_schemes_authenticate() {
+    let fixture = Fixture::new();
     for (value, status) in [
         (format!("Token token={TOKEN}"), 200),
         (format!("Token token=\"{TOKEN}\""), 200),
@@ -19,71 +20,71 @@ async fn a_token_is_taken_in_every_spelling_and_nothing_else_is() {
         ("Token token=tsrqponmlkjihgfedcba".to_owned(), 401),
         ("Token token=".to_owned(), 401),
     ] {
-        let response = world.send("GET", "/users", &[("authorization", &value)], None).await;
+        let response = fixture.send("GET", "/users", &[("authorization", &value)], None).await;
         assert_eq!(response.status.as_u16(), status, "{value}");
     }
-    let response = world.send("GET", "/users", &[], None).await;
+    let response = fixture.send("GET", "/users", &[], None).await;
     assert_eq!(response.expect(401), json!({"error": {"message": "Authentication failed", "code": 2006}}));
 }
 
 #[tokio::test]
-async fn a_token_is_shown_once_and_ends() {
-    let world = Fixture::new();
+async fn token_is_shown_once_and_expires() {
+    let fixture = Fixture::new();
     let body = json!({"token": {"label": "ci", "scope": "read", "expires_at": "2026-01-01T01:00:00Z"}});
-    let made = world.call("POST", "/tokens", Some(body)).await.expect(201);
-    let token = made["token"]["token"].as_str().unwrap().to_owned();
+    let created = fixture.call("POST", "/tokens", Some(body)).await.expect(201);
+    let token = created["token"]["token"].as_str().unwrap().to_owned();
     assert_eq!(token.len(), 20);
     let authorization = format!("Bearer {token}");
     let headers = [("authorization", authorization.as_str())];
-    world.send("GET", "/services", &headers, None).await.expect(200);
+    fixture.send("GET", "/services", &headers, None).await.expect(200);
 
-    let listed = world.get("/tokens").await;
+    let listed = fixture.get("/tokens").await;
     assert_eq!(listed["tokens"].as_array().unwrap().len(), 2);
     assert!(!listed.to_string().contains(&token), "shown again: {listed}");
 
-    let denied = world.send("POST", "/incidents", &headers, Some("{}".to_owned())).await;
+    let denied = fixture.send("POST", "/incidents", &headers, Some("{}".to_owned())).await;
     assert_eq!(denied.error(403), (2010, "the token `ci` can only read".to_owned()));
 
     // The account's token does not belong to a user.
-    let me = world.send("GET", "/users/me", &headers, None).await.expect(400);
+    let me = fixture.send("GET", "/users/me", &headers, None).await.expect(400);
     assert!(me["error"].as_str().unwrap().contains("account-level access token"), "{me}");
 
-    world.advance(3600);
-    world.send("GET", "/services", &headers, None).await.expect(401);
-    let id = made["token"]["id"].as_str().unwrap();
-    world.call("DELETE", &format!("/tokens/{id}"), None).await.expect(204);
-    assert_eq!(world.get("/tokens").await["tokens"].as_array().unwrap().len(), 1);
-    world.call("GET", &format!("/tokens/{id}"), None).await.error(404);
+    fixture.advance(3600);
+    fixture.send("GET", "/services", &headers, None).await.expect(401);
+    let id = created["token"]["id"].as_str().unwrap();
+    fixture.call("DELETE", &format!("/tokens/{id}"), None).await.expect(204);
+    assert_eq!(fixture.get("/tokens").await["tokens"].as_array().unwrap().len(), 1);
+    fixture.call("GET", &format!("/tokens/{id}"), None).await.error(404);
 }
 
 #[tokio::test]
-async fn from_names_who_acts() {
-    let world = Fixture::new();
+async fn from_header_selects_acting_user() {
+    let fixture = Fixture::new();
     let user = json!({"user": {"name": "Ann", "email": "ann@example.org"}});
-    world.call("POST", "/users", Some(user)).await.expect(201);
-    let id = world.create_incident("broken").await;
+    fixture.call("POST", "/users", Some(user)).await.expect(201);
+    let id = fixture.create_incident("broken").await;
     let authorization = format!("Token token={TOKEN}");
     let ack = || Some(json!({"incident": {"type": "incident", "status": "acknowledged"}}).to_string());
     let path = format!("/incidents/{id}");
     let from = |email| [("authorization", authorization.as_str()), ("from", email)];
 
-    let nobody = world.send("PUT", &path, &from("nobody@example.org"), ack()).await;
-    assert_eq!(nobody.error(400).0, 1008);
-    let acked = world.send("PUT", &path, &from("ANN@example.org"), ack()).await.expect(200);
+    let unknown_user = fixture.send("PUT", &path, &from("nobody@example.org"), ack()).await;
+    assert_eq!(unknown_user.error(400).0, 1008);
+    let acked = fixture.send("PUT", &path, &from("ANN@example.org"), ack()).await.expect(200);
     assert_eq!(acked["incident"]["acknowledgements"][0]["acknowledger"]["summary"], "Ann");
     // Without `From`, the requester is the token's own user.
     let resolve = json!({"incident": {"type": "incident", "status": "resolved"}});
-    let resolved = world.call("PUT", &path, Some(resolve)).await.expect(200);
+    let resolved = fixture.call("PUT", &path, Some(resolve)).await.expect(200);
     assert_eq!(resolved["incident"]["last_status_change_by"]["summary"], "eve");
 }
 
 #[tokio::test]
-async fn a_limit_is_told_and_kept() {
-    let world = Fixture::with(Settings { requests_per_minute: Some(2), ..Settings::default() });
+async fn rate_limit_is_enforced_and_reported_in_headers() {
+    let fixture = Fixture::with(Settings { requests_per_minute: Some(2), ..Settings::default() });
     let header = |response: &super::fixture::ApiResponse, name: &str| {
         response.headers[name].to_str().unwrap().to_owned()
     };
-    let first = world.call("GET", "/users", None).await;
+    let first = fixture.call("GET", "/users", None).await;
     assert_eq!(first.status.as_u16(), 200);
     assert_eq!(
         (
@@ -93,16 +94,16 @@ async fn a_limit_is_told_and_kept() {
         ),
         ("2".to_owned(), "1".to_owned(), "60".to_owned())
     );
-    world.call("GET", "/users", None).await.expect(200);
-    let over = world.call("GET", "/users", None).await;
-    assert_eq!(over.error(429).0, 2020);
-    assert_eq!(header(&over, "retry-after"), "60");
-    world.advance(60);
-    world.call("GET", "/users", None).await.expect(200);
+    fixture.call("GET", "/users", None).await.expect(200);
+    let throttled = fixture.call("GET", "/users", None).await;
+    assert_eq!(throttled.error(429).0, 2020);
+    assert_eq!(header(&throttled, "retry-after"), "60");
+    fixture.advance(60);
+    fixture.call("GET", "/users", None).await.expect(200);
 }
 
 #[tokio::test]
-async fn a_command_that_has_no_verdict_says_whether_to_try_again() {
+async fn submit_errors_indicate_whether_to_retry() {
     let after = Duration::from_millis(1500);
     for (error, status, text, retry) in [
         (
@@ -119,46 +120,46 @@ async fn a_command_that_has_no_verdict_says_whether_to_try_again() {
             None,
         ),
     ] {
-        let world = Fixture::new();
-        let service = world.first_id("services").await;
-        world.reject_commands(error);
-        let response = world.call("DELETE", &format!("/services/{service}"), None).await;
+        let fixture = Fixture::new();
+        let service = fixture.first_id("services").await;
+        fixture.reject_commands(error);
+        let response = fixture.call("DELETE", &format!("/services/{service}"), None).await;
         assert_eq!(response.error(status).1, text);
         assert_eq!(response.headers.get("retry-after").map(|value| value.to_str().unwrap()), retry);
     }
 }
 
 #[tokio::test]
-async fn a_repeated_request_is_done_once() {
-    let world = Fixture::new();
-    let service = world.first_id("services").await;
+async fn request_with_repeated_idempotency_key_is_applied_once() {
+    let fixture = Fixture::new();
+    let service = fixture.first_id("services").await;
     let body = json!({"incident": {"title": "once", "service": {"id": service}}}).to_string();
     let authorization = format!("Token token={TOKEN}");
     let headers = [("authorization", authorization.as_str()), ("idempotency-key", "k1")];
-    let first = world.send("POST", "/incidents", &headers, Some(body.clone())).await.expect(201);
-    let second = world.send("POST", "/incidents", &headers, Some(body)).await.expect(201);
+    let first = fixture.send("POST", "/incidents", &headers, Some(body.clone())).await.expect(201);
+    let second = fixture.send("POST", "/incidents", &headers, Some(body)).await.expect(201);
     assert_eq!(first["incident"]["id"], second["incident"]["id"]);
-    assert_eq!(world.state().incidents_total, 1);
+    assert_eq!(fixture.state().incidents_total, 1);
 }
 
 #[tokio::test]
-async fn what_is_open_to_everybody() {
-    let world = Fixture::new();
+async fn health_and_metrics_are_public_but_status_is_not() {
+    let fixture = Fixture::new();
     assert_eq!(
-        world.send("GET", "/health", &[], None).await.expect(200),
+        fixture.send("GET", "/health", &[], None).await.expect(200),
         json!({"ready": true, "why_not": []})
     );
-    let metrics = world.send("GET", "/metrics", &[], None).await;
+    let metrics = fixture.send("GET", "/metrics", &[], None).await;
     assert_eq!(metrics.text, "pd_up 1\n# EOF\n");
-    world.process.send_modify(|process| {
+    fixture.process.send_modify(|process| {
         let process = std::sync::Arc::make_mut(process);
         process.health.ready = false;
         process.health.why_not = vec!["the disk is full".to_owned()];
     });
-    let health = world.send("GET", "/health", &[], None).await.expect(503);
+    let health = fixture.send("GET", "/health", &[], None).await.expect(503);
     assert_eq!(health["why_not"], json!(["the disk is full"]));
-    world.send("GET", "/status", &[], None).await.expect(401);
-    let status = world.get("/status").await;
+    fixture.send("GET", "/status", &[], None).await.expect(401);
+    let status = fixture.get("/status").await;
     assert_eq!(status["status"]["node"], "a");
     assert_eq!(status["status"]["quarantine"], json!({"total": 0, "last": []}));
 }

@@ -1,4 +1,5 @@
-//! Request fields that were added since 0.3.0, which ignored them: empty, null and partial values are still accepted.
+//! Tests request fields that were added after 0.3.0. That release ignored them, so empty, null and partial values
+//! must still be accepted.
 
 use serde_json::{Value, json};
 
@@ -19,16 +20,18 @@ fn empty_values() -> [Value; 8] {
 
 #[tokio::test]
 async fn empty_null_and_partial_values_are_accepted() {
-    let world = Fixture::new();
+    let fixture = Fixture::new();
     let [service, user, policy] = [
-        json!({"id": world.first_id("services").await}),
-        json!({"id": world.first_id("users").await}),
-        json!({"id": world.first_id("escalation_policies").await}),
+        json!({"id": fixture.first_id("services").await}),
+        json!({"id": fixture.first_id("users").await}),
+        json!({"id": fixture.first_id("escalation_policies").await}),
     ];
-    let (start, end) = ("2036-01-06T00:00:00Z", "2036-01-07T00:00:00Z");
+    let start = "2036-01-06T00:00:00Z";
+    let end = "2036-01-07T00:00:00Z";
     let webhook =
         json!({"delivery_method": {"url": "https://example.org"}, "filter": {"type": "account_reference"}});
-    // An object to create, its added fields when it is created, and those that only an update has.
+    // Each row has the object's kind, a body that creates it, the added fields for creation, and the added fields
+    // that only an update accepts.
     let table: [(&str, Value, &[&str], &[&str]); 8] = [
         (
             "incident",
@@ -70,26 +73,26 @@ async fn empty_null_and_partial_values_are_accepted() {
         ("webhook_subscription", webhook, &["type", "oauth_client_id", "delivery_method.type"], &[]),
     ];
     let mut names = (0..).map(|number| format!("name{number}"));
-    for (kind, object, fields, fields_of_updates) in table {
-        // A fixture repeats its command IDs after many requests. Its objects have the same IDs each time.
-        let world = Fixture::new();
-        // All fields at once, because the number of objects is limited.
+    for (kind, object, fields, update_only_fields) in table {
+        // Use a new fixture, because command IDs repeat after many requests. Every fixture has the same object IDs.
+        let fixture = Fixture::new();
+        // Set all fields in one request, because the number of objects is limited.
         for value in empty_values() {
-            let with = |mut object: Value, fields: &[&str]| {
+            let with_fields = |mut object: Value, fields: &[&str]| {
                 for field in fields {
                     *field.split('.').fold(&mut object, |object, name| &mut object[name]) = value.clone();
                 }
                 json!({ kind: object })
             };
             let named = object.to_string().replace("NAME", &names.next().unwrap());
-            let body = with(serde_json::from_str(&named).unwrap(), fields);
-            let created = world.call("POST", &format!("/{kind}s"), Some(body.clone())).await;
+            let body = with_fields(serde_json::from_str(&named).unwrap(), fields);
+            let created = fixture.call("POST", &format!("/{kind}s"), Some(body.clone())).await;
             assert_eq!(created.status.as_u16() / 100, 2, "{body}: {}", created.text);
 
             let path = format!("/{kind}s/{}", created.json()[kind]["id"].as_str().unwrap());
             let change = if kind == "incident" { json!({"status": "resolved"}) } else { json!({}) };
-            let body = with(change, &[fields, fields_of_updates].concat());
-            let updated = world.call("PUT", &path, Some(body.clone())).await;
+            let body = with_fields(change, &[fields, update_only_fields].concat());
+            let updated = fixture.call("PUT", &path, Some(body.clone())).await;
             assert_eq!(updated.status.as_u16(), 200, "{body}: {}", updated.text);
             if kind == "incident" {
                 assert_eq!(updated.json()["incident"]["status"], "resolved", "{body}");
@@ -99,16 +102,16 @@ async fn empty_null_and_partial_values_are_accepted() {
 }
 
 #[tokio::test]
-async fn a_reference_without_an_id_keeps_the_lead_and_null_removes_it() {
-    let world = Fixture::new();
-    let path = format!("/incidents/{}", world.create_incident("slow").await);
-    let user = world.first_id("users").await;
+async fn lead_is_kept_without_id_and_removed_by_null() {
+    let fixture = Fixture::new();
+    let path = format!("/incidents/{}", fixture.create_incident("slow").await);
+    let user = fixture.first_id("users").await;
     for (lead, expected) in [
         (json!({"id": user}), json!(user)),
         (json!({"summary": ""}), json!(user)),
         (Value::Null, Value::Null),
     ] {
-        let updated = world.call("PUT", &path, Some(json!({"incident": {"lead": lead}}))).await.expect(200);
+        let updated = fixture.call("PUT", &path, Some(json!({"incident": {"lead": lead}}))).await.expect(200);
         assert_eq!(updated["incident"]["lead"]["id"], expected, "{lead}");
     }
 }

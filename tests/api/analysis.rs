@@ -1,4 +1,4 @@
-//! `/check`, `/simulate` and `/explanation` over REST.
+//! Tests the `/check`, `/simulate` and `/explanation` endpoints.
 
 use serde_json::{Value, json};
 
@@ -10,41 +10,45 @@ fn event(summary: &str) -> Value {
 }
 
 #[tokio::test]
-async fn a_check_looks_as_far_as_it_is_asked_to_and_names_what_it_finds() {
-    let world = Fixture::new();
-    let fine = world.get("/check").await["check"].take();
-    assert_eq!((&fine["ok"], &fine["policies"]), (&json!(true), &json!(1)), "{fine}");
-    assert_eq!(fine["until"], "2026-01-29T00:00:00Z", "four weeks");
+async fn check_covers_requested_weeks_and_reports_findings() {
+    let fixture = Fixture::new();
+    let clean = fixture.get("/check").await["check"].take();
+    assert_eq!((&clean["ok"], &clean["policies"]), (&json!(true), &json!(1)), "{clean}");
+    assert_eq!(clean["until"], "2026-01-29T00:00:00Z", "four weeks");
     // A schedule without layers, and a policy with no other target.
     let new = json!({"configuration": {
         "schedules": [{"name": "empty", "time_zone": "UTC", "layers": []}],
         "escalation_policies": [{"name": "dead", "levels": [{"delay": "5m", "targets": [{"schedule": "empty"}]}]}],
         "services": [{"name": "api", "escalation_policy": "dead"}],
     }});
-    world.call("POST", "/configuration", Some(new)).await.expect(200);
-    let found = world.get("/check?weeks=1").await["check"].take();
-    assert_eq!((&found["ok"], found["until"].as_str()), (&json!(false), Some("2026-01-08T00:00:00Z")));
-    let kinds: Vec<&str> =
-        found["findings"].as_array().unwrap().iter().map(|it| it["type"].as_str().unwrap()).collect();
-    // Policy, level, service and schedule have the same gap: it is reported once.
-    assert_eq!(kinds, ["policy_reaches_nobody", "service_without_integration"], "{found}");
+    fixture.call("POST", "/configuration", Some(new)).await.expect(200);
+    let check = fixture.get("/check?weeks=1").await["check"].take();
+    assert_eq!((&check["ok"], check["until"].as_str()), (&json!(false), Some("2026-01-08T00:00:00Z")));
+    let kinds: Vec<&str> = check["findings"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|finding| finding["type"].as_str().unwrap())
+        .collect();
+    // The policy, level, service and schedule all have the same gap, which is reported only once.
+    assert_eq!(kinds, ["policy_reaches_nobody", "service_without_integration"], "{check}");
     for weeks in ["0", "27", "soon"] {
-        let (_, error) = world.call("GET", &format!("/check?weeks={weeks}"), None).await.error(400);
+        let (_, error) = fixture.call("GET", &format!("/check?weeks={weeks}"), None).await.error(400);
         assert!(error.contains("is not a number from 1 to 26"), "{error}");
     }
 }
 
 #[tokio::test]
-async fn a_simulation_pages_in_words_only() {
-    let world = Fixture::new();
+async fn simulation_returns_plan_without_opening_incident() {
+    let fixture = Fixture::new();
     let body = json!({"event": event("disk full"), "at": "2026-01-02T03:00:00Z"});
-    let told = world.call("POST", "/simulate", Some(body)).await.expect(200)["simulation"].take();
-    assert_eq!(told["at"], "2026-01-02T03:00:00Z");
+    let simulation = fixture.call("POST", "/simulate", Some(body)).await.expect(200)["simulation"].take();
+    assert_eq!(simulation["at"], "2026-01-02T03:00:00Z");
     let messages: Vec<&Value> =
-        told["plan"].as_array().unwrap().iter().filter(|it| it["type"] == "message").collect();
-    assert_eq!(messages[0]["message"]["user"]["summary"], "eve", "{told}");
+        simulation["plan"].as_array().unwrap().iter().filter(|step| step["type"] == "message").collect();
+    assert_eq!(messages[0]["message"]["user"]["summary"], "eve", "{simulation}");
     assert_eq!(messages[0]["after_seconds"], 0);
-    assert!(world.get("/incidents?date_range=all").await["incidents"].as_array().unwrap().is_empty());
+    assert!(fixture.get("/incidents?date_range=all").await["incidents"].as_array().unwrap().is_empty());
     for (body, expected) in [
         (json!({"event": event("x"), "at": "2025-01-01T00:00:00Z"}), "at: must not be in the past"),
         (json!({"event": event("x"), "at": "2027-01-01T00:00:00Z"}), "at: must be within the next 26 weeks"),
@@ -55,29 +59,30 @@ async fn a_simulation_pages_in_words_only() {
             "Invalid routing key",
         ),
     ] {
-        let (_, error) = world.call("POST", "/simulate", Some(body.clone())).await.error(400);
+        let (_, error) = fixture.call("POST", "/simulate", Some(body.clone())).await.error(400);
         assert!(error.contains(expected), "{body}: {error}");
     }
 }
 
 #[tokio::test]
-async fn an_explanation_names_everybody_who_was_paged_and_says_when_there_is_none() {
-    let world = Fixture::new();
-    let incident = world.create_incident("broken").await;
-    let told = world.get(&format!("/incidents/{incident}/explanation")).await;
-    assert!(told.to_string().contains("eve"), "{told}");
-    world.call("GET", "/incidents/Q000000000000X/explanation", None).await.error(404);
+async fn explanation_lists_paged_users_or_returns_404() {
+    let fixture = Fixture::new();
+    let incident = fixture.create_incident("broken").await;
+    let explanation = fixture.get(&format!("/incidents/{incident}/explanation")).await;
+    assert!(explanation.to_string().contains("eve"), "{explanation}");
+    fixture.call("GET", "/incidents/Q000000000000X/explanation", None).await.error(404);
 }
 
 #[tokio::test]
-async fn a_preview_is_for_a_user_who_may_answer() {
-    let world = Fixture::new();
-    let incident = world.create_incident("broken").await;
+async fn message_preview_renders_each_requested_channel() {
+    let fixture = Fixture::new();
+    let incident = fixture.create_incident("broken").await;
     let path = format!("/incidents/{incident}/message_preview");
-    let shown = world.get(&format!("{path}?channel=sms&channel=email")).await["message_previews"].take();
-    let channels: Vec<_> = shown.as_array().unwrap().iter().map(|it| (&it["channel"], &it["text"])).collect();
+    let previews = fixture.get(&format!("{path}?channel=sms&channel=email")).await["message_previews"].take();
+    let channels: Vec<_> =
+        previews.as_array().unwrap().iter().map(|preview| (&preview["channel"], &preview["text"])).collect();
     assert_eq!(channels, [(&json!("sms"), &json!("broken")), (&json!("email"), &json!("broken"))]);
-    let (_, error) = world.call("GET", &format!("{path}?channel=pigeon"), None).await.error(400);
+    let (_, error) = fixture.call("GET", &format!("{path}?channel=pigeon"), None).await.error(400);
     assert!(error.starts_with("channel: `pigeon` is not one of "), "{error}");
-    world.call("GET", "/incidents/Q000000000000X/message_preview", None).await.error(404);
+    fixture.call("GET", "/incidents/Q000000000000X/message_preview", None).await.error(404);
 }

@@ -1,4 +1,4 @@
-//! Configuration as code over REST: planned, applied, exported, and applied again.
+//! Tests configuration as code through the REST API: planning, applying, exporting, and reapplying.
 
 use std::fmt::Write as _;
 
@@ -7,25 +7,26 @@ use serde_json::{Value, json};
 
 use super::fixture::Fixture;
 
-async fn post(world: &Fixture, configuration: Value, more: Value) -> super::fixture::ApiResponse {
+async fn post(fixture: &Fixture, configuration: Value, options: Value) -> super::fixture::ApiResponse {
     let mut body = json!({ "configuration": configuration });
-    body.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-    world.call("POST", "/configuration", Some(body)).await
+    body.as_object_mut().unwrap().extend(options.as_object().unwrap().clone());
+    fixture.call("POST", "/configuration", Some(body)).await
 }
 
-async fn apply(world: &Fixture, configuration: Value) -> Value {
-    post(world, configuration, json!({})).await.expect(200)["plan"].take()
+async fn apply(fixture: &Fixture, configuration: Value) -> Value {
+    post(fixture, configuration, json!({})).await.expect(200)["plan"].take()
 }
 
-async fn dry_run(world: &Fixture, configuration: Value) -> Value {
-    post(world, configuration, json!({"dry_run": true})).await.expect(200)["plan"].take()
+async fn dry_run(fixture: &Fixture, configuration: Value) -> Value {
+    post(fixture, configuration, json!({"dry_run": true})).await.expect(200)["plan"].take()
 }
 
-async fn export(world: &Fixture) -> Value {
-    world.get("/configuration").await["configuration"].take()
+async fn export(fixture: &Fixture) -> Value {
+    fixture.get("/configuration").await["configuration"].take()
 }
 
-/// A plan in one line: `create user ann@example.org; update schedule primary: layers["Weekly"].users a > b`
+/// Formats a plan on one line, such as
+/// `create user ann@example.org; update schedule primary, layers["Weekly"].users: a > b`.
 fn plan_text(plan: &Value) -> String {
     let mut text = String::new();
     for change in plan["changes"].as_array().unwrap() {
@@ -104,115 +105,119 @@ fn ann_and_bob() -> Value {
 }
 
 #[tokio::test]
-async fn everything_is_made_at_once_and_the_second_time_there_is_nothing_to_do() {
-    let world = Fixture::new();
-    let plan = dry_run(&world, ann_and_bob()).await;
+async fn apply_creates_everything_and_is_idempotent() {
+    let fixture = Fixture::new();
+    let plan = dry_run(&fixture, ann_and_bob()).await;
     assert_eq!(
         plan_text(&plan).split(':').next().unwrap(),
         "create user ann@example.org; create user bob@example.org; create team night; create team web; create schedule primary; \
          create escalation policy on call; create service api; update global event rules , [\"to api\"]",
     );
     assert_eq!(plan["applied"], false);
-    assert!(world.get("/users").await["users"].as_array().unwrap().len() == 1, "a dry run does nothing");
-    // Existing objects that the file does not name are listed, and stay.
+    assert!(fixture.get("/users").await["users"].as_array().unwrap().len() == 1, "a dry run does nothing");
+    // Existing objects that the file does not mention are listed but not deleted.
     let unnamed: Vec<&str> =
-        plan["unnamed"].as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap()).collect();
+        plan["unnamed"].as_array().unwrap().iter().map(|object| object["name"].as_str().unwrap()).collect();
     assert_eq!(unnamed, ["default", "default", "Eve@example.org"]);
 
-    assert_eq!(apply(&world, ann_and_bob()).await["applied"], true);
-    let again = apply(&world, ann_and_bob()).await;
+    assert_eq!(apply(&fixture, ann_and_bob()).await["applied"], true);
+    let again = apply(&fixture, ann_and_bob()).await;
     assert_eq!((plan_text(&again), again["effects"].as_array().unwrap().len()), (String::new(), 0));
-    let users = world.get("/users?include[]=contact_methods&include[]=notification_rules").await;
-    let ann = users["users"].as_array().unwrap().iter().find(|it| it["name"] == "Ann").unwrap();
+    let users = fixture.get("/users?include[]=contact_methods&include[]=notification_rules").await;
+    let ann = users["users"].as_array().unwrap().iter().find(|user| user["name"] == "Ann").unwrap();
     assert_eq!(ann["contact_methods"].as_array().unwrap().len(), 3, "{ann}");
     assert_eq!(ann["notification_rules"].as_array().unwrap().len(), 3, "{ann}");
-    let bob = users["users"].as_array().unwrap().iter().find(|it| it["name"] == "Bob").unwrap();
+    let bob = users["users"].as_array().unwrap().iter().find(|user| user["name"] == "Bob").unwrap();
     assert_eq!(bob["notification_rules"].as_array().unwrap().len(), 2, "as by hand: {bob}");
-    let services = world.get("/services?query=api&include[]=integrations").await;
+    let services = fixture.get("/services?query=api&include[]=integrations").await;
     let keys: Vec<&str> = services["services"][0]["integrations"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|it| it["integration_key"].as_str().unwrap())
+        .map(|integration| integration["integration_key"].as_str().unwrap())
         .collect();
     assert_eq!((keys[0], keys[1].len()), ("0123456789abcdef0123456789abcdef", 32));
     assert_eq!(
-        world.get("/maintenance_windows?filter=open").await["maintenance_windows"].as_array().unwrap().len(),
+        fixture.get("/maintenance_windows?filter=open").await["maintenance_windows"]
+            .as_array()
+            .unwrap()
+            .len(),
         2
     );
 }
 
 #[tokio::test]
-async fn what_is_exported_is_what_is_there_here_and_elsewhere() {
-    let world = Fixture::new();
-    apply(&world, ann_and_bob()).await;
-    let all = export(&world).await;
-    assert_eq!(plan_text(&apply(&world, all.clone()).await), "");
-    assert!(!all.to_string().contains("hush"), "secrets are left out");
-    // In another installation everything is new, except the first user and what bootstrap has created.
+async fn export_reproduces_configuration_on_any_installation() {
+    let fixture = Fixture::new();
+    apply(&fixture, ann_and_bob()).await;
+    let exported = export(&fixture).await;
+    assert_eq!(plan_text(&apply(&fixture, exported.clone()).await), "");
+    assert!(!exported.to_string().contains("hush"), "secrets are left out");
+    // In a fresh installation, everything is new except the first user and the objects that bootstrap created.
     let other = Fixture::new();
-    let mut portable = all.clone();
+    let mut portable = exported.clone();
     // The default service has the same key in both installations, since both use the same seed.
     apply(&other, portable.take()).await;
-    assert_eq!(export(&other).await, all);
+    assert_eq!(export(&other).await, exported);
 }
 
 #[tokio::test]
-async fn a_plan_says_what_it_means_for_people() {
-    let world = Fixture::new();
-    apply(&world, ann_and_bob()).await;
+async fn plan_shows_effects_on_who_is_on_call() {
+    let fixture = Fixture::new();
+    apply(&fixture, ann_and_bob()).await;
     let mut swapped = ann_and_bob();
     swapped["schedules"][0]["layers"][0]["users"] = json!(["bob@example.org", "ann@example.org"]);
-    let plan = dry_run(&world, swapped.clone()).await;
+    let plan = dry_run(&fixture, swapped.clone()).await;
     assert_eq!(
         plan_text(&plan),
         "update schedule primary, layers[\"Weekly\"].users: ann@example.org, bob@example.org > bob@example.org, ann@example.org"
     );
-    let told = |effect: &Value| {
+    let describe = |effect: &Value| {
         let part = |name: &str| effect[name].as_str().unwrap_or("-").to_owned();
         format!("{} {} {}>{}", part("start"), part("end"), part("from"), part("to"))
     };
-    let effects: Vec<String> = plan["effects"].as_array().unwrap().iter().map(told).collect();
-    // 1 January is in Bob's week; the Friday nights are his in any case.
+    let effects: Vec<String> = plan["effects"].as_array().unwrap().iter().map(describe).collect();
+    // January 1 falls in Bob's week, and he has Friday nights either way.
     assert_eq!(effects[0], "2026-01-01T01:00:00+01:00 2026-01-02T22:00:00+01:00 Bob>Ann");
     assert_eq!(effects[1], "2026-01-03T06:00:00+01:00 2026-01-05T09:00:00+01:00 Bob>Ann");
     assert_eq!(effects[2], "2026-01-05T09:00:00+01:00 2026-01-09T22:00:00+01:00 Ann>Bob");
-    world.advance(3600);
-    // Without its first layer, the schedule has gaps. The layer ends; its past shifts stay.
+    fixture.advance(3600);
+    // Without its first layer, the schedule has gaps. The layer is ended rather than deleted, so its past shifts
+    // are kept.
     let mut gap = ann_and_bob();
     gap["schedules"][0]["layers"].as_array_mut().unwrap().remove(0);
-    let plan = apply(&world, gap.clone()).await;
-    assert_eq!(told(&plan["effects"][0]), "2026-01-01T02:00:00+01:00 2026-01-02T22:00:00+01:00 Bob>-");
-    assert_eq!(plan_text(&apply(&world, gap).await), "");
-    let schedule = world.first_id("schedules").await;
-    let shown = world.get(&format!("/schedules/{schedule}")).await;
+    let plan = apply(&fixture, gap.clone()).await;
+    assert_eq!(describe(&plan["effects"][0]), "2026-01-01T02:00:00+01:00 2026-01-02T22:00:00+01:00 Bob>-");
+    assert_eq!(plan_text(&apply(&fixture, gap).await), "");
+    let schedule = fixture.first_id("schedules").await;
+    let shown = fixture.get(&format!("/schedules/{schedule}")).await;
     assert_eq!(shown["schedule"]["schedule_layers"].as_array().unwrap().len(), 2, "{shown}");
 }
 
 #[tokio::test]
-async fn layers_stand_in_the_order_of_the_file() {
-    let world = Fixture::new();
-    apply(&world, ann_and_bob()).await;
-    let mut turned = ann_and_bob();
-    turned["schedules"][0]["layers"].as_array_mut().unwrap().reverse();
+async fn layer_order_follows_the_file() {
+    let fixture = Fixture::new();
+    apply(&fixture, ann_and_bob()).await;
+    let mut reversed = ann_and_bob();
+    reversed["schedules"][0]["layers"].as_array_mut().unwrap().reverse();
     assert_eq!(
-        plan_text(&apply(&world, turned.clone()).await),
+        plan_text(&apply(&fixture, reversed.clone()).await),
         "update schedule primary, layers order: Weekly, Nights > Nights, Weekly"
     );
-    assert_eq!(plan_text(&apply(&world, turned).await), "");
-    let names: Vec<_> = export(&world).await["schedules"][0]["layers"]
+    assert_eq!(plan_text(&apply(&fixture, reversed).await), "");
+    let names: Vec<_> = export(&fixture).await["schedules"][0]["layers"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|it| it["name"].as_str().unwrap().to_owned())
+        .map(|layer| layer["name"].as_str().unwrap().to_owned())
         .collect();
     assert_eq!(names, ["Nights", "Weekly"]);
 }
 
 #[tokio::test]
-async fn what_is_wrong_is_told_with_its_object_and_field_and_nothing_is_done() {
-    let world = Fixture::new();
-    for (wrong, expected) in [
+async fn invalid_configuration_names_the_field_and_changes_nothing() {
+    let fixture = Fixture::new();
+    for (invalid, expected) in [
         (
             json!({"users": [{"email": "ann", "name": "Ann"}]}),
             "users[0].email: `ann` is not a valid email address",
@@ -342,34 +347,35 @@ async fn what_is_wrong_is_told_with_its_object_and_field_and_nothing_is_done() {
         ),
     ] {
         // A valid object in the same request is not created either.
-        let mut both = wrong.clone();
+        let mut both = invalid.clone();
         let services = both.as_object_mut().unwrap().entry("services").or_insert(json!([]));
         services.as_array_mut().unwrap().insert(0, json!({"name": "right", "escalation_policy": "default"}));
-        let (_, error) = post(&world, both, json!({})).await.error(400);
-        assert!(error.contains(expected), "{wrong}: {error}");
+        let (_, error) = post(&fixture, both, json!({})).await.error(400);
+        assert!(error.contains(expected), "{invalid}: {error}");
     }
-    assert_eq!(world.get("/services").await["services"].as_array().unwrap().len(), 1);
+    assert_eq!(fixture.get("/services").await["services"].as_array().unwrap().len(), 1);
 }
 
 #[tokio::test]
-async fn pruning_removes_what_is_not_named_unless_it_is_in_use() {
-    let world = Fixture::new();
-    apply(&world, ann_and_bob()).await;
-    let all = export(&world).await;
+async fn prune_removes_unlisted_objects_unless_in_use() {
+    let fixture = Fixture::new();
+    apply(&fixture, ann_and_bob()).await;
+    let exported = export(&fixture).await;
     let prune = json!({"prune": true});
-    // Only the kinds that the file names are pruned: here, none.
-    let plan = post(&world, json!({"event_rules": all["event_rules"]}), prune.clone()).await.expect(200);
+    // Only the kinds of objects that the file lists are pruned, so nothing is pruned here.
+    let plan =
+        post(&fixture, json!({"event_rules": exported["event_rules"]}), prune.clone()).await.expect(200);
     assert_eq!(plan_text(&plan["plan"]), "");
     // Pruning the requester would delete the token that is in use.
     let without = |kind: &str, key: &str, name: &str| {
-        let mut some = all.clone();
-        some[kind].as_array_mut().unwrap().retain(|it| it[key] != name);
-        some
+        let mut filtered = exported.clone();
+        filtered[kind].as_array_mut().unwrap().retain(|object| object[key] != name);
+        filtered
     };
     let (_, error) =
-        post(&world, without("users", "email", "Eve@example.org"), prune.clone()).await.error(400);
+        post(&fixture, without("users", "email", "Eve@example.org"), prune.clone()).await.error(400);
     assert!(error.contains("your own user"), "{error}");
-    let (_, error) = post(&world, without("schedules", "name", "primary"), prune.clone()).await.error(400);
+    let (_, error) = post(&fixture, without("schedules", "name", "primary"), prune.clone()).await.error(400);
     assert!(
         error.contains(
             "schedule `primary`: Schedule can't be deleted because escalation policy `on call` uses it on level 1"
@@ -378,73 +384,74 @@ async fn pruning_removes_what_is_not_named_unless_it_is_in_use() {
     );
     // A service with an open incident is not deleted.
     let incident = json!({"incident": {"type": "incident", "title": "t", "service": {"type": "service_reference",
-        "id": world.get("/services?query=api").await["services"][0]["id"]}}});
-    let made = world.call("POST", "/incidents", Some(incident)).await.expect(201);
-    let mut less = without("services", "name", "api");
-    less["event_rules"] = json!([]);
-    less["heartbeats"] = json!([]);
-    less["maintenance_windows"] = json!([]);
-    let (_, error) = post(&world, less.clone(), prune.clone()).await.error(400);
+        "id": fixture.get("/services?query=api").await["services"][0]["id"]}}});
+    let created = fixture.call("POST", "/incidents", Some(incident)).await.expect(201);
+    let mut without_api = without("services", "name", "api");
+    without_api["event_rules"] = json!([]);
+    without_api["heartbeats"] = json!([]);
+    without_api["maintenance_windows"] = json!([]);
+    let (_, error) = post(&fixture, without_api.clone(), prune.clone()).await.error(400);
     assert!(error.contains("service `api` has open incidents: resolve them first"), "{error}");
     let resolve = json!({"incident": {"type": "incident_reference", "status": "resolved"}});
-    let id = made["incident"]["id"].as_str().unwrap();
-    world.call("PUT", &format!("/incidents/{id}"), Some(resolve)).await.expect(200);
-    let plan = post(&world, less, prune.clone()).await.expect(200);
+    let id = created["incident"]["id"].as_str().unwrap();
+    fixture.call("PUT", &format!("/incidents/{id}"), Some(resolve)).await.expect(200);
+    let plan = post(&fixture, without_api, prune.clone()).await.expect(200);
     assert!(
         plan_text(&plan["plan"]).ends_with(
             "remove maintenance window move; remove maintenance window sunday backups; remove service api"
         ) || plan_text(&plan["plan"]).contains("remove service api"),
         "{plan}"
     );
-    // Contact methods that users have added stay without pruning, and are deleted with it.
-    let mut bare = export(&world).await;
-    let ann = bare["users"].as_array_mut().unwrap().iter_mut().find(|it| it["name"] == "Ann").unwrap();
-    ann["contact_methods"].as_array_mut().unwrap().retain(|it| it["label"] != "Chat");
-    assert_eq!(plan_text(&apply(&world, bare.clone()).await), "");
-    let plan = post(&world, bare, prune).await.expect(200);
+    // Contact methods that users added themselves are deleted only when pruning.
+    let mut bare = export(&fixture).await;
+    let ann = bare["users"].as_array_mut().unwrap().iter_mut().find(|user| user["name"] == "Ann").unwrap();
+    ann["contact_methods"].as_array_mut().unwrap().retain(|method| method["label"] != "Chat");
+    assert_eq!(plan_text(&apply(&fixture, bare.clone()).await), "");
+    let plan = post(&fixture, bare, prune).await.expect(200);
     assert!(plan_text(&plan["plan"]).contains("contact_methods[\"https://chat.example.org/x\"]"), "{plan}");
 }
 
 #[tokio::test]
-async fn teams_have_who_and_what_files_say_and_keep_what_they_do_not() {
-    let world = Fixture::new();
-    apply(&world, ann_and_bob()).await;
-    let policy = world.get("/escalation_policies?query=on%20call").await["escalation_policies"][0].take();
+async fn apply_updates_teams_and_keeps_omitted_fields() {
+    let fixture = Fixture::new();
+    apply(&fixture, ann_and_bob()).await;
+    let policy = fixture.get("/escalation_policies?query=on%20call").await["escalation_policies"][0].take();
     assert_eq!(policy["teams"][0]["summary"], "web");
-    let mut other = json!({"teams": [{"name": "WEB", "members": [
+    let mut file = json!({"teams": [{"name": "WEB", "members": [
         {"user": "bob@example.org", "role": "responder"}, {"user": "eve@example.org", "role": "manager"}]}]});
     assert_eq!(
-        plan_text(&apply(&world, other.clone()).await),
+        plan_text(&apply(&fixture, file.clone()).await),
         "update team WEB, description: the front > -, members: ann@example.org manager, bob@example.org observer > \
          bob@example.org responder, Eve@example.org manager, name: web > WEB; \
          update schedule primary, teams: night, web > night, WEB; update escalation policy on call, teams: web > WEB"
     );
-    assert_eq!(plan_text(&apply(&world, other.clone()).await), "");
-    // Without `members` in the file, the members stay. Schedules and policies that name no teams keep theirs.
-    other["teams"][0].as_object_mut().unwrap().remove("members");
-    other["schedules"] = ann_and_bob()["schedules"].clone();
-    other["schedules"][0].as_object_mut().unwrap().remove("teams");
-    assert_eq!(plan_text(&apply(&world, other.clone()).await), "");
-    other["schedules"][0]["teams"] = json!([]);
+    assert_eq!(plan_text(&apply(&fixture, file.clone()).await), "");
+    // Omitting `members` keeps the current members. Schedules and policies that omit `teams` keep their teams.
+    file["teams"][0].as_object_mut().unwrap().remove("members");
+    file["schedules"] = ann_and_bob()["schedules"].clone();
+    file["schedules"][0].as_object_mut().unwrap().remove("teams");
+    assert_eq!(plan_text(&apply(&fixture, file.clone()).await), "");
+    file["schedules"][0]["teams"] = json!([]);
     assert_eq!(
-        plan_text(&apply(&world, other.clone()).await),
+        plan_text(&apply(&fixture, file.clone()).await),
         "update schedule primary, teams: night, WEB > none"
     );
-    // A team that owns something is not pruned; one that owns nothing is.
+    // A team is pruned only if it owns nothing.
     let prune = json!({"prune": true});
-    let (_, error) = post(&world, json!({"teams": []}), prune.clone()).await.error(400);
+    let (_, error) = post(&fixture, json!({"teams": []}), prune.clone()).await.error(400);
     assert!(error.contains("team `WEB`: team `WEB` still owns escalation policy `on call`"), "{error}");
     assert!(!error.contains("night"), "{error}");
-    let plan = post(&world, other, prune.clone()).await.expect(200);
+    let plan = post(&fixture, file, prune.clone()).await.expect(200);
     assert!(plan_text(&plan["plan"]).contains("remove team night"), "{plan}");
 }
 
 #[tokio::test]
-async fn heartbeats_keep_their_keys_and_what_is_known_of_them() {
-    let world = Fixture::new();
-    apply(&world, ann_and_bob()).await;
-    let known = world.get("/heartbeats").await["heartbeats"].take();
-    let (backup, probe) = (&known[0], &known[1]);
+async fn apply_preserves_heartbeat_keys_and_paused_state() {
+    let fixture = Fixture::new();
+    apply(&fixture, ann_and_bob()).await;
+    let heartbeats = fixture.get("/heartbeats").await["heartbeats"].take();
+    let backup = &heartbeats[0];
+    let probe = &heartbeats[1];
     assert_eq!(
         (&backup["key"], &backup["period"]),
         (&json!("fedcba9876543210fedcba9876543210"), &json!(86_400))
@@ -455,19 +462,22 @@ async fn heartbeats_keep_their_keys_and_what_is_known_of_them() {
         (&json!(60), &Value::Null, &json!("new"))
     );
     assert_eq!(probe["key"].as_str().map(str::len), Some(32), "one was drawn");
-    // Paused by hand, it stays paused unless the file says otherwise. The key stays in any case.
+    // A manually paused heartbeat stays paused unless the file says otherwise. Its key never changes.
     let path = format!("/heartbeats/{}", probe["id"].as_str().unwrap());
-    world.call("PUT", &path, Some(json!({"heartbeat": {"paused": true}}))).await.expect(200);
+    fixture.call("PUT", &path, Some(json!({"heartbeat": {"paused": true}}))).await.expect(200);
     let mut file = json!({"heartbeats": ann_and_bob()["heartbeats"]});
-    assert_eq!(plan_text(&apply(&world, file.clone()).await), "");
+    assert_eq!(plan_text(&apply(&fixture, file.clone()).await), "");
     file["heartbeats"][1]["period"] = json!("30m");
     assert_eq!(
-        plan_text(&apply(&world, file.clone()).await),
+        plan_text(&apply(&fixture, file.clone()).await),
         "update heartbeat probe, grace: 1m > 3m, period: 1m > 30m"
     );
     file["heartbeats"][1]["paused"] = json!(false);
-    assert_eq!(plan_text(&apply(&world, file.clone()).await), "update heartbeat probe, paused: true > false");
-    assert_eq!(world.get(&path).await["heartbeat"]["key"], probe["key"]);
+    assert_eq!(
+        plan_text(&apply(&fixture, file.clone()).await),
+        "update heartbeat probe, paused: true > false"
+    );
+    assert_eq!(fixture.get(&path).await["heartbeat"]["key"], probe["key"]);
     for (field, value, expected) in [
         (
             "key",
@@ -480,64 +490,64 @@ async fn heartbeats_keep_their_keys_and_what_is_known_of_them() {
             "heartbeats[\"probe\"]: service: a heartbeat cannot be moved to another service",
         ),
     ] {
-        let mut wrong = file.clone();
-        wrong["heartbeats"][1][field] = json!(value);
-        let (_, error) = post(&world, wrong, json!({})).await.error(400);
+        let mut invalid = file.clone();
+        invalid["heartbeats"][1][field] = json!(value);
+        let (_, error) = post(&fixture, invalid, json!({})).await.error(400);
         assert!(error.contains(expected), "{error}");
     }
     file["heartbeats"].as_array_mut().unwrap().remove(1);
-    assert_eq!(plan_text(&apply(&world, file.clone()).await), "");
-    let plan = post(&world, file, json!({"prune": true})).await.expect(200);
+    assert_eq!(plan_text(&apply(&fixture, file.clone()).await), "");
+    let plan = post(&fixture, file, json!({"prune": true})).await.expect(200);
     assert_eq!(plan_text(&plan["plan"]), "remove heartbeat probe");
 }
 
 #[tokio::test]
-async fn what_is_live_is_left_alone() {
-    let world = Fixture::new();
-    apply(&world, ann_and_bob()).await;
-    let schedule = world.first_id("schedules").await;
-    let users = world.get("/users?query=ann@").await;
+async fn apply_preserves_schedule_overrides() {
+    let fixture = Fixture::new();
+    apply(&fixture, ann_and_bob()).await;
+    let schedule = fixture.first_id("schedules").await;
+    let users = fixture.get("/users?query=ann@").await;
     let cover = json!({"overrides": [{"start": "2026-01-01T10:00:00Z", "end": "2026-01-01T12:00:00Z",
         "user": {"type": "user_reference", "id": users["users"][0]["id"]}}]});
-    world.call("POST", &format!("/schedules/{schedule}/overrides"), Some(cover)).await.expect(201);
-    let mut other = ann_and_bob();
-    other["schedules"][0]["layers"][0]["turn"] = json!("1d");
-    apply(&world, other).await;
+    fixture.call("POST", &format!("/schedules/{schedule}/overrides"), Some(cover)).await.expect(201);
+    let mut changed = ann_and_bob();
+    changed["schedules"][0]["layers"][0]["turn"] = json!("1d");
+    apply(&fixture, changed).await;
     let path = format!("/schedules/{schedule}/overrides?since=2026-01-01&until=2026-01-02");
-    assert_eq!(world.get(&path).await["overrides"].as_array().unwrap().len(), 1);
+    assert_eq!(fixture.get(&path).await["overrides"].as_array().unwrap().len(), 1);
 }
 
 #[tokio::test]
-async fn a_plan_that_somebody_saw_is_done_or_another_is_refused() {
-    let world = Fixture::new();
-    let plan = dry_run(&world, ann_and_bob()).await;
+async fn apply_is_rejected_if_plan_digest_is_stale() {
+    let fixture = Fixture::new();
+    let plan = dry_run(&fixture, ann_and_bob()).await;
     let seen = json!({"expect": plan["digest"]});
-    apply(&world, json!({"users": ann_and_bob()["users"]})).await;
-    let (_, error) = post(&world, ann_and_bob(), seen).await.error(409);
+    apply(&fixture, json!({"users": ann_and_bob()["users"]})).await;
+    let (_, error) = post(&fixture, ann_and_bob(), seen).await.error(409);
     assert!(error.contains("has changed since the plan"), "{error}");
-    let plan = dry_run(&world, ann_and_bob()).await;
-    post(&world, ann_and_bob(), json!({"expect": plan["digest"]})).await.expect(200);
+    let plan = dry_run(&fixture, ann_and_bob()).await;
+    post(&fixture, ann_and_bob(), json!({"expect": plan["digest"]})).await.expect(200);
 }
 
 #[tokio::test]
-async fn a_secret_that_changes_is_seen_and_one_that_is_left_out_stays() {
-    let world = Fixture::new();
-    apply(&world, ann_and_bob()).await;
-    let mut other = ann_and_bob();
-    other["users"][0]["contact_methods"][2]["secret"] = json!("louder");
-    let plan = apply(&world, other.clone()).await;
+async fn changed_secret_is_detected_and_omitted_secret_is_kept() {
+    let fixture = Fixture::new();
+    apply(&fixture, ann_and_bob()).await;
+    let mut changed = ann_and_bob();
+    changed["users"][0]["contact_methods"][2]["secret"] = json!("louder");
+    let plan = apply(&fixture, changed.clone()).await;
     assert!(plan_text(&plan).contains("[\"https://chat.example.org/x\"].secret: (secret "), "{plan}");
     assert!(!plan.to_string().contains("louder"), "{plan}");
-    other["users"][0]["contact_methods"][2].as_object_mut().unwrap().remove("secret");
-    assert_eq!(plan_text(&apply(&world, other).await), "");
+    changed["users"][0]["contact_methods"][2].as_object_mut().unwrap().remove("secret");
+    assert_eq!(plan_text(&apply(&fixture, changed).await), "");
 }
 
 #[tokio::test]
-async fn what_is_over_is_passed_over_and_said() {
-    let world = Fixture::new();
-    apply(&world, ann_and_bob()).await;
-    world.advance(60 * 24 * 60 * 60);
-    let plan = apply(&world, ann_and_bob()).await;
+async fn past_maintenance_window_is_ignored_with_a_note() {
+    let fixture = Fixture::new();
+    apply(&fixture, ann_and_bob()).await;
+    fixture.advance(60 * 24 * 60 * 60);
+    let plan = apply(&fixture, ann_and_bob()).await;
     assert_eq!(plan_text(&plan), "");
     assert_eq!(plan["notes"], json!(["maintenance_windows[\"move\"]: ignored because it has already ended"]));
 }
@@ -550,13 +560,13 @@ fn durations() -> impl Strategy<Value = String> {
     ]
 }
 
-/// Some of these users.
+/// Generates a list of email addresses drawn from the five generated users.
 fn user_emails() -> impl Strategy<Value = Vec<String>> {
     prop::collection::vec(0usize..5, 1..4)
-        .prop_map(|all| all.iter().map(|n| format!("u{n}@example.org")).collect())
+        .prop_map(|indexes| indexes.iter().map(|n| format!("u{n}@example.org")).collect())
 }
 
-/// Some of the teams, or no `teams` field.
+/// Generates a list of team indexes, or `None` to omit the `teams` field.
 fn owning_teams() -> impl Strategy<Value = Option<Vec<usize>>> {
     prop::option::of(prop::collection::vec(0usize..3, 0..3))
 }
@@ -564,11 +574,11 @@ fn owning_teams() -> impl Strategy<Value = Option<Vec<usize>>> {
 fn layer() -> impl Strategy<Value = Value> {
     let restriction = (prop::option::of(0usize..7), 0u32..24, 1u32..24).prop_map(|(day, start, length)| {
         let days = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
-        let mut it = json!({"start": format!("{start:02}:15"), "duration": format!("{length}h")});
+        let mut restriction = json!({"start": format!("{start:02}:15"), "duration": format!("{length}h")});
         if let Some(day) = day {
-            it["day"] = json!(days[day]);
+            restriction["day"] = json!(days[day]);
         }
-        it
+        restriction
     });
     (0usize..3, user_emails(), 1u32..28, 0u32..24, durations(), prop::collection::vec(restriction, 0..3)).prop_map(
         |(name, users, day, hour, turn, restrictions)| {
@@ -578,7 +588,8 @@ fn layer() -> impl Strategy<Value = Value> {
     )
 }
 
-/// Acknowledgement timeout, whether it is disabled, urgency, resolve timeout, and number of integrations.
+/// A generated service: its acknowledgement timeout, whether it is disabled, its urgency, its auto-resolve timeout,
+/// and its number of integrations.
 type GeneratedService = (Option<String>, bool, usize, Option<String>, usize);
 
 fn configuration() -> impl Strategy<Value = Value> {
@@ -597,73 +608,73 @@ fn configuration() -> impl Strategy<Value = Value> {
     let beat = (durations(), prop::option::of(durations()), prop::option::of(any::<bool>()));
     let beats = prop::collection::vec(beat, 0..3);
     (users, schedules, policies, services, teams, beats).prop_map(|(users, schedules, policies, services, teams, beats)| {
-        let (teams, whose) = teams;
-        let user = |(n, (reached, job)): (usize, (bool, Option<usize>))| {
+        let (teams, owners) = teams;
+        let user = |(n, (has_phone, job)): (usize, (bool, Option<usize>))| {
             let email = format!("u{n}@example.org");
-            let mut it = json!({"email": email, "name": format!("User {n}")});
+            let mut user = json!({"email": email, "name": format!("User {n}")});
             if let Some(job) = job {
-                it["job_title"] = json!(format!("job {job}"));
+                user["job_title"] = json!(format!("job {job}"));
             }
-            if reached {
-                it["contact_methods"] = json!([{"type": "phone", "label": "Phone", "address": format!("+49151000{n}")}]);
-                it["notification_rules"] = json!([{"urgency": "high", "contact_method": "Phone", "delay": "3m"}]);
+            if has_phone {
+                user["contact_methods"] = json!([{"type": "phone", "label": "Phone", "address": format!("+49151000{n}")}]);
+                user["notification_rules"] = json!([{"urgency": "high", "contact_method": "Phone", "delay": "3m"}]);
             }
-            it
+            user
         };
         let team = |(n, members): (usize, Option<Vec<String>>)| {
-            let mut it = json!({"name": format!("team {n}")});
+            let mut team = json!({"name": format!("team {n}")});
             if let Some(mut members) = members {
                 members.sort();
                 members.dedup();
                 let roles = ["manager", "responder", "observer"];
                 let member = |(m, user)| json!({"user": user, "role": (roles[(m + n) % 3])});
-                it["members"] = members.iter().enumerate().map(member).collect();
+                team["members"] = members.iter().enumerate().map(member).collect();
             }
-            it
+            team
         };
         // Only the first object of each kind has owners.
-        let owned = |n: usize, whose: &Option<Vec<usize>>, mut it: Value| {
-            if let Some(teams) = whose.as_ref().filter(|_| n == 0) {
-                it["teams"] = teams.iter().map(|team| format!("Team {team}")).collect();
+        let owned = |n: usize, owners: &Option<Vec<usize>>, mut object: Value| {
+            if let Some(teams) = owners.as_ref().filter(|_| n == 0) {
+                object["teams"] = teams.iter().map(|team| format!("Team {team}")).collect();
             }
-            it
+            object
         };
         let schedule = |(n, (zone, layers)): (usize, (&str, Vec<Value>))| {
-            owned(n, &whose[0], json!({"name": format!("schedule {n}"), "time_zone": zone, "layers": layers}))
+            owned(n, &owners[0], json!({"name": format!("schedule {n}"), "time_zone": zone, "layers": layers}))
         };
         let policy = |(n, (loops, levels)): (usize, (u8, Vec<_>))| {
-            let level = |(delay, users, robin, schedule): (String, Vec<String>, bool, Option<usize>)| {
-                let mut targets: Vec<Value> = users.iter().map(|it| json!({"user": it})).collect();
+            let level = |(delay, users, round_robin, schedule): (String, Vec<String>, bool, Option<usize>)| {
+                let mut targets: Vec<Value> = users.iter().map(|email| json!({"user": email})).collect();
                 targets.extend(schedule.map(|n| json!({"schedule": format!("schedule {n}")})));
                 // The delay is limited to a week.
                 let delay = if delay.ends_with('d') { "7d".to_owned() } else { delay };
-                json!({"delay": delay, "targets": targets, "round_robin": robin})
+                json!({"delay": delay, "targets": targets, "round_robin": round_robin})
             };
-            owned(n, &whose[1], json!({"name": format!("policy {n}"), "num_loops": loops,
+            owned(n, &owners[1], json!({"name": format!("policy {n}"), "num_loops": loops,
                 "levels": levels.into_iter().map(level).collect::<Vec<_>>()}))
         };
         let service = |(n, (timeout, disabled, urgency, resolve, keys)): (usize, GeneratedService)| {
-            let mut it = json!({"name": format!("service {n}"), "escalation_policy": "policy 0", "disabled": disabled,
+            let mut service = json!({"name": format!("service {n}"), "escalation_policy": "policy 0", "disabled": disabled,
                 "urgency": (["high", "low", "severity_based"][urgency])});
             if let Some(timeout) = timeout {
-                it["acknowledgement_timeout"] = json!(timeout);
+                service["acknowledgement_timeout"] = json!(timeout);
             }
             if let Some(resolve) = resolve {
-                it["auto_resolve_timeout"] = json!(resolve);
+                service["auto_resolve_timeout"] = json!(resolve);
             }
             let keys = (0..keys).map(|_| json!({"name": "Events"})).collect::<Vec<_>>();
-            it["integrations"] = json!(keys);
-            it
+            service["integrations"] = json!(keys);
+            service
         };
         let heartbeat = |(n, (period, grace, paused)): (usize, (String, Option<String>, Option<bool>))| {
-            let mut it = json!({"name": format!("beat {n}"), "service": "default", "period": period});
+            let mut heartbeat = json!({"name": format!("beat {n}"), "service": "default", "period": period});
             if let Some(grace) = grace {
-                it["grace"] = json!(grace);
+                heartbeat["grace"] = json!(grace);
             }
             if let Some(paused) = paused {
-                it["paused"] = json!(paused);
+                heartbeat["paused"] = json!(paused);
             }
-            it
+            heartbeat
         };
         json!({
             "users": users.into_iter().enumerate().map(user).collect::<Vec<_>>(),
@@ -680,20 +691,20 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
-    fn any_configuration_applies_once_and_comes_back_as_it_is(first in configuration(), second in configuration()) {
+    fn any_configuration_is_idempotent_and_survives_export(first in configuration(), second in configuration()) {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
-            let world = Fixture::new();
+            let fixture = Fixture::new();
             for desired in [first, second] {
-                let plan = dry_run(&world, desired.clone()).await;
-                let done = apply(&world, desired.clone()).await;
-                assert_eq!(plan["changes"], done["changes"], "what is planned is done");
-                assert_eq!(plan_text(&apply(&world, desired).await), "", "nothing is left to do");
-                let all = export(&world).await;
-                assert_eq!(plan_text(&apply(&world, all.clone()).await), "", "what is exported is there");
+                let plan = dry_run(&fixture, desired.clone()).await;
+                let applied = apply(&fixture, desired.clone()).await;
+                assert_eq!(plan["changes"], applied["changes"], "what is planned is done");
+                assert_eq!(plan_text(&apply(&fixture, desired).await), "", "nothing is left to do");
+                let exported = export(&fixture).await;
+                assert_eq!(plan_text(&apply(&fixture, exported.clone()).await), "", "what is exported is there");
                 let elsewhere = Fixture::new();
-                apply(&elsewhere, all.clone()).await;
-                assert_eq!(export(&elsewhere).await, all, "and may be carried elsewhere");
+                apply(&elsewhere, exported.clone()).await;
+                assert_eq!(export(&elsewhere).await, exported, "and may be carried elsewhere");
             }
         });
     }

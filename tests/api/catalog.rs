@@ -1,17 +1,17 @@
-//! Vendors, business services, dependencies, tags, team parents and conference bridges over REST.
+//! Tests vendors, business services, dependencies, tags, parent teams and conference bridges in the REST API.
 
 use serde_json::{Value, json};
 
 use super::fixture::Fixture;
 
-async fn create(world: &Fixture, path: &str, kind: &str, fields: Value) -> Value {
-    let response = world.call("POST", path, Some(json!({ kind: fields }))).await;
+async fn create(fixture: &Fixture, path: &str, kind: &str, fields: Value) -> Value {
+    let response = fixture.call("POST", path, Some(json!({ kind: fields }))).await;
     assert!(response.status.is_success(), "{}", response.text);
     response.json()[kind].take()
 }
 
-async fn assert_rejected(world: &Fixture, method: &str, path: &str, body: Option<Value>, reason: &str) {
-    let (_, error) = world.call(method, path, body).await.error(400);
+async fn assert_rejected(fixture: &Fixture, method: &str, path: &str, body: Option<Value>, reason: &str) {
+    let (_, error) = fixture.call(method, path, body).await.error(400);
     assert!(error.contains(reason), "{error}");
 }
 
@@ -20,176 +20,186 @@ fn id(object: &Value) -> &str {
 }
 
 #[tokio::test]
-async fn the_vendor_decides_the_type_unless_one_is_given() {
-    let world = Fixture::new();
-    let path = format!("/services/{}/integrations", world.first_id("services").await);
-    for (vendor, given, name, expected) in [
+async fn integration_type_defaults_to_vendors_type() {
+    let fixture = Fixture::new();
+    let path = format!("/services/{}/integrations", fixture.first_id("services").await);
+    for (vendor, requested_type, name, expected) in [
         ("PZQ6AUS", json!("service_integration"), json!("Amazon CloudWatch"), "aws_cloudwatch"),
         ("PAM4FGS", Value::Null, json!("Datadog"), "datadog"),
         ("PRO19CT", Value::Null, json!("Backstage"), "events_api_v2"),
         ("PKAPG94", json!("events_api_v2_inbound_integration"), json!("Sentry"), "events_api_v2"),
         ("P8JX75F", json!("service_integration"), Value::Null, "events_api_v2"),
     ] {
-        let fields = json!({"name": "alerts", "type": given, "vendor": {"id": vendor}});
-        let made = create(&world, &path, "integration", fields).await;
-        assert_eq!(made["type"], format!("{expected}_inbound_integration"));
-        assert_eq!((id(&made["vendor"]), &made["vendor"]["summary"]), (vendor, &name));
+        let fields = json!({"name": "alerts", "type": requested_type, "vendor": {"id": vendor}});
+        let created = create(&fixture, &path, "integration", fields).await;
+        assert_eq!(created["type"], format!("{expected}_inbound_integration"));
+        assert_eq!((id(&created["vendor"]), &created["vendor"]["summary"]), (vendor, &name));
     }
 }
 
 #[tokio::test]
-async fn dependencies_are_listed_from_both_sides_until_a_side_is_deleted() {
-    let world = Fixture::new();
-    let service = world.first_id("services").await;
+async fn dependencies_are_listed_by_both_services_until_one_is_deleted() {
+    let fixture = Fixture::new();
+    let service = fixture.first_id("services").await;
     let mut business = Vec::new();
     for name in ["Checkout", "Shop"] {
-        let made =
-            create(&world, "/business_services", "business_service", json!({"name": name, "team": {}})).await;
-        assert_eq!((&made["team"], &made["html_url"]), (&Value::Null, &Value::Null));
-        business.push(id(&made).to_owned());
+        let created =
+            create(&fixture, "/business_services", "business_service", json!({"name": name, "team": {}}))
+                .await;
+        assert_eq!((&created["team"], &created["html_url"]), (&Value::Null, &Value::Null));
+        business.push(id(&created).to_owned());
     }
     let body = |dependent: &str, supporting: &str| {
         let relationship =
             json!({"dependent_service": {"id": dependent}, "supporting_service": {"id": supporting}});
         Some(json!({"relationships": [relationship]}))
     };
-    let (add, remove) = ("/service_dependencies/associate", "/service_dependencies/disassociate");
+    let add = "/service_dependencies/associate";
+    let remove = "/service_dependencies/disassociate";
     let list = async |path: String| {
-        world.get(&format!("/service_dependencies/{path}")).await["relationships"].take()
+        fixture.get(&format!("/service_dependencies/{path}")).await["relationships"].take()
     };
     let checkout = || list(format!("business_services/{}", business[0]));
 
     let first =
-        world.call("POST", add, body(&business[0], &service)).await.expect(200)["relationships"].take();
+        fixture.call("POST", add, body(&business[0], &service)).await.expect(200)["relationships"].take();
     assert_eq!(first[0]["supporting_service"]["type"], "technical_service_reference");
     assert_eq!(first[0]["dependent_service"]["type"], "business_service_reference");
-    world.call("POST", add, body(&business[0], &service)).await.expect(200);
+    fixture.call("POST", add, body(&business[0], &service)).await.expect(200);
     assert_eq!(list(format!("technical_services/{service}")).await, first);
-    assert_rejected(&world, "POST", add, body(&service, &service), "cannot depend on itself").await;
-    assert_rejected(&world, "POST", add, body(&service, "P000000"), "service P000000 not found").await;
+    assert_rejected(&fixture, "POST", add, body(&service, &service), "cannot depend on itself").await;
+    assert_rejected(&fixture, "POST", add, body(&service, "P000000"), "service P000000 not found").await;
 
-    world.call("POST", add, body(&business[1], &business[0])).await.expect(200);
+    fixture.call("POST", add, body(&business[1], &business[0])).await.expect(200);
     assert_eq!(checkout().await.as_array().unwrap().len(), 2);
-    world.call("POST", remove, body(&business[1], &business[0])).await.expect(200);
-    world.call("POST", add, body(&service, &business[1])).await.expect(200);
-    world.call("DELETE", &format!("/business_services/{}", business[1]), None).await.expect(204);
+    fixture.call("POST", remove, body(&business[1], &business[0])).await.expect(200);
+    fixture.call("POST", add, body(&service, &business[1])).await.expect(200);
+    fixture.call("DELETE", &format!("/business_services/{}", business[1]), None).await.expect(204);
     assert_eq!(list(format!("technical_services/{service}")).await, first);
-    world.call("DELETE", &format!("/services/{service}"), None).await.expect(204);
+    fixture.call("DELETE", &format!("/services/{service}"), None).await.expect(204);
     assert_eq!(checkout().await, json!([]));
 
-    let audit = world.get("/audit/records?root_resource_types[]=business_services").await;
+    let audit = fixture.get("/audit/records?root_resource_types[]=business_services").await;
     assert_eq!(audit["records"][0]["details"]["fields"][0]["name"], "depends_on");
 }
 
 #[tokio::test]
-async fn only_a_whole_business_service_clears_omitted_fields() {
-    let world = Fixture::new();
-    let team = create(&world, "/teams", "team", json!({"name": "web"})).await;
+async fn only_full_business_service_update_clears_omitted_fields() {
+    let fixture = Fixture::new();
+    let team = create(&fixture, "/teams", "team", json!({"name": "web"})).await;
     let fields = json!({"name": "Checkout", "point_of_contact": "Ann", "team": {"id": team["id"]}});
-    let made = create(&world, "/business_services", "business_service", fields).await;
-    let path = format!("/business_services/{}", id(&made));
-    assert_rejected(&world, "DELETE", &format!("/teams/{}", id(&team)), None, "business service `Checkout`")
-        .await;
-    for (fields, contact) in
-        [(json!({"name": "Pay"}), json!("Ann")), (json!({"name": "Pay", "self": made["self"]}), Value::Null)]
-    {
-        let updated = world.call("PUT", &path, Some(json!({"business_service": fields}))).await.expect(200);
+    let created = create(&fixture, "/business_services", "business_service", fields).await;
+    let path = format!("/business_services/{}", id(&created));
+    assert_rejected(
+        &fixture,
+        "DELETE",
+        &format!("/teams/{}", id(&team)),
+        None,
+        "business service `Checkout`",
+    )
+    .await;
+    for (fields, contact) in [
+        (json!({"name": "Pay"}), json!("Ann")),
+        (json!({"name": "Pay", "self": created["self"]}), Value::Null),
+    ] {
+        let updated = fixture.call("PUT", &path, Some(json!({"business_service": fields}))).await.expect(200);
         assert_eq!(updated["business_service"]["point_of_contact"], contact);
     }
 }
 
 #[tokio::test]
 async fn tags_are_assigned_by_id_or_label_and_outlive_their_objects() {
-    let world = Fixture::new();
-    let tag = create(&world, "/tags", "tag", json!({"label": "prod"})).await;
-    assert_rejected(&world, "POST", "/tags", Some(json!({"tag": {"label": "PROD"}})), "already exists").await;
-    let team = format!("/teams/{}", id(&create(&world, "/teams", "team", json!({"name": "web"})).await));
-    let user = format!("/users/{}", world.first_id("users").await);
-    let count = async |path: String, key: &str| world.get(&path).await[key].as_array().unwrap().len();
+    let fixture = Fixture::new();
+    let tag = create(&fixture, "/tags", "tag", json!({"label": "prod"})).await;
+    assert_rejected(&fixture, "POST", "/tags", Some(json!({"tag": {"label": "PROD"}})), "already exists")
+        .await;
+    let team = format!("/teams/{}", id(&create(&fixture, "/teams", "team", json!({"name": "web"})).await));
+    let user = format!("/users/{}", fixture.first_id("users").await);
+    let count = async |path: String, key: &str| fixture.get(&path).await[key].as_array().unwrap().len();
     for entity in [&team, &user] {
         let add =
             json!({"add": [{"type": "tag_reference", "id": tag["id"]}, {"type": "tag", "label": "eu"}]});
-        world.call("POST", &format!("{entity}/change_tags"), Some(add)).await.expect(200);
+        fixture.call("POST", &format!("{entity}/change_tags"), Some(add)).await.expect(200);
         assert_eq!(count(format!("{entity}/tags"), "tags").await, 2);
     }
     assert_eq!(count(format!("/tags/{}/teams", id(&tag)), "teams").await, 1);
-    world.call("DELETE", &team, None).await.expect(204);
+    fixture.call("DELETE", &team, None).await.expect(204);
     assert_eq!(count(format!("/tags/{}/teams", id(&tag)), "teams").await, 0);
     let remove = json!({"remove": [{"id": tag["id"]}]});
-    let left = world.call("POST", &format!("{user}/change_tags"), Some(remove)).await.expect(200);
-    assert_eq!(left["tags"], world.get("/tags?query=eu").await["tags"]);
+    let remaining = fixture.call("POST", &format!("{user}/change_tags"), Some(remove)).await.expect(200);
+    assert_eq!(remaining["tags"], fixture.get("/tags?query=eu").await["tags"]);
     assert_eq!(count("/tags".to_owned(), "tags").await, 2);
 }
 
 #[tokio::test]
 async fn teams_form_a_tree_and_are_never_private() {
-    let world = Fixture::new();
+    let fixture = Fixture::new();
     let private = json!({"team": {"name": "secret", "default_role": "none"}});
-    assert_rejected(&world, "POST", "/teams", Some(private), "team.default_role: `none` is not supported")
+    assert_rejected(&fixture, "POST", "/teams", Some(private), "team.default_role: `none` is not supported")
         .await;
-    let parent = create(&world, "/teams", "team", json!({"name": "all"})).await;
+    let parent = create(&fixture, "/teams", "team", json!({"name": "all"})).await;
     let child =
-        create(&world, "/teams", "team", json!({"name": "web", "parent": {"id": parent["id"]}})).await;
+        create(&fixture, "/teams", "team", json!({"name": "web", "parent": {"id": parent["id"]}})).await;
     assert_eq!(child["parent"]["summary"], "all");
     let [parent_path, child_path] = [&parent, &child].map(|team| format!("/teams/{}", id(team)));
     for team in [&parent, &child] {
         let cycle = json!({"team": {"parent": {"id": team["id"]}}});
-        assert_rejected(&world, "PUT", &parent_path, Some(cycle), "cannot be a subteam of itself").await;
+        assert_rejected(&fixture, "PUT", &parent_path, Some(cycle), "cannot be a subteam of itself").await;
     }
-    assert_rejected(&world, "DELETE", &parent_path, None, "has the subteam `web`").await;
+    assert_rejected(&fixture, "DELETE", &parent_path, None, "has the subteam `web`").await;
     for (fields, is_kept) in
         [(json!({"name": "www"}), true), (json!({"id": child["id"], "name": "www"}), false)]
     {
-        let updated = world.call("PUT", &child_path, Some(json!({"team": fields}))).await.expect(200);
+        let updated = fixture.call("PUT", &child_path, Some(json!({"team": fields}))).await.expect(200);
         assert_eq!(updated["team"]["parent"].is_object(), is_kept);
     }
-    world.call("DELETE", &parent_path, None).await.expect(204);
+    fixture.call("DELETE", &parent_path, None).await.expect(204);
 }
 
 #[tokio::test]
 async fn a_conference_bridge_is_kept_even_after_archiving() {
-    let world = Fixture::new();
+    let fixture = Fixture::new();
     let bridge = json!({"conference_number": "+1 415-555-1212,,,,1234#", "conference_url": null});
-    let service = json!({"id": world.first_id("services").await});
+    let service = json!({"id": fixture.first_id("services").await});
     let fields = json!({"title": "down", "service": service, "conference_bridge": bridge});
-    let made = create(&world, "/incidents", "incident", fields).await;
-    assert_eq!(made["conference_bridge"], bridge);
-    let path = format!("/incidents/{}", id(&made));
-    let cleared = world.call("PUT", &path, Some(json!({"incident": {"conference_bridge": null}}))).await;
+    let created = create(&fixture, "/incidents", "incident", fields).await;
+    assert_eq!(created["conference_bridge"], bridge);
+    let path = format!("/incidents/{}", id(&created));
+    let cleared = fixture.call("PUT", &path, Some(json!({"incident": {"conference_bridge": null}}))).await;
     assert_eq!(cleared.expect(200)["incident"]["conference_bridge"], Value::Null);
 
     let bridge = json!({"conference_number": null, "conference_url": "https://meet.example.org/1"});
-    let bulk = json!({"incidents": [{"id": made["id"], "conference_bridge": bridge}]});
-    world.call("PUT", "/incidents", Some(bulk)).await.expect(200);
-    world.call("PUT", &path, Some(json!({"incident": {"status": "resolved"}}))).await.expect(200);
-    world.archive_incident(1).await;
-    assert_eq!(world.get(&path).await["incident"]["conference_bridge"], bridge);
+    let bulk = json!({"incidents": [{"id": created["id"], "conference_bridge": bridge}]});
+    fixture.call("PUT", "/incidents", Some(bulk)).await.expect(200);
+    fixture.call("PUT", &path, Some(json!({"incident": {"status": "resolved"}}))).await.expect(200);
+    fixture.archive_incident(1).await;
+    assert_eq!(fixture.get(&path).await["incident"]["conference_bridge"], bridge);
 }
 
 #[tokio::test]
 async fn the_default_email_contact_method_is_adopted_once() {
-    let world = Fixture::new();
-    let user = create(&world, "/users", "user", json!({"name": "Ann", "email": "ann@example.org"})).await;
+    let fixture = Fixture::new();
+    let user = create(&fixture, "/users", "user", json!({"name": "Ann", "email": "ann@example.org"})).await;
     let path = format!("/users/{}/contact_methods", id(&user));
     let fields = json!({"type": "email_contact_method", "label": "Work", "address": "ann@example.org"});
-    let adopted = create(&world, &path, "contact_method", fields.clone()).await;
+    let adopted = create(&fixture, &path, "contact_method", fields.clone()).await;
     assert_eq!((id(&adopted), &adopted["label"]), (id(&user["contact_methods"][0]), &json!("Work")));
-    assert_eq!(world.get(&path).await["contact_methods"].as_array().unwrap().len(), 1);
-    assert_rejected(&world, "POST", &path, Some(json!({"contact_method": fields})), "must be unique").await;
+    assert_eq!(fixture.get(&path).await["contact_methods"].as_array().unwrap().len(), 1);
+    assert_rejected(&fixture, "POST", &path, Some(json!({"contact_method": fields})), "must be unique").await;
 }
 
 #[tokio::test]
 async fn a_schedule_returns_its_teams_in_the_given_order() {
-    let world = Fixture::new();
+    let fixture = Fixture::new();
     let mut teams = Vec::new();
     for name in ["web", "db"] {
-        teams.push(create(&world, "/teams", "team", json!({"name": name})).await);
+        teams.push(create(&fixture, "/teams", "team", json!({"name": name})).await);
     }
     for name in ["forward", "backward"] {
         let fields = json!({"name": name, "time_zone": "UTC", "schedule_layers": [], "teams": teams});
-        let path = format!("/schedules/{}", id(&create(&world, "/schedules", "schedule", fields).await));
-        world.call("POST", "/configuration", Some(world.get("/configuration").await)).await.expect(200);
-        assert_eq!(world.get(&path).await["schedule"]["teams"][0]["id"], teams[0]["id"], "{name}");
+        let path = format!("/schedules/{}", id(&create(&fixture, "/schedules", "schedule", fields).await));
+        fixture.call("POST", "/configuration", Some(fixture.get("/configuration").await)).await.expect(200);
+        assert_eq!(fixture.get(&path).await["schedule"]["teams"][0]["id"], teams[0]["id"], "{name}");
         teams.reverse();
     }
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::fixture::{Fixture, TOKEN};
 
-/// Visits every `id` and every `self` in a body.
+/// Calls `visit` with the key and value of every string field in a body, including each `id` and `self`.
 fn visit_ids_and_links(value: &Value, visit: &mut impl FnMut(&str, &str)) {
     match value {
         Value::Object(map) => {
@@ -22,8 +22,9 @@ fn visit_ids_and_links(value: &Value, visit: &mut impl FnMut(&str, &str)) {
     }
 }
 
-async fn all_responses(world: &Fixture) -> Vec<Value> {
-    let (service, user) = (world.first_id("services").await, world.first_id("users").await);
+async fn all_responses(fixture: &Fixture) -> Vec<Value> {
+    let service = fixture.first_id("services").await;
+    let user = fixture.first_id("users").await;
     let mut bodies = Vec::new();
     for path in [
         "/incidents?include[]=services&include[]=users".to_owned(),
@@ -46,22 +47,22 @@ async fn all_responses(world: &Fixture) -> Vec<Value> {
         "/tokens".to_owned(),
         "/licenses".to_owned(),
     ] {
-        bodies.push(world.get(&path).await);
+        bodies.push(fixture.get(&path).await);
     }
     bodies
 }
 
 async fn fixture_with_objects(settings: Settings) -> Fixture {
-    let world = Fixture::with(settings);
-    world.send_event(EventAction::Trigger, "db");
-    world.call("POST", "/incidents/1/notes", Some(json!({"note": {"content": "x"}}))).await.expect(200);
-    world
+    let fixture = Fixture::with(settings);
+    fixture.send_event(EventAction::Trigger, "db");
+    fixture.call("POST", "/incidents/1/notes", Some(json!({"note": {"content": "x"}}))).await.expect(200);
+    fixture
 }
 
 #[tokio::test]
-async fn ids_and_links_have_the_shape_that_clients_insist_on() {
-    let world = fixture_with_objects(Settings::default()).await;
-    for body in all_responses(&world).await {
+async fn ids_and_self_links_match_pagerduty_format() {
+    let fixture = fixture_with_objects(Settings::default()).await;
+    for body in all_responses(&fixture).await {
         visit_ids_and_links(&body, &mut |key, text| match key {
             "id" => {
                 let rest = text.strip_prefix(['P', 'Q']).unwrap_or_else(|| panic!("id {text}"));
@@ -77,10 +78,10 @@ async fn ids_and_links_have_the_shape_that_clients_insist_on() {
 }
 
 #[tokio::test]
-async fn self_links_lead_to_what_they_are_of() {
-    let world = fixture_with_objects(Settings::default()).await;
+async fn self_links_can_be_fetched() {
+    let fixture = fixture_with_objects(Settings::default()).await;
     let mut links = std::collections::BTreeSet::new();
-    for body in all_responses(&world).await {
+    for body in all_responses(&fixture).await {
         visit_ids_and_links(&body, &mut |key, text| {
             if key == "self" {
                 links.insert(text.strip_prefix("http://pd.test").unwrap().to_owned());
@@ -89,52 +90,52 @@ async fn self_links_lead_to_what_they_are_of() {
     }
     assert!(links.len() > 10);
     for link in links {
-        // Licences can only be listed.
+        // Licenses can be listed, but not fetched individually.
         if !link.starts_with("/licenses/") {
-            world.get(&link).await;
+            fixture.get(&link).await;
         }
     }
 }
 
 #[tokio::test]
 async fn single_objects_have_one_key_and_lists_are_never_null() {
-    let world = fixture_with_objects(Settings::default()).await;
-    for body in all_responses(&world).await {
+    let fixture = fixture_with_objects(Settings::default()).await;
+    for body in all_responses(&fixture).await {
         let map = body.as_object().unwrap();
         assert!(map.len() == 1 || map.contains_key("limit"), "{map:?}");
     }
-    let incident = &world.get("/incidents/1").await["incident"];
+    let incident = &fixture.get("/incidents/1").await["incident"];
     for list in ["teams", "assignments", "acknowledgements", "pending_actions", "incidents_responders"] {
         assert!(incident[list].is_array(), "{list}");
     }
 }
 
 #[tokio::test]
-async fn slashes_are_answered_directly() {
-    let world = Fixture::new();
+async fn extra_slashes_are_accepted_without_redirect() {
+    let fixture = Fixture::new();
     for path in ["/users/", "//users", "/users//?limit=1", "//users///?", "/users?"] {
-        let response = world.call("GET", path, None).await;
+        let response = fixture.call("GET", path, None).await;
         assert_eq!(response.status.as_u16(), 200, "{path}: {}", response.text);
     }
 }
 
 #[tokio::test]
-async fn bodies_where_none_belongs_do_not_matter() {
-    let world = Fixture::new();
+async fn get_and_delete_ignore_request_body() {
+    let fixture = Fixture::new();
     let authorization = format!("Token token={TOKEN}");
     let headers = [
         ("authorization", authorization.as_str()),
         ("content-type", "application/json"),
         ("accept", "application/vnd.pagerduty+json;version=2"),
     ];
-    world.send("GET", "/services", &headers, Some("{}".to_owned())).await.expect(200);
-    world.send("DELETE", "/services/P000000", &headers, Some("{}".to_owned())).await.error(404);
-    world.send("GET", "/services", &headers, Some("not json".to_owned())).await.expect(200);
+    fixture.send("GET", "/services", &headers, Some("{}".to_owned())).await.expect(200);
+    fixture.send("DELETE", "/services/P000000", &headers, Some("{}".to_owned())).await.error(404);
+    fixture.send("GET", "/services", &headers, Some("not json".to_owned())).await.expect(200);
 }
 
 #[tokio::test]
-async fn every_answer_has_its_headers_and_every_error_its_shape() {
-    let world = Fixture::new();
+async fn error_responses_have_standard_headers_and_body() {
+    let fixture = Fixture::new();
     for (method, path, status, code) in [
         ("GET", "/nothing", 404, 2100),
         ("PATCH", "/users", 405, 2001),
@@ -143,7 +144,7 @@ async fn every_answer_has_its_headers_and_every_error_its_shape() {
         ("GET", "/users/nobody", 404, 2100),
         ("POST", "/users", 400, 2001),
     ] {
-        let response = world.call(method, path, None).await;
+        let response = fixture.call(method, path, None).await;
         assert_eq!(response.error(status).0, code, "{method} {path}");
         assert_eq!(response.headers["content-type"], "application/json; charset=utf-8", "{method} {path}");
         assert!(response.headers.contains_key("x-request-id"), "{method} {path}");
@@ -151,42 +152,42 @@ async fn every_answer_has_its_headers_and_every_error_its_shape() {
 }
 
 #[tokio::test]
-async fn a_body_is_bounded() {
-    let world = Fixture::new();
+async fn oversized_body_is_rejected() {
+    let fixture = Fixture::new();
     let long = json!({"user": {"name": "x".repeat(1 << 20)}});
-    let error = world.call("POST", "/users", Some(long)).await.error(413);
+    let error = fixture.call("POST", "/users", Some(long)).await.error(413);
     assert_eq!(error.1, "request body exceeds 1048576 bytes");
 }
 
 #[tokio::test]
-async fn links_follow_the_configuration() {
+async fn links_use_configured_public_url_and_html_origin() {
     let public_url = Some("https://pd.example.com".parse().unwrap());
     let html_origin = Some("https://sub.pagerduty.com".parse().unwrap());
-    let world = Fixture::with(Settings { public_url, html_origin, ..Settings::default() });
+    let fixture = Fixture::with(Settings { public_url, html_origin, ..Settings::default() });
     let authorization = format!("Token token={TOKEN}");
-    let user = world.first_id("users").await;
-    for (host, start) in
+    let user = fixture.first_id("users").await;
+    for (host, prefix) in
         [("pd.test", "http://pd.test/users/"), ("pd.example.com", "https://pd.example.com/users/")]
     {
         let path = format!("http://{host}/users/{user}");
         let mut request = http::Request::builder().uri(&path).header("authorization", &authorization);
         request = request.header("host", host);
-        let body = world.send_request(request.body(axum::body::Body::empty()).unwrap()).await.expect(200);
-        assert!(body["user"]["self"].as_str().unwrap().starts_with(start), "{body}");
+        let body = fixture.send_request(request.body(axum::body::Body::empty()).unwrap()).await.expect(200);
+        assert!(body["user"]["self"].as_str().unwrap().starts_with(prefix), "{body}");
         assert_eq!(body["user"]["html_url"], format!("https://sub.pagerduty.com/users/{user}"));
     }
 }
 
 #[tokio::test]
 async fn only_notes_are_annotations() {
-    let world = fixture_with_objects(Settings::default()).await;
-    let priority = json!({"id": world.first_id("priorities").await, "type": "priority_reference"});
+    let fixture = fixture_with_objects(Settings::default()).await;
+    let priority = json!({"id": fixture.first_id("priorities").await, "type": "priority_reference"});
     let change = json!({"incident": {"title": "other", "priority": priority}});
-    world.call("PUT", "/incidents/1", Some(change)).await.expect(200);
-    world.call("POST", "/incidents/1/status_updates", Some(json!({"message": "soon"}))).await.expect(200);
-    world.send_event(EventAction::Resolve, "db");
+    fixture.call("PUT", "/incidents/1", Some(change)).await.expect(200);
+    fixture.call("POST", "/incidents/1/status_updates", Some(json!({"message": "soon"}))).await.expect(200);
+    fixture.send_event(EventAction::Resolve, "db");
     for path in ["/log_entries", "/incidents/1/log_entries"] {
-        let entries = world.get(path).await["log_entries"].take();
+        let entries = fixture.get(path).await["log_entries"].take();
         let notes = |kind: &str| -> Value {
             let all = entries.as_array().unwrap().iter();
             all.filter(|entry| entry["type"] == kind).map(|entry| entry["note"].clone()).collect()
@@ -197,25 +198,25 @@ async fn only_notes_are_annotations() {
 }
 
 #[tokio::test]
-async fn what_the_installation_has_is_not_denied() {
-    let world = Fixture::new();
+async fn abilities_grouping_settings_and_service_rules_are_exposed() {
+    let fixture = Fixture::new();
     for ability in
         ["coordinated_responding", "event_rules", "service_support_hours", "time_based_alert_grouping"]
     {
-        world.call("GET", &format!("/abilities/{ability}"), None).await.expect(204);
+        fixture.call("GET", &format!("/abilities/{ability}"), None).await.expect(204);
     }
     let rule = json!({"name": "lab", "when": "source == 'lab'", "pause": "5m", "severity": "info"});
     let services = json!([
         {"name": "a", "escalation_policy": "default", "grouping": {"within": "10m"}, "event_rules": [rule]},
         {"name": "b", "escalation_policy": "default", "grouping": {"fields": ["source"], "within": "1h"}},
     ]);
-    world
+    fixture
         .call("POST", "/configuration", Some(json!({"configuration": {"services": services}})))
         .await
         .expect(200);
 
-    let first = world.get("/alert_grouping_settings?limit=1").await;
-    let last = world
+    let first = fixture.get("/alert_grouping_settings?limit=1").await;
+    let last = fixture
         .get(&format!("/alert_grouping_settings?limit=1&after={}", first["after"].as_str().unwrap()))
         .await;
     assert_eq!(last["after"], Value::Null);
@@ -225,14 +226,17 @@ async fn what_the_installation_has_is_not_denied() {
     assert_eq!((&by_time["type"], &by_time["config"]), (&json!("time"), &json!({"timeout": 600})));
     assert_eq!(by_fields["config"], json!({"aggregate": "all", "fields": ["source"], "time_window": 3600}));
     let id = by_time["services"][0]["id"].as_str().unwrap();
-    let of_service = world.get(&format!("/alert_grouping_settings?service_ids[]={id}")).await;
-    assert_eq!(of_service["alert_grouping_settings"], json!([by_time]));
-    assert_eq!(world.get(&format!("/alert_grouping_settings/{id}")).await["alert_grouping_setting"], by_time);
+    let for_service = fixture.get(&format!("/alert_grouping_settings?service_ids[]={id}")).await;
+    assert_eq!(for_service["alert_grouping_settings"], json!([by_time]));
+    assert_eq!(
+        fixture.get(&format!("/alert_grouping_settings/{id}")).await["alert_grouping_setting"],
+        by_time
+    );
 
-    let rule = world.get(&format!("/services/{id}/rules")).await["rules"][0].take();
+    let rule = fixture.get(&format!("/services/{id}/rules")).await["rules"][0].take();
     let equals = json!({"operator": "equals", "parameters": {"path": "source", "value": "lab"}});
     assert_eq!(rule["conditions"], json!({"operator": "and", "subconditions": [equals]}));
     assert_eq!(rule["actions"]["suspend"]["value"], 300);
     assert_eq!(rule["actions"]["severity"]["value"], "info");
-    world.call("GET", "/services/PABCDEF/rules", None).await.error(404);
+    fixture.call("GET", "/services/PABCDEF/rules", None).await.error(404);
 }

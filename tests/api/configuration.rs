@@ -1,12 +1,13 @@
-//! Services, integrations, users, contact methods, notification rules and policies: created, read, changed, deleted.
+//! Tests creating, reading, updating and deleting services, integrations, users, contact methods, notification
+//! rules and escalation policies.
 
 use insta::assert_json_snapshot;
 use serde_json::{Value, json};
 
 use super::fixture::Fixture;
 
-async fn create(world: &Fixture, path: &str, body: Value) -> Value {
-    world.call("POST", path, Some(body)).await.expect(201)
+async fn create(fixture: &Fixture, path: &str, body: Value) -> Value {
+    fixture.call("POST", path, Some(body)).await.expect(201)
 }
 
 fn id(object: &Value) -> &str {
@@ -14,15 +15,15 @@ fn id(object: &Value) -> &str {
 }
 
 #[tokio::test]
-async fn a_service_lives() {
-    let world = Fixture::new();
-    let policy = world.first_id("escalation_policies").await;
+async fn service_can_be_created_updated_and_deleted() {
+    let fixture = Fixture::new();
+    let policy = fixture.first_id("escalation_policies").await;
     let body = json!({"service": {
         "name": "Web", "description": "the shop", "escalation_policy": {"id": policy, "type": "escalation_policy_reference"},
         "acknowledgement_timeout": 600, "auto_resolve_timeout": null, "alert_creation": "create_alerts_and_incidents",
         "incident_urgency_rule": {"type": "constant", "urgency": "severity_based"},
     }});
-    let service = create(&world, "/services", body.clone()).await;
+    let service = create(&fixture, "/services", body.clone()).await;
     assert_json_snapshot!(service, @r#"
     {
       "service": {
@@ -72,44 +73,47 @@ async fn a_service_lives() {
       }
     }
     "#);
-    let again = world.call("POST", "/services", Some(body)).await.error(400);
-    assert!(again.1.starts_with("Name has already been taken"), "{}", again.1);
+    let duplicate = fixture.call("POST", "/services", Some(body)).await.error(400);
+    assert!(duplicate.1.starts_with("Name has already been taken"), "{}", duplicate.1);
     let path = format!("/services/{}", id(&service["service"]));
-    // PUT is partial, and accepts the complete object as it was read.
-    let renamed = world.call("PUT", &path, Some(json!({"service": {"name": "Shop"}}))).await.expect(200);
+    // PUT accepts a partial update, as well as the complete object exactly as it was returned.
+    let renamed = fixture.call("PUT", &path, Some(json!({"service": {"name": "Shop"}}))).await.expect(200);
     assert_eq!(renamed["service"]["acknowledgement_timeout"], 600);
-    assert_eq!(world.call("PUT", &path, Some(renamed.clone())).await.expect(200), renamed);
+    assert_eq!(fixture.call("PUT", &path, Some(renamed.clone())).await.expect(200), renamed);
     let off = json!({"service": {"acknowledgement_timeout": 0, "description": null, "status": "disabled"}});
-    let off = world.call("PUT", &path, Some(off)).await.expect(200);
+    let off = fixture.call("PUT", &path, Some(off)).await.expect(200);
     assert_eq!(
         (&off["service"]["acknowledgement_timeout"], &off["service"]["status"]),
         (&Value::Null, &json!("disabled"))
     );
-    assert_eq!(world.get("/services?query=SHO&sort_by=name").await["services"].as_array().unwrap().len(), 1);
-    assert_eq!(world.get("/services?sort_by=name:desc").await["services"][0]["name"], "Shop");
+    assert_eq!(
+        fixture.get("/services?query=SHO&sort_by=name").await["services"].as_array().unwrap().len(),
+        1
+    );
+    assert_eq!(fixture.get("/services?sort_by=name:desc").await["services"][0]["name"], "Shop");
     let hours = json!({"service": {"incident_urgency_rule": {"type": "use_support_hours"}}});
-    world.call("PUT", &path, Some(hours)).await.error(400);
-    world.call("DELETE", &path, Some(json!({}))).await.expect(204);
-    world.call("GET", &path, Some(json!({}))).await.error(404);
+    fixture.call("PUT", &path, Some(hours)).await.error(400);
+    fixture.call("DELETE", &path, Some(json!({}))).await.expect(204);
+    fixture.call("GET", &path, Some(json!({}))).await.error(404);
 }
 
 #[tokio::test]
 async fn an_email_integration_can_accept_automatic_emails() {
-    let world = Fixture::new();
-    let path = format!("/services/{}/integrations", world.first_id("services").await);
+    let fixture = Fixture::new();
+    let path = format!("/services/{}/integrations", fixture.first_id("services").await);
     let new =
         json!({"integration": {"type": "generic_email_inbound_integration", "email_accepts": ["bounces"]}});
-    let made = world.call("POST", &path, Some(new)).await.expect(201);
-    assert_eq!(made["integration"]["email_accepts"], json!(["bounces"]));
+    let created = fixture.call("POST", &path, Some(new)).await.expect(201);
+    assert_eq!(created["integration"]["email_accepts"], json!(["bounces"]));
 }
 
 #[tokio::test]
-async fn an_integration_lives() {
-    let world = Fixture::new();
-    let service = world.first_id("services").await;
+async fn integration_can_be_created_updated_and_deleted() {
+    let fixture = Fixture::new();
+    let service = fixture.first_id("services").await;
     let path = format!("/services/{service}/integrations");
     let body = json!({"integration": {"type": "events_api_v2_inbound_integration", "name": "probe", "service": {"id": service}}});
-    let integration = create(&world, &path, body).await["integration"].clone();
+    let integration = create(&fixture, &path, body).await["integration"].clone();
     let key = integration["integration_key"].as_str().unwrap();
     assert!(key.len() == 32 && key.bytes().all(|byte| byte.is_ascii_hexdigit()), "{key}");
     assert_eq!(
@@ -117,45 +121,51 @@ async fn an_integration_lives() {
         (&Value::Null, &json!("events_api_v2_inbound_integration"))
     );
     assert!(
-        world
+        fixture
             .state()
             .routing_keys
             .contains_key(&key.parse::<pd_domain::event::routing_key::RoutingKey>().unwrap())
     );
-    let one = format!("{path}/{}", id(&integration));
-    assert_eq!(world.get(&one).await["integration"], integration);
-    let renamed = world.call("PUT", &one, Some(json!({"integration": {"name": "other"}}))).await.expect(200);
+    let integration_path = format!("{path}/{}", id(&integration));
+    assert_eq!(fixture.get(&integration_path).await["integration"], integration);
+    let renamed = fixture
+        .call("PUT", &integration_path, Some(json!({"integration": {"name": "other"}})))
+        .await
+        .expect(200);
     assert_eq!(renamed["integration"]["integration_key"], key);
-    assert_eq!(world.get(&path).await["integrations"].as_array().unwrap().len(), 2);
-    world.call("DELETE", &one, None).await.expect(204);
-    world.call("GET", &one, None).await.error(404);
+    assert_eq!(fixture.get(&path).await["integrations"].as_array().unwrap().len(), 2);
+    fixture.call("DELETE", &integration_path, None).await.expect(204);
+    fixture.call("GET", &integration_path, None).await.error(404);
     let email = json!({"integration": {"type": "generic_email_inbound_integration"}});
-    world.call("POST", &path, Some(email)).await.expect(201);
+    fixture.call("POST", &path, Some(email)).await.expect(201);
 }
 
 #[tokio::test]
-async fn a_user_lives() {
-    let world = Fixture::new();
+async fn user_can_be_created_updated_and_deleted() {
+    let fixture = Fixture::new();
     let body = json!({"user": {"type": "user", "name": "Ann", "email": "Ann@example.org", "time_zone": "Europe/Berlin", "job_title": "SRE"}});
-    let user = create(&world, "/users", body.clone()).await["user"].clone();
+    let user = create(&fixture, "/users", body.clone()).await["user"].clone();
     assert_eq!((&user["email"], &user["role"]), (&json!("Ann@example.org"), &json!("user")));
-    assert!(!format!("{:?}", world.state().users).contains("Ann@example.org"), "in clear in the state");
-    world.call("POST", "/users", Some(body)).await.error(400);
+    assert!(!format!("{:?}", fixture.state().users).contains("Ann@example.org"), "in clear in the state");
+    fixture.call("POST", "/users", Some(body)).await.error(400);
     let path = format!("/users/{}", id(&user));
-    assert_eq!(world.get(&path).await["user"], user);
+    assert_eq!(fixture.get(&path).await["user"], user);
     for query in ["ann", "EXAMPLE.org", "n@e"] {
-        let found = world.get(&format!("/users?query={query}")).await;
-        assert!(found["users"].as_array().unwrap().iter().any(|it| it["id"] == user["id"]), "{query}");
+        let found = fixture.get(&format!("/users?query={query}")).await;
+        assert!(
+            found["users"].as_array().unwrap().iter().any(|listed| listed["id"] == user["id"]),
+            "{query}"
+        );
     }
-    assert_eq!(world.get("/users?query=bob").await["users"], json!([]));
+    assert_eq!(fixture.get("/users?query=bob").await["users"], json!([]));
     let update = json!({"user": {"name": "Anna", "email": "anna@example.org", "job_title": null}});
-    let update = world.call("PUT", &path, Some(update)).await.expect(200);
+    let update = fixture.call("PUT", &path, Some(update)).await.expect(200);
     assert_eq!(
         (&update["user"]["email"], &update["user"]["job_title"]),
         (&json!("anna@example.org"), &Value::Null)
     );
     assert_eq!(update["user"]["time_zone"], "Europe/Berlin");
-    for (wrong, field) in [
+    for (invalid, expected) in [
         (
             json!({"email": "anna"}),
             "email: `anna` is not a valid email address: the @ sign is missing; use the form ann@example.com",
@@ -165,26 +175,26 @@ async fn a_user_lives() {
             "user.time_zone: `Mars/Base` is not a valid time zone: the name is not recognized; use a name such as Europe/Berlin",
         ),
     ] {
-        assert_eq!(world.call("PUT", &path, Some(json!({ "user": wrong }))).await.error(400).1, field);
+        assert_eq!(fixture.call("PUT", &path, Some(json!({ "user": invalid }))).await.error(400).1, expected);
     }
-    let license = world.get(&format!("{path}/license")).await;
-    assert_eq!(license["license"]["id"], world.get("/licenses").await["licenses"][0]["id"]);
-    assert_eq!(world.get("/users/me").await["user"]["name"], "eve");
-    world.call("DELETE", &path, None).await.expect(204);
-    world.call("GET", &path, None).await.error(404);
-    let eve = world.first_id("users").await;
-    let in_use = world.call("DELETE", &format!("/users/{eve}"), None).await.error(400);
+    let license = fixture.get(&format!("{path}/license")).await;
+    assert_eq!(license["license"]["id"], fixture.get("/licenses").await["licenses"][0]["id"]);
+    assert_eq!(fixture.get("/users/me").await["user"]["name"], "eve");
+    fixture.call("DELETE", &path, None).await.expect(204);
+    fixture.call("GET", &path, None).await.error(404);
+    let eve = fixture.first_id("users").await;
+    let in_use = fixture.call("DELETE", &format!("/users/{eve}"), None).await.error(400);
     assert_eq!(in_use.0, 2001);
 }
 
 #[tokio::test]
-async fn contact_methods_and_rules_live() {
-    let world = Fixture::new();
-    let user = world.first_id("users").await;
+async fn contact_methods_and_rules_can_be_created_updated_and_deleted() {
+    let fixture = Fixture::new();
+    let user = fixture.first_id("users").await;
     let methods = format!("/users/{user}/contact_methods");
     let hook = json!({"contact_method": {"type": "webhook_contact_method", "label": "chat", "address": "https://chat.test/Hook", "secret": "s3cret"}});
-    let hook_made = create(&world, &methods, hook.clone()).await;
-    assert_json_snapshot!(hook_made, @r#"
+    let created_hook = create(&fixture, &methods, hook.clone()).await;
+    assert_json_snapshot!(created_hook, @r#"
     {
       "contact_method": {
         "address": "https://chat.test/Hook",
@@ -199,78 +209,88 @@ async fn contact_methods_and_rules_live() {
       }
     }
     "#);
-    let again = world.call("POST", &methods, Some(hook)).await.error(400);
-    assert_eq!(again.1, "User Contact method must be unique");
-    let one = format!("{methods}/{}", id(&hook_made["contact_method"]));
+    let duplicate = fixture.call("POST", &methods, Some(hook)).await.error(400);
+    assert_eq!(duplicate.1, "User Contact method must be unique");
+    let method_path = format!("{methods}/{}", id(&created_hook["contact_method"]));
     let moved =
         json!({"contact_method": {"type": "webhook_contact_method", "address": "https://chat.test/hook"}});
-    let moved = world.call("PUT", &one, Some(moved)).await.expect(200);
+    let moved = fixture.call("PUT", &method_path, Some(moved)).await.expect(200);
     assert_eq!(moved["contact_method"]["address"], "https://chat.test/hook");
     let sms = json!({"contact_method": {"type": "sms_contact_method", "label": "m", "address": "170 123456", "country_code": "49"}});
-    let sms = create(&world, &methods, sms).await;
+    let sms = create(&fixture, &methods, sms).await;
     assert_eq!(
         (&sms["contact_method"]["country_code"], &sms["contact_method"]["enabled"]),
         (&json!(49), &json!(false))
     );
-    world.call("PUT", &one, Some(json!({"contact_method": {"type": "sms_contact_method"}}))).await.error(400);
-    let listed = world.get(&methods).await;
+    fixture
+        .call("PUT", &method_path, Some(json!({"contact_method": {"type": "sms_contact_method"}})))
+        .await
+        .error(400);
+    let listed = fixture.get(&methods).await;
     assert_eq!(listed.as_object().unwrap().len(), 1, "one key: {listed}");
 
     let rules = format!("/users/{user}/notification_rules");
     let rule = json!({"notification_rule": {
         "type": "assignment_notification_rule", "start_delay_in_minutes": 5, "urgency": "high", "created_at": "",
-        "contact_method": {"id": id(&hook_made["contact_method"]), "type": "webhook_contact_method", "label": "", "address": ""},
+        "contact_method": {"id": id(&created_hook["contact_method"]), "type": "webhook_contact_method", "label": "", "address": ""},
     }});
-    let rule = create(&world, &rules, rule).await["notification_rule"].clone();
+    let rule = create(&fixture, &rules, rule).await["notification_rule"].clone();
     assert_eq!(rule["contact_method"]["type"], "webhook_contact_method");
-    let one_rule = format!("{rules}/{}", id(&rule));
+    let rule_path = format!("{rules}/{}", id(&rule));
     let later = json!({"notification_rule": {"start_delay_in_minutes": 10}});
-    let later = world.call("PUT", &one_rule, Some(later)).await.expect(200);
+    let later = fixture.call("PUT", &rule_path, Some(later)).await.expect(200);
     assert_eq!(
         (&later["notification_rule"]["start_delay_in_minutes"], &later["notification_rule"]["urgency"]),
         (&json!(10), &json!("high"))
     );
-    let whole = world.get(&format!("{rules}?include[]=contact_methods&urgency=high")).await;
+    let expanded = fixture.get(&format!("{rules}?include[]=contact_methods&urgency=high")).await;
     assert!(
-        whole["notification_rules"]
+        expanded["notification_rules"]
             .as_array()
             .unwrap()
             .iter()
-            .any(|it| it["contact_method"]["address"] == "https://chat.test/hook")
+            .any(|rule| rule["contact_method"]["address"] == "https://chat.test/hook")
     );
     let full =
-        world.get(&format!("/users/{user}?include[]=contact_methods&include[]=notification_rules")).await;
-    assert!(full["user"]["contact_methods"].as_array().unwrap().iter().all(|it| it["address"].is_string()));
-    world.call("DELETE", &one, None).await.expect(204);
-    world.call("GET", &one_rule, None).await.error(404);
+        fixture.get(&format!("/users/{user}?include[]=contact_methods&include[]=notification_rules")).await;
+    assert!(
+        full["user"]["contact_methods"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .all(|method| method["address"].is_string())
+    );
+    fixture.call("DELETE", &method_path, None).await.expect(204);
+    fixture.call("GET", &rule_path, None).await.error(404);
 }
 
 #[tokio::test]
-async fn a_policy_lives_and_says_who_is_on_call() {
-    let world = Fixture::new();
-    let user = world.first_id("users").await;
+async fn escalation_policy_can_be_managed_and_appears_in_oncalls() {
+    let fixture = Fixture::new();
+    let user = fixture.first_id("users").await;
     let rule = |minutes: u64| json!({"escalation_delay_in_minutes": minutes, "targets": [{"id": user, "type": "user_reference"}]});
     let body = json!({"escalation_policy": {"type": "escalation_policy", "name": "Shop", "num_loops": 2, "escalation_rules": [rule(5), rule(10)]}});
-    let policy = create(&world, "/escalation_policies", body).await["escalation_policy"].clone();
+    let policy = create(&fixture, "/escalation_policies", body).await["escalation_policy"].clone();
     assert_eq!(policy["escalation_rules"][1]["escalation_delay_in_minutes"], 10);
     let path = format!("/escalation_policies/{}", id(&policy));
-    let strategies =
-        world.get(&format!("{path}?include[]=escalation_rule_assignment_strategies&include[]=targets")).await;
+    let strategies = fixture
+        .get(&format!("{path}?include[]=escalation_rule_assignment_strategies&include[]=targets"))
+        .await;
     let level = &strategies["escalation_policy"]["escalation_rules"][0];
     assert_eq!(level["escalation_rule_assignment_strategy"], json!({"type": "assign_to_everyone"}));
     assert_eq!(level["targets"][0]["type"], "user");
 
-    // An escalation rule that is sent back keeps its id. Delays in seconds are an addition to PagerDuty's API.
+    // An escalation rule that is sent back keeps its ID. Delays in seconds are an extension to PagerDuty's API.
     let mut first = policy["escalation_rules"][0].clone();
     first["escalation_delay_in_seconds"] = json!(3);
     first.as_object_mut().unwrap().remove("escalation_delay_in_minutes");
     let update = json!({"escalation_policy": {"escalation_rules": [first]}});
-    let update = world.call("PUT", &path, Some(update)).await.expect(200)["escalation_policy"].clone();
+    let update = fixture.call("PUT", &path, Some(update)).await.expect(200)["escalation_policy"].clone();
     assert_eq!(update["escalation_rules"][0]["id"], policy["escalation_rules"][0]["id"]);
     assert_eq!(update["escalation_rules"][0]["escalation_delay_in_seconds"], 3);
     assert_eq!(update["num_loops"], 2);
 
-    let oncalls = world.get(&format!("/oncalls?escalation_policy_ids[]={}", id(&policy))).await;
+    let oncalls = fixture.get(&format!("/oncalls?escalation_policy_ids[]={}", id(&policy))).await;
     assert_json_snapshot!(oncalls, @r#"
     {
       "limit": 25,
@@ -301,39 +321,40 @@ async fn a_policy_lives_and_says_who_is_on_call() {
       "total": null
     }
     "#);
-    assert_eq!(world.get("/oncalls?schedule_ids[]=P000000").await["oncalls"], json!([]));
-    assert_eq!(world.get("/oncalls?user_ids[]=P000000").await["oncalls"], json!([]));
+    assert_eq!(fixture.get("/oncalls?schedule_ids[]=P000000").await["oncalls"], json!([]));
+    assert_eq!(fixture.get("/oncalls?user_ids[]=P000000").await["oncalls"], json!([]));
 
     let bad = json!({"escalation_policy": {"escalation_rules": [{"escalation_delay_in_minutes": 1, "targets": [{"id": "x", "type": "user"}]}]}});
-    let bad = world.call("PUT", &path, Some(bad)).await.error(400);
+    let bad = fixture.call("PUT", &path, Some(bad)).await.error(400);
     assert!(bad.1.starts_with("escalation_policy.escalation_rules[0].targets[0].id: `x`"), "{}", bad.1);
-    let default = world.first_id("escalation_policies").await;
-    world.call("DELETE", &format!("/escalation_policies/{default}"), None).await.error(400);
-    world.call("DELETE", &path, None).await.expect(204);
+    let default = fixture.first_id("escalation_policies").await;
+    fixture.call("DELETE", &format!("/escalation_policies/{default}"), None).await.error(400);
+    fixture.call("DELETE", &path, None).await.expect(204);
 }
 
 #[tokio::test]
-async fn the_small_ones_have_the_right_shape() {
-    let world = Fixture::new();
-    let abilities = world.get("/abilities").await;
+async fn abilities_and_small_collections_have_expected_shape() {
+    let fixture = Fixture::new();
+    let abilities = fixture.get("/abilities").await;
     for ability in abilities["abilities"].as_array().unwrap() {
-        world.call("GET", &format!("/abilities/{}", ability.as_str().unwrap()), None).await.expect(204);
+        fixture.call("GET", &format!("/abilities/{}", ability.as_str().unwrap()), None).await.expect(204);
     }
-    assert_eq!(world.call("GET", "/abilities/sso", None).await.error(402).0, 2014);
-    world.call("GET", "/abilities/flying", None).await.error(404);
+    assert_eq!(fixture.call("GET", "/abilities/sso", None).await.error(402).0, 2014);
+    fixture.call("GET", "/abilities/flying", None).await.error(404);
     for (path, key) in [
         ("/teams", "teams"),
         ("/schedules", "schedules"),
         ("/vendors", "vendors"),
         ("/priorities", "priorities"),
     ] {
-        let list = world.get(path).await;
+        let list = fixture.get(path).await;
         assert!(list[key].is_array() && list["limit"].is_u64() && list["more"].is_boolean(), "{list}");
         for item in list[key].as_array().unwrap() {
             let path = format!("{path}/{}", id(item));
-            let (_, one) = world.get(&path).await.as_object().unwrap().clone().into_iter().next().unwrap();
-            assert_eq!(one, *item, "{path}");
+            let (_, fetched) =
+                fixture.get(&path).await.as_object().unwrap().clone().into_iter().next().unwrap();
+            assert_eq!(fetched, *item, "{path}");
         }
-        world.call("GET", &format!("{path}/P000000"), None).await.error(404);
+        fixture.call("GET", &format!("{path}/P000000"), None).await.error(404);
     }
 }

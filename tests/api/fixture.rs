@@ -1,4 +1,4 @@
-//! A bootstrapped installation behind the router.
+//! A test fixture that serves a bootstrapped installation through the real router.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
@@ -45,18 +45,18 @@ pub(super) const TOKEN: &str = "abcdefghijklmnopqrst";
 /// SHA-256 of [`TOKEN`].
 const TOKEN_SHA256: &str = "dd65eea0329dcb94b17187af9dff28c31a1d78026737a16af75979a1fa4618e5";
 
-/// A clock that stands still, except for explicit changes and, optionally, the runtime's virtual time.
+/// A clock that moves only when it is advanced explicitly or, optionally, with the runtime's virtual time.
 #[derive(Debug, Default)]
 struct TestClock(AtomicI64, Option<VirtualClock>);
 
 impl Clock for TestClock {
     fn now(&self) -> Timestamp {
-        let passed = self.1.as_ref().map_or(Duration::ZERO, |clock| clock.monotonic());
-        Timestamp::from_millis(START + self.0.load(Ordering::Relaxed)).plus(passed)
+        let elapsed = self.1.as_ref().map_or(Duration::ZERO, |clock| clock.monotonic());
+        Timestamp::from_millis(START + self.0.load(Ordering::Relaxed)).plus(elapsed)
     }
     fn monotonic(&self) -> Duration {
-        let passed = self.1.as_ref().map_or(Duration::ZERO, |clock| clock.monotonic());
-        passed + Duration::from_millis(self.0.load(Ordering::Relaxed).unsigned_abs())
+        let elapsed = self.1.as_ref().map_or(Duration::ZERO, |clock| clock.monotonic());
+        elapsed + Duration::from_millis(self.0.load(Ordering::Relaxed).unsigned_abs())
     }
     fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {
@@ -88,13 +88,13 @@ impl EventSource for StoredEvents {
     }
 }
 
-/// Replaces the incidents stage: executes each command at once, or refuses it.
+/// A stub for the incidents stage that executes each command immediately, or rejects it with a configured error.
 struct StageStub {
     state: watch::Sender<Arc<State>>,
     clock: Arc<TestClock>,
     ids: Arc<CountingIds>,
     rejection: Mutex<Option<SubmitError>>,
-    /// The state, and the slot at which it would be in a journal.
+    /// The current state, with the slot that it would have reached in a real journal.
     state_at: Mutex<StateAt>,
 }
 
@@ -108,20 +108,20 @@ impl StageStub {
     fn decide(&self, input: Input) {
         let decision = decide(&self.state.borrow().clone(), &[input], self.clock.now());
         let state = Arc::new(decision.state);
-        let mut moment = self.state_at.lock().unwrap();
-        *moment = StateAt { next_slot: moment.next_slot + 1, state: Arc::clone(&state) };
+        let mut state_at = self.state_at.lock().unwrap();
+        *state_at = StateAt { next_slot: state_at.next_slot + 1, state: Arc::clone(&state) };
         self.state.send_replace(state);
     }
 
-    fn execute(&self, actor: Actor, idempotency_key: Option<Arc<str>>, ask: Operation) -> CommandResult {
-        let (id, accepted_at) = (self.ids.uuid(self.clock.now()), self.clock.now());
-        self.decide(Input::Command(Box::new(Command {
-            id,
-            actor,
-            accepted_at,
-            idempotency_key,
-            operation: ask,
-        })));
+    fn execute(
+        &self,
+        actor: Actor,
+        idempotency_key: Option<Arc<str>>,
+        operation: Operation,
+    ) -> CommandResult {
+        let id = self.ids.uuid(self.clock.now());
+        let accepted_at = self.clock.now();
+        self.decide(Input::Command(Box::new(Command { id, actor, accepted_at, idempotency_key, operation })));
         self.state.borrow().command_results[&id].clone()
     }
 }
@@ -131,18 +131,18 @@ impl Commands for StageStub {
         &self,
         actor: Actor,
         key: Option<Arc<str>>,
-        ask: Operation,
+        operation: Operation,
     ) -> BoxFuture<'_, Result<CommandResult, SubmitError>> {
         Box::pin(async move {
             if let Some(error) = self.rejection.lock().unwrap().clone() {
                 return Err(error);
             }
-            Ok(self.execute(actor, key, ask))
+            Ok(self.execute(actor, key, operation))
         })
     }
 }
 
-/// A bootstrapped installation: the user `eve`, the service and the policy `default`, and [`TOKEN`].
+/// A bootstrapped installation with the user `eve`, a service and a policy named `default`, and [`TOKEN`].
 pub(super) struct Fixture {
     router: Router,
     stage: Arc<StageStub>,
@@ -151,7 +151,7 @@ pub(super) struct Fixture {
     pub(super) keyring: Arc<Keyring>,
     pub(super) process: watch::Sender<Arc<Process>>,
     seq: AtomicU64,
-    /// The hub takes it when it starts.
+    /// Taken by the hub when it starts.
     subscribe_queue: Mutex<Option<SubscribeQueue>>,
     pub(super) deps: Deps,
     pub(super) shutdown: CancellationToken,
@@ -168,18 +168,18 @@ impl ApiResponse {
         serde_json::from_str(&self.text).unwrap_or_else(|error| panic!("{error}: {}", self.text))
     }
 
-    /// Checks the status and returns the body.
+    /// Asserts the status and returns the JSON body.
     pub(super) fn expect(&self, status: u16) -> Value {
         assert_eq!(self.status.as_u16(), status, "{}", self.text);
         if self.text.is_empty() { Value::Null } else { self.json() }
     }
 
-    /// Checks the status and returns the error's code and texts.
+    /// Asserts the status and returns the error code and the joined error messages.
     pub(super) fn error(&self, status: u16) -> (u64, String) {
         let body = self.expect(status);
-        let texts = body["error"]["errors"].as_array().cloned().unwrap_or_default();
-        let texts: Vec<&str> = texts.iter().map(|text| text.as_str().unwrap()).collect();
-        (body["error"]["code"].as_u64().unwrap(), texts.join("; "))
+        let messages = body["error"]["errors"].as_array().cloned().unwrap_or_default();
+        let messages: Vec<&str> = messages.iter().map(|text| text.as_str().unwrap()).collect();
+        (body["error"]["code"].as_u64().unwrap(), messages.join("; "))
     }
 }
 
@@ -192,18 +192,18 @@ impl Fixture {
         Self::build(TestClock::default(), settings)
     }
 
-    /// Uses the runtime's virtual time and sends changes to streams.
+    /// Creates a fixture that uses the runtime's virtual time and publishes changes to streams.
     pub(super) fn with_streams(settings: Settings) -> Self {
         let clock = VirtualClock::new(Timestamp::from_millis(START));
-        let world = Self::build(TestClock(AtomicI64::new(0), Some(clock)), settings);
-        world.start_hub();
-        world
+        let fixture = Self::build(TestClock(AtomicI64::new(0), Some(clock)), settings);
+        fixture.start_hub();
+        fixture
     }
 
     /// Starts the hub, which sends changes to streams.
     fn start_hub(&self) {
-        let joins = self.subscribe_queue.lock().unwrap().take().unwrap();
-        tokio::spawn(Hub::new(self.deps.clone(), joins).run(self.shutdown.clone()));
+        let subscribe_queue = self.subscribe_queue.lock().unwrap().take().unwrap();
+        tokio::spawn(Hub::new(self.deps.clone(), subscribe_queue).run(self.shutdown.clone()));
     }
 
     fn build(clock: TestClock, settings: Settings) -> Self {
@@ -218,10 +218,11 @@ impl Fixture {
             rejection: Mutex::new(None),
             state_at: Mutex::new(StateAt { next_slot: 0, state: Arc::default() }),
         });
-        let (streams, joins) = stream::subscribe_queue();
-        let (events, archive) = (Arc::new(StoredEvents::default()), Arc::new(MemoryArchive::new()));
-        let (process, told) = watch::channel(Arc::new(ready_process()));
-        let parts = Deps {
+        let (streams, subscribe_queue) = stream::subscribe_queue();
+        let events = Arc::new(StoredEvents::default());
+        let archive = Arc::new(MemoryArchive::new());
+        let (process, process_receiver) = watch::channel(Arc::new(ready_process()));
+        let deps = Deps {
             downloads: pd_channels::receivers::Downloads {
                 settings: pd_channels::receivers::Settings {
                     allow: Vec::new(),
@@ -242,7 +243,7 @@ impl Fixture {
             ids: ids.clone(),
             clock,
             settings,
-            process: told,
+            process: process_receiver,
             peers: watch::channel(Arc::default()).1,
             refresh_peers: Arc::default(),
             drills: Arc::new(NoDrills),
@@ -254,43 +255,33 @@ impl Fixture {
             providers: Default::default(),
             metrics: Arc::new(|| "pd_up 1\n# EOF\n".to_owned()),
         };
-        let router = pd_api::normalize_paths(pd_app::router(parts.clone(), streams, None));
-        let founding = bootstrap(&keyring, &*ids);
+        let router = pd_api::normalize_paths(pd_app::router(deps.clone(), streams, None));
+        let initial = bootstrap(&keyring, &*ids);
         let actor = Actor { user: None, token: None };
-        let verdict = stage.execute(actor, None, Operation::Bootstrap(Box::new(founding)));
-        assert!(matches!(verdict, CommandResult::Done(_)), "{verdict:?}");
-        let (joins, shutdown) = (Mutex::new(Some(joins)), CancellationToken::new());
+        let result = stage.execute(actor, None, Operation::Bootstrap(Box::new(initial)));
+        assert!(matches!(result, CommandResult::Done(_)), "{result:?}");
+        let subscribe_queue = Mutex::new(Some(subscribe_queue));
+        let shutdown = CancellationToken::new();
         let seq = AtomicU64::new(0);
-        Self {
-            router,
-            stage,
-            events,
-            archive,
-            keyring,
-            process,
-            seq,
-            subscribe_queue: joins,
-            deps: parts,
-            shutdown,
-        }
+        Self { router, stage, events, archive, keyring, process, seq, subscribe_queue, deps, shutdown }
     }
 
     pub(super) fn state(&self) -> Arc<State> {
         self.stage.state.borrow().clone()
     }
 
-    /// Executes a command of the first user.
-    pub(super) fn submit(&self, ask: Operation) {
+    /// Executes a command as the first user and asserts that it succeeds.
+    pub(super) fn submit(&self, operation: Operation) {
         let user = self.state().users.keys().next().copied();
-        let verdict = self.stage.execute(Actor { user, token: None }, None, ask);
-        assert!(matches!(verdict, CommandResult::Done(_)), "{verdict:?}");
+        let result = self.stage.execute(Actor { user, token: None }, None, operation);
+        assert!(matches!(result, CommandResult::Done(_)), "{result:?}");
     }
 
     pub(super) fn ids(&self) -> Arc<dyn Ids> {
         self.stage.ids.clone()
     }
 
-    /// Refuses all commands from now on; `None`: accepts them again.
+    /// Rejects all further commands with the given error. Pass `None` to accept them again.
     pub(super) fn reject_commands(&self, error: impl Into<Option<SubmitError>>) {
         *self.stage.rejection.lock().unwrap() = error.into();
     }
@@ -308,8 +299,8 @@ impl Fixture {
     /// Processes an event for the service `default`, and stores its complete body.
     pub(super) fn send_event(&self, action: EventAction, key: &str) {
         let seq = self.seq.fetch_add(1, Ordering::Relaxed);
-        let (address, accepted_at) =
-            (EventAddress { intake: Uuid::nil(), seq, index: 0 }, self.stage.clock.now());
+        let address = EventAddress { intake: Uuid::nil(), seq, index: 0 };
+        let accepted_at = self.stage.clock.now();
         let body = format!(
             r#"{{"event_action":"trigger","dedup_key":"{key}","client":"probe","links":[{{"href":"https://a","text":""}}],"payload":{{"summary":"{key} is down","source":"host","severity":"critical","custom_details":{{"n":{seq}}}}}}}"#
         );
@@ -349,7 +340,7 @@ impl Fixture {
         assert!(!self.state().incidents.contains_key(&number));
     }
 
-    /// Copies an incident to the archive; it stays in the state.
+    /// Copies an incident to the archive without removing it from the state.
     pub(super) async fn copy_to_archive(&self, number: IncidentNumber) {
         let state = self.state();
         let incident = state.incidents[&number].as_ref().clone();
@@ -362,7 +353,7 @@ impl Fixture {
         self.archive.put(vec![Arc::new(closed)]).await.unwrap();
     }
 
-    /// Sends a request with the first token.
+    /// Sends a request that is authenticated with the bootstrap token.
     pub(super) async fn call(&self, method: &str, path: &str, body: Option<Value>) -> ApiResponse {
         let token = format!("Token token={TOKEN}");
         self.send(method, path, &[("authorization", &token)], body.map(|body| body.to_string())).await
@@ -386,7 +377,8 @@ impl Fixture {
         self.send_request(request.body(Body::from(body.unwrap_or_default())).unwrap()).await
     }
 
-    /// Sends a request with this token and returns when the response starts; the body may be endless.
+    /// Sends a request with the given token and returns as soon as the response starts, because the body may never
+    /// end.
     pub(super) async fn open_stream(
         &self,
         path: &str,
@@ -419,16 +411,16 @@ impl Fixture {
         self.get(&format!("/{collection}")).await[collection][0]["id"].as_str().unwrap().to_owned()
     }
 
-    /// Creates an incident by hand and returns its id.
+    /// Creates an incident through the REST API and returns its ID.
     pub(super) async fn create_incident(&self, title: &str) -> String {
         let service = self.first_id("services").await;
         let body = serde_json::json!({"incident": {"type": "incident", "title": title, "service": {"id": service, "type": "service_reference"}}});
-        let made = self.call("POST", "/incidents", Some(body)).await.expect(201);
-        made["incident"]["id"].as_str().unwrap().to_owned()
+        let created = self.call("POST", "/incidents", Some(body)).await.expect(201);
+        created["incident"]["id"].as_str().unwrap().to_owned()
     }
 }
 
-/// Replaces the event routes: returns the key that an event came with.
+/// A stub for the event routes that echoes the request's routing key.
 async fn echo_key(headers: HeaderMap) -> (StatusCode, String) {
     (StatusCode::ACCEPTED, format!("came by {}", headers["x-routing-key"].to_str().unwrap()))
 }
@@ -450,7 +442,8 @@ fn ready_process() -> Process {
 fn bootstrap(keyring: &Keyring, ids: &dyn Ids) -> Bootstrap {
     let key = keyring.new_user_key(ids);
     let seal = |text: &str| keyring.seal(&key, text, ids).unwrap();
-    let (email, console) = (seal("Eve@example.org"), seal("console"));
+    let email = seal("Eve@example.org");
+    let console = seal("console");
     Bootstrap {
         id_key: IdKey::new([1, 2]),
         user: NewUser {
@@ -469,7 +462,7 @@ fn bootstrap(keyring: &Keyring, ids: &dyn Ids) -> Bootstrap {
     }
 }
 
-/// The tests of the real program cover senders.
+/// A no-op stub. Alert sources are covered by the tests that run the real binary.
 struct NoSources;
 
 impl pd_api::deps::AlertSources for NoSources {

@@ -1,4 +1,4 @@
-//! Incidents over REST, from triggering to the archive.
+//! Tests incidents in the REST API, from triggering to archiving.
 
 use std::time::Duration;
 
@@ -12,14 +12,14 @@ use serde_json::{Value, json};
 use super::fixture::Fixture;
 
 fn summaries(list: &Value, key: &str) -> Vec<String> {
-    list[key].as_array().unwrap().iter().map(|it| it["summary"].as_str().unwrap().to_owned()).collect()
+    list[key].as_array().unwrap().iter().map(|item| item["summary"].as_str().unwrap().to_owned()).collect()
 }
 
 #[tokio::test]
-async fn an_incident_as_clients_read_it() {
-    let world = Fixture::new();
-    world.send_event(EventAction::Trigger, "db");
-    let incident = world.get("/incidents/1").await;
+async fn incident_response_matches_snapshot_and_expands_includes() {
+    let fixture = Fixture::new();
+    fixture.send_event(EventAction::Trigger, "db");
+    let incident = fixture.get("/incidents/1").await;
     assert_json_snapshot!(incident, @r#"
     {
       "incident": {
@@ -112,12 +112,12 @@ async fn an_incident_as_clients_read_it() {
     }
     "#);
     let id = incident["incident"]["id"].as_str().unwrap();
-    assert_eq!(world.get(&format!("/incidents/{id}")).await, incident);
-    // Only what `include[]` names is returned as a complete object.
+    assert_eq!(fixture.get(&format!("/incidents/{id}")).await, incident);
+    // Only the references listed in `include[]` are expanded into complete objects.
     let path = format!(
         "/incidents/{id}?include[]=services&include[]=users&include[]=first_trigger_log_entries&include[]=incidents&include[]=escalation_policies"
     );
-    let whole = world.get(&path).await;
+    let expanded = fixture.get(&path).await;
     for (pointer, kind) in [
         ("/incident/service/type", "service"),
         ("/incident/assignments/0/assignee/type", "user"),
@@ -125,30 +125,30 @@ async fn an_incident_as_clients_read_it() {
         ("/incident/first_trigger_log_entry/incident/type", "incident_reference"),
         ("/incident/escalation_policy/type", "escalation_policy"),
     ] {
-        assert_eq!(whole.pointer(pointer), Some(&json!(kind)), "{pointer}");
+        assert_eq!(expanded.pointer(pointer), Some(&json!(kind)), "{pointer}");
     }
 }
 
 #[tokio::test]
-async fn the_timeline_says_why() {
-    let world = Fixture::new();
-    world.send_event(EventAction::Trigger, "db");
-    world.advance(60);
-    world.send_event(EventAction::Trigger, "db");
-    world.advance(60);
-    world.send_event(EventAction::Trigger, "db");
+async fn timeline_entries_include_their_reasons() {
+    let fixture = Fixture::new();
+    fixture.send_event(EventAction::Trigger, "db");
+    fixture.advance(60);
+    fixture.send_event(EventAction::Trigger, "db");
+    fixture.advance(60);
+    fixture.send_event(EventAction::Trigger, "db");
     let note = json!({"note": {"content": "looking"}});
-    world.call("POST", "/incidents/1/notes", Some(note)).await.expect(200);
+    fixture.call("POST", "/incidents/1/notes", Some(note)).await.expect(200);
     let ack = json!({"incident": {"status": "acknowledged"}});
-    world.call("PUT", "/incidents/1", Some(ack)).await.expect(200);
-    world.send_event(EventAction::Resolve, "db");
-    let entries = world.get("/incidents/1/log_entries?limit=100").await;
+    fixture.call("PUT", "/incidents/1", Some(ack)).await.expect(200);
+    fixture.send_event(EventAction::Resolve, "db");
+    let entries = fixture.get("/incidents/1/log_entries?limit=100").await;
     let lines: Vec<String> = entries["log_entries"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|it| {
-            let text = |key: &str| it[key].as_str().unwrap();
+        .map(|entry| {
+            let text = |key: &str| entry[key].as_str().unwrap();
             format!("{} {}: {}", text("created_at"), text("type"), text("summary"))
         })
         .collect();
@@ -163,44 +163,44 @@ async fn the_timeline_says_why() {
     "#);
     let entry = &entries["log_entries"][0];
     let id = entry["id"].as_str().unwrap();
-    assert_eq!(world.get(&format!("/log_entries/{id}")).await["log_entry"], *entry);
+    assert_eq!(fixture.get(&format!("/log_entries/{id}")).await["log_entry"], *entry);
     assert!(
         entry["self"]
             .as_str()
             .unwrap()
             .starts_with(&format!("http://pd.test/log_entries/{id}?incident_id=Q"))
     );
-    let overview = world.get("/incidents/1/log_entries?is_overview=true").await;
+    let overview = fixture.get("/incidents/1/log_entries?is_overview=true").await;
     assert!(!overview.to_string().contains("more times"), "{overview}");
-    let all = world.get("/log_entries?limit=100").await;
+    let all = fixture.get("/log_entries?limit=100").await;
     assert_eq!(all["log_entries"].as_array().unwrap().len(), lines.len());
     assert_eq!(all["log_entries"][0]["created_at"], "2026-01-01T00:02:00Z");
 }
 
 #[tokio::test]
-async fn notes_are_listed_newest_first_and_only_notes() {
-    let world = Fixture::new();
-    let id = world.create_incident("broken").await;
+async fn notes_are_listed_newest_first_and_cannot_be_blank() {
+    let fixture = Fixture::new();
+    let id = fixture.create_incident("broken").await;
     for content in ["first", "second"] {
         let note = json!({"note": {"content": content}});
-        let made = world.call("POST", &format!("/incidents/{id}/notes"), Some(note)).await.expect(200);
-        assert_eq!(made["note"]["content"], content);
-        assert_eq!(made["note"]["user"]["summary"], "eve");
+        let created = fixture.call("POST", &format!("/incidents/{id}/notes"), Some(note)).await.expect(200);
+        assert_eq!(created["note"]["content"], content);
+        assert_eq!(created["note"]["user"]["summary"], "eve");
     }
-    let notes = world.get("/incidents/1/notes").await;
+    let notes = fixture.get("/incidents/1/notes").await;
     assert_eq!(notes.as_object().unwrap().len(), 1, "one key: {notes}");
     assert_eq!(notes["notes"][0]["content"], "second");
     assert_eq!(notes["notes"].as_array().unwrap().len(), 2);
-    let empty = world.call("POST", "/incidents/1/notes", Some(json!({"note": {"content": " "}}))).await;
+    let empty = fixture.call("POST", "/incidents/1/notes", Some(json!({"note": {"content": " "}}))).await;
     assert_eq!(empty.error(400).0, 2001);
 }
 
 #[tokio::test]
-async fn alerts_show_what_their_event_said_and_are_resolved() {
-    let world = Fixture::new();
-    world.send_event(EventAction::Trigger, "db");
-    world.send_event(EventAction::Trigger, "db");
-    let alerts = world.get("/incidents/1/alerts").await;
+async fn alerts_show_event_details_and_can_be_resolved() {
+    let fixture = Fixture::new();
+    fixture.send_event(EventAction::Trigger, "db");
+    fixture.send_event(EventAction::Trigger, "db");
+    let alerts = fixture.get("/incidents/1/alerts").await;
     let alert = &alerts["alerts"][0];
     assert_json_snapshot!(alert["body"], @r#"
     {
@@ -234,72 +234,72 @@ async fn alerts_show_what_their_event_said_and_are_resolved() {
     "#);
     assert_eq!((&alert["status"], &alert["events"]), (&json!("triggered"), &json!(2)));
     let id = alert["id"].as_str().unwrap();
-    let one = format!("/incidents/1/alerts/{id}");
-    assert_eq!(world.get(&one).await["alert"], *alert);
+    let alert_path = format!("/incidents/1/alerts/{id}");
+    assert_eq!(fixture.get(&alert_path).await["alert"], *alert);
 
-    let events = world.get("/incidents/1/events").await;
+    let events = fixture.get("/incidents/1/events").await;
     let details: Vec<_> = events["events"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|it| (&it["which"], &it["event"]["payload"]["custom_details"]["n"]))
+        .map(|event| (&event["which"], &event["event"]["payload"]["custom_details"]["n"]))
         .collect();
     assert_eq!(details, [(&json!("first"), &json!(0)), (&json!("latest"), &json!(1))]);
 
-    assert_eq!(world.get("/incidents/1/alerts?statuses[]=resolved").await["alerts"], json!([]));
+    assert_eq!(fixture.get("/incidents/1/alerts?statuses[]=resolved").await["alerts"], json!([]));
     let elsewhere = json!({"alert": {"incident": {"id": "7"}}});
-    world.call("PUT", &one, Some(elsewhere)).await.error(400);
+    fixture.call("PUT", &alert_path, Some(elsewhere)).await.error(400);
     let resolve = json!({"alerts": [{"id": id, "type": "alert", "status": "resolved"}]});
-    let resolved = world.call("PUT", "/incidents/1/alerts", Some(resolve)).await.expect(200);
+    let resolved = fixture.call("PUT", "/incidents/1/alerts", Some(resolve)).await.expect(200);
     assert_eq!(resolved["alerts"][0]["status"], "resolved");
-    assert_eq!(world.get("/incidents/1").await["incident"]["status"], "resolved");
-    world.call("GET", "/incidents/1/alerts/Q0123456789ABC", None).await.error(404);
+    assert_eq!(fixture.get("/incidents/1").await["incident"]["status"], "resolved");
+    fixture.call("GET", "/incidents/1/alerts/Q0123456789ABC", None).await.error(404);
 }
 
 #[tokio::test]
-async fn many_are_changed_or_none() {
-    let world = Fixture::new();
-    let ids = [world.create_incident("a").await, world.create_incident("b").await];
+async fn bulk_update_is_atomic() {
+    let fixture = Fixture::new();
+    let ids = [fixture.create_incident("a").await, fixture.create_incident("b").await];
     let change = |status: &str| {
         json!({"incidents": [
             {"id": ids[0], "type": "incident_reference", "status": status},
             {"id": ids[1], "type": "incident_reference", "status": status},
         ]})
     };
-    let acked = world.call("PUT", "/incidents", Some(change("acknowledged"))).await.expect(200);
+    let acked = fixture.call("PUT", "/incidents", Some(change("acknowledged"))).await.expect(200);
     assert_eq!(acked["incidents"][1]["status"], "acknowledged");
     assert!(acked["limit"].as_u64().unwrap() > 0);
 
     let resolve = json!({"incident": {"status": "resolved"}});
-    world.call("PUT", &format!("/incidents/{}", ids[1]), Some(resolve)).await.expect(200);
-    let error = world.call("PUT", "/incidents", Some(change("triggered"))).await.error(400);
+    fixture.call("PUT", &format!("/incidents/{}", ids[1]), Some(resolve)).await.expect(200);
+    let error = fixture.call("PUT", "/incidents", Some(change("triggered"))).await.error(400);
     assert_eq!(error, (1001, "incident #2 is already resolved".to_owned()));
-    assert_eq!(world.get("/incidents/1").await["incident"]["status"], "acknowledged");
+    assert_eq!(fixture.get("/incidents/1").await["incident"]["status"], "acknowledged");
 
     let many: Vec<Value> = (0..251).map(|_| json!({"id": ids[0], "status": "resolved"})).collect();
-    world.call("PUT", "/incidents", Some(json!({"incidents": many}))).await.error(413);
-    let nameless = json!({"incidents": [{"status": "resolved"}]});
-    let error = world.call("PUT", "/incidents", Some(nameless)).await.error(400);
+    fixture.call("PUT", "/incidents", Some(json!({"incidents": many}))).await.error(413);
+    let without_id = json!({"incidents": [{"status": "resolved"}]});
+    let error = fixture.call("PUT", "/incidents", Some(without_id)).await.error(400);
     assert_eq!(error.1, "incidents[0]: missing field `id`");
 }
 
 #[tokio::test]
-async fn sending_back_what_was_read_changes_nothing() {
-    let world = Fixture::new();
-    world.send_event(EventAction::Trigger, "db");
-    let before = world.state().incidents[&IncidentNumber::new(1)].clone();
-    let read = world.get("/incidents/1").await;
-    world.call("PUT", "/incidents/1", Some(read)).await.expect(200);
-    assert_eq!(world.state().incidents[&IncidentNumber::new(1)], before);
+async fn put_of_unmodified_incident_changes_nothing() {
+    let fixture = Fixture::new();
+    fixture.send_event(EventAction::Trigger, "db");
+    let before = fixture.state().incidents[&IncidentNumber::new(1)].clone();
+    let read = fixture.get("/incidents/1").await;
+    fixture.call("PUT", "/incidents/1", Some(read)).await.expect(200);
+    assert_eq!(fixture.state().incidents[&IncidentNumber::new(1)], before);
 }
 
 #[tokio::test]
-async fn an_incident_that_cannot_be_opened_says_why() {
-    let world = Fixture::new();
-    let service = world.first_id("services").await;
+async fn invalid_incident_is_rejected_with_a_reason() {
+    let fixture = Fixture::new();
+    let service = fixture.first_id("services").await;
     let open = |incident: Value| json!({ "incident": incident });
     let keyed = || open(json!({"title": "a", "service": {"id": service}, "incident_key": "k"}));
-    world.call("POST", "/incidents", Some(keyed())).await.expect(201);
+    fixture.call("POST", "/incidents", Some(keyed())).await.expect(201);
     let cases = [
         (keyed(), "Open incident with matching dedup key already exists on this service: incident #1"),
         (
@@ -322,7 +322,7 @@ async fn an_incident_that_cannot_be_opened_says_why() {
         ),
     ];
     for (body, expected) in cases {
-        let (code, text) = world.call("POST", "/incidents", Some(body)).await.error(400);
+        let (code, text) = fixture.call("POST", "/incidents", Some(body)).await.error(400);
         assert_eq!(code, 2001);
         assert!(text.starts_with(expected), "{text}");
     }
@@ -330,9 +330,10 @@ async fn an_incident_that_cannot_be_opened_says_why() {
 
 #[tokio::test]
 async fn priority_assignees_and_details_are_kept() {
-    let world = Fixture::new();
-    let (service, user) = (world.first_id("services").await, world.first_id("users").await);
-    let priority = world.get("/priorities").await["priorities"][0].clone();
+    let fixture = Fixture::new();
+    let service = fixture.first_id("services").await;
+    let user = fixture.first_id("users").await;
+    let priority = fixture.get("/priorities").await["priorities"][0].clone();
     let color = priority["color"].as_str().unwrap();
     assert!(color.len() == 6 && color.bytes().all(|byte| byte.is_ascii_hexdigit()), "{color}");
     let body = json!({"incident": {
@@ -341,18 +342,18 @@ async fn priority_assignees_and_details_are_kept() {
         "body": {"type": "incident_body", "details": "more"},
         "assignments": [{"assignee": {"id": user, "type": "user_reference"}}],
     }});
-    let made = world.call("POST", "/incidents", Some(body)).await.expect(201);
-    let incident = &made["incident"];
+    let created = fixture.call("POST", "/incidents", Some(body)).await.expect(201);
+    let incident = &created["incident"];
     assert_eq!(incident["priority"], priority);
     assert_eq!(incident["urgency"], "low");
     assert_eq!(incident["assigned_via"], "direct_assignment");
     assert_eq!(incident["body"]["details"], "more");
-    let gone =
-        world.call("PUT", "/incidents/1", Some(json!({"incident": {"priority": null}}))).await.expect(200);
-    assert_eq!(gone["incident"]["priority"], Value::Null);
+    let cleared =
+        fixture.call("PUT", "/incidents/1", Some(json!({"incident": {"priority": null}}))).await.expect(200);
+    assert_eq!(cleared["incident"]["priority"], Value::Null);
 }
 
-/// The response without the signatures of links to incidents' pages.
+/// Serializes a response with the signatures removed from its incident links.
 fn without_signatures(response: &Value) -> String {
     let text = response.to_string();
     let mut parts = text.split("?s=");
@@ -361,56 +362,56 @@ fn without_signatures(response: &Value) -> String {
 }
 
 #[tokio::test]
-async fn what_is_archived_is_read_but_not_changed() {
-    let world = Fixture::new();
-    world.send_event(EventAction::Trigger, "db");
-    world.send_event(EventAction::Resolve, "db");
-    let before = world.get("/incidents/1").await;
-    let entries = world.get("/incidents/1/log_entries").await;
-    world.archive_incident(1).await;
-    let after = world.get("/incidents/1").await;
-    // Links from before archiving have expired; each response contains a new one.
+async fn archived_incident_is_read_only() {
+    let fixture = Fixture::new();
+    fixture.send_event(EventAction::Trigger, "db");
+    fixture.send_event(EventAction::Resolve, "db");
+    let before = fixture.get("/incidents/1").await;
+    let entries = fixture.get("/incidents/1/log_entries").await;
+    fixture.archive_incident(1).await;
+    let after = fixture.get("/incidents/1").await;
+    // Links issued before archiving have expired, so each response contains a new one.
     assert_ne!(after["incident"]["html_url"], before["incident"]["html_url"]);
     assert_eq!(without_signatures(&after), without_signatures(&before));
-    let entries_after = world.get("/incidents/1/log_entries").await;
+    let entries_after = fixture.get("/incidents/1/log_entries").await;
     assert_eq!(without_signatures(&entries_after), without_signatures(&entries));
     assert_eq!(
-        world.get("/log_entries").await["log_entries"].as_array().unwrap().len(),
+        fixture.get("/log_entries").await["log_entries"].as_array().unwrap().len(),
         entries["log_entries"].as_array().unwrap().len()
     );
     assert_eq!(
-        world.get("/services").await["services"][0]["last_incident_timestamp"],
+        fixture.get("/services").await["services"][0]["last_incident_timestamp"],
         "2026-01-01T00:00:00Z"
     );
     let change = json!({"incident": {"title": "new"}});
-    assert_eq!(world.call("PUT", "/incidents/1", Some(change)).await.error(400).0, 1001);
-    world.call("GET", "/incidents/2", None).await.error(404);
-    world.call("GET", "/incidents/QAAAAAAAAAAAAA", None).await.error(404);
+    assert_eq!(fixture.call("PUT", "/incidents/1", Some(change)).await.error(400).0, 1001);
+    fixture.call("GET", "/incidents/2", None).await.error(404);
+    fixture.call("GET", "/incidents/QAAAAAAAAAAAAA", None).await.error(404);
 }
 
 #[tokio::test]
-async fn people_read_a_page_behind_a_signed_link() {
-    let world = Fixture::new();
-    world.send_event(EventAction::Trigger, "<db>");
-    let html = world.get("/incidents/1").await["incident"]["html_url"].as_str().unwrap().to_owned();
+async fn incident_page_requires_signed_link() {
+    let fixture = Fixture::new();
+    fixture.send_event(EventAction::Trigger, "<db>");
+    let html = fixture.get("/incidents/1").await["incident"]["html_url"].as_str().unwrap().to_owned();
     let path = html.strip_prefix("http://pd.test").unwrap();
-    let page = world.send("GET", path, &[], None).await;
+    let page = fixture.send("GET", path, &[], None).await;
     assert_eq!(page.status.as_u16(), 200);
     assert!(page.text.contains("Triggered by integration"), "{}", page.text);
     assert!(!page.text.contains("<db>"), "not escaped: {}", page.text);
     assert_eq!(page.headers["referrer-policy"], "no-referrer");
     for other in ["/i/1", "/i/1?s=", "/i/1?s=AAAA", "/i/x?s=AAAA", &path.replace("/i/1", "/i/2")] {
-        assert_eq!(world.send("GET", other, &[], None).await.status.as_u16(), 403, "{other}");
+        assert_eq!(fixture.send("GET", other, &[], None).await.status.as_u16(), 403, "{other}");
     }
-    let pass =
+    let grant =
         LinkGrant::new(Timestamp::EPOCH.plus(Duration::from_secs(20_454 * 86_400)), Timestamp::EPOCH, false);
-    let gone = format!("/i/9?s={}", world.keyring.sign_link(IncidentNumber::new(9), &pass));
-    assert_eq!(world.send("GET", &gone, &[], None).await.status.as_u16(), 404);
+    let missing = format!("/i/9?s={}", fixture.keyring.sign_link(IncidentNumber::new(9), &grant));
+    assert_eq!(fixture.send("GET", &missing, &[], None).await.status.as_u16(), 404);
 }
 
 #[tokio::test]
-async fn what_was_said_is_in_the_words_of_the_list_too() {
-    let world = Fixture::new();
-    world.send_event(EventAction::Trigger, "db");
-    assert_eq!(summaries(&world.get("/incidents").await, "incidents"), ["[#1] db is down"]);
+async fn incident_list_includes_event_summary() {
+    let fixture = Fixture::new();
+    fixture.send_event(EventAction::Trigger, "db");
+    assert_eq!(summaries(&fixture.get("/incidents").await, "incidents"), ["[#1] db is down"]);
 }

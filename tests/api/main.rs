@@ -1,4 +1,5 @@
-//! REST without sockets: the real router on a real state; the real rules execute the commands.
+//! Tests the REST API without sockets. Requests go through the real router, and the real rules execute commands
+//! against a real state.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod access;

@@ -1,4 +1,5 @@
-//! Checks the OpenAPI document, and generates the API reference from it. `PD_UPDATE_REFERENCE=1` writes the pages.
+//! Checks the OpenAPI document and generates the API reference from it. Set `PD_UPDATE_REFERENCE=1` to update the
+//! pages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -7,7 +8,7 @@ use pd_kit::generated::check_generated;
 use regex::Regex;
 use serde_json::Value;
 
-/// The method, the path and the description of each operation.
+/// Returns the method, path and definition of each operation.
 fn operations(document: &Value) -> Vec<(String, &str, &Value)> {
     let mut all = Vec::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
@@ -104,7 +105,7 @@ fn the_api_object_reference_is_current() {
     check_generated("docs/reference/api-objects.md", &page);
 }
 
-/// Envelopes only name their content, so the reference shows them inline.
+/// Whether a schema only wraps its content in a named field. The reference shows such schemas inline.
 fn is_envelope(name: &str) -> bool {
     let name = name.trim_end_matches("Input");
     ["Envelope", "List", "Page"].iter().any(|suffix| name.ends_with(suffix))

@@ -1,4 +1,5 @@
-//! Requests that tools written for PagerDuty send: each is honored, or rejected by name.
+//! Tests requests that tools written for PagerDuty send. Each is either honored or rejected with an error that
+//! names the unsupported field.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,16 +13,16 @@ use serde_json::{Value, json};
 
 use super::fixture::{Fixture, TOKEN, routing_key};
 
-async fn create(world: &Fixture, kind: &str, object: Value) -> String {
-    let created = world.call("POST", &format!("/{kind}s"), Some(json!({kind: object}))).await.expect(201);
+async fn create(fixture: &Fixture, kind: &str, object: Value) -> String {
+    let created = fixture.call("POST", &format!("/{kind}s"), Some(json!({kind: object}))).await.expect(201);
     created[kind]["id"].as_str().unwrap().to_owned()
 }
 
 #[tokio::test]
-async fn services_are_found_by_id_or_by_a_whole_routing_key() {
-    let world = Fixture::new();
-    let policy = json!({"id": world.first_id("escalation_policies").await});
-    let shop = create(&world, "service", json!({"name": "shop", "escalation_policy": policy})).await;
+async fn services_are_found_by_id_or_exact_routing_key() {
+    let fixture = Fixture::new();
+    let policy = json!({"id": fixture.first_id("escalation_policies").await});
+    let shop = create(&fixture, "service", json!({"name": "shop", "escalation_policy": policy})).await;
     let key = routing_key().to_string();
     for (query, expected) in [
         (format!("query={key}"), json!(["default"])),
@@ -29,7 +30,7 @@ async fn services_are_found_by_id_or_by_a_whole_routing_key() {
         (format!("id%5B%5D={shop}&id%5B%5D=PZZZZZZ"), json!(["shop"])),
         ("id[]=nonsense".to_owned(), json!([])),
     ] {
-        let found = world.get(&format!("/services?{query}")).await;
+        let found = fixture.get(&format!("/services?{query}")).await;
         let names: Value =
             found["services"].as_array().unwrap().iter().map(|service| service["name"].clone()).collect();
         assert_eq!(names, expected, "{query}");
@@ -38,15 +39,16 @@ async fn services_are_found_by_id_or_by_a_whole_routing_key() {
 
 #[tokio::test]
 async fn canceling_flat_targets_reports_a_result_for_each() {
-    let world = Fixture::new();
-    let (eve, policy) = (world.first_id("users").await, world.first_id("escalation_policies").await);
-    let bob = create(&world, "user", json!({"name": "bob", "email": "bob@example.org"})).await;
-    let cy = create(&world, "user", json!({"name": "cy", "email": "cy@example.org"})).await;
-    let path = format!("/incidents/{}/responder_requests", world.create_incident("slow").await);
+    let fixture = Fixture::new();
+    let eve = fixture.first_id("users").await;
+    let policy = fixture.first_id("escalation_policies").await;
+    let bob = create(&fixture, "user", json!({"name": "bob", "email": "bob@example.org"})).await;
+    let cy = create(&fixture, "user", json!({"name": "cy", "email": "cy@example.org"})).await;
+    let path = format!("/incidents/{}/responder_requests", fixture.create_incident("slow").await);
     let user = |id: &str| json!({"type": "user_reference", "id": id});
     let policy = json!({"type": "escalation_policy_reference", "id": policy});
-    let asked = [user(&bob), policy.clone()].map(|target| json!({"responder_request_target": target}));
-    world.call("POST", &path, Some(json!({"responder_request_targets": asked}))).await.expect(200);
+    let targets = [user(&bob), policy.clone()].map(|target| json!({"responder_request_target": target}));
+    fixture.call("POST", &path, Some(json!({"responder_request_targets": targets}))).await.expect(200);
 
     for (target, result, states) in [
         (user(&cy), "not_found", ["pending", "pending"]),
@@ -54,19 +56,19 @@ async fn canceling_flat_targets_reports_a_result_for_each() {
         (user(&bob), "cancelled", ["cancelled", "cancelled"]),
     ] {
         let body = json!({"requester_id": eve, "responder_request_targets": [target]});
-        let response = world.call("PUT", &format!("{path}/cancel"), Some(body)).await.expect(200);
+        let response = fixture.call("PUT", &format!("{path}/cancel"), Some(body)).await.expect(200);
         let expected = json!([{"type": target["type"], "id": target["id"], "result": result}]);
         assert_eq!(response["responder_request_targets"], expected);
-        let responders = &world.get("/incidents/1").await["incident"]["incidents_responders"];
+        let responders = &fixture.get("/incidents/1").await["incident"]["incidents_responders"];
         assert_eq!([&responders[0]["state"], &responders[1]["state"]], states, "{target}");
     }
 }
 
 #[tokio::test]
 async fn unsupported_fields_that_affect_paging_are_rejected_by_name() {
-    let world = Fixture::new();
-    let service = format!("/services/{}", world.first_id("services").await);
-    world.create_incident("slow").await;
+    let fixture = Fixture::new();
+    let service = format!("/services/{}", fixture.first_id("services").await);
+    fixture.create_incident("slow").await;
     let user =
         |field: &str| json!({"user": {"name": "bob", "email": "bob@example.org", field: [{"id": "P1"}]}});
     let webhook = json!({"webhook_subscription": {
@@ -85,36 +87,38 @@ async fn unsupported_fields_that_affect_paging_are_rejected_by_name() {
         ("POST", "/users", user("notification_rules"), "user.notification_rules"),
         ("POST", "/webhook_subscriptions", webhook, "oauth_client_id"),
     ] {
-        let (_, error) = world.call(method, path, Some(body)).await.error(400);
+        let (_, error) = fixture.call(method, path, Some(body)).await.error(400);
         assert!(error.starts_with(field), "{error}");
     }
 
     let by_time = json!({"service": {"alert_grouping": "time", "alert_grouping_timeout": 5}});
-    let grouped = world.call("PUT", &service, Some(by_time)).await.expect(200);
+    let grouped = fixture.call("PUT", &service, Some(by_time)).await.expect(200);
     assert_eq!(
         grouped["service"]["alert_grouping_parameters"],
         json!({"type": "time", "config": {"timeout": 5}})
     );
-    // Clients send back what they have read.
-    for path in [service, format!("/users/{}", world.first_id("users").await), "/incidents/1".to_owned()] {
-        world.call("PUT", &path, Some(world.get(&path).await)).await.expect(200);
+    // Clients send objects back exactly as they received them.
+    for path in [service, format!("/users/{}", fixture.first_id("users").await), "/incidents/1".to_owned()] {
+        fixture.call("PUT", &path, Some(fixture.get(&path).await)).await.expect(200);
     }
 }
 
 #[tokio::test]
 async fn an_incident_that_opens_between_pages_does_not_repeat_a_row() {
-    let world = Arc::new(Fixture::new());
+    let fixture = Arc::new(Fixture::new());
     for number in 1..=150 {
-        world.send_event(EventAction::Trigger, &format!("key-{number}"));
+        fixture.send_event(EventAction::Trigger, &format!("key-{number}"));
     }
-    let serve = async |State(world): State<Arc<Fixture>>, request: Request| {
-        let page = world.get(&request.uri().to_string()).await;
-        world.send_event(EventAction::Trigger, &format!("after-{}", page["offset"]));
+    let serve = async |State(fixture): State<Arc<Fixture>>, request: Request| {
+        let page = fixture.get(&request.uri().to_string()).await;
+        fixture.send_event(EventAction::Trigger, &format!("after-{}", page["offset"]));
         axum::Json(page)
     };
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
-    tokio::spawn(axum::serve(listener, axum::Router::new().fallback(serve).with_state(world)).into_future());
+    tokio::spawn(
+        axum::serve(listener, axum::Router::new().fallback(serve).with_state(fixture)).into_future(),
+    );
 
     let target = Target {
         context: None,

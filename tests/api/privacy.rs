@@ -1,4 +1,4 @@
-//! Who can find keys and private data in any response, and that redacted data may be sent back.
+//! Tests who can see keys and private data in responses, and that redacted data can be written back unchanged.
 
 use std::fmt::Write as _;
 
@@ -31,158 +31,160 @@ const INCLUDE: [&str; 12] = [
     "channels",
 ];
 
-/// Creates a user with this role. Returns the id and the `authorization` header of the user's token.
-async fn create_user(world: &Fixture, name: &str, role: &str) -> (String, String) {
-    let (id, token) = audit::create_user(world, name, role, None).await;
+/// Creates a user with the given role. Returns the user's ID and token, without the `Bearer` prefix.
+async fn create_user(fixture: &Fixture, name: &str, role: &str) -> (String, String) {
+    let (id, token) = audit::create_user(fixture, name, role, None).await;
     (id, token.strip_prefix("Bearer ").unwrap().to_owned())
 }
 
-async fn send(world: &Fixture, token: &str, request: &str, body: Option<Value>) -> ApiResponse {
+async fn send(fixture: &Fixture, token: &str, request: &str, body: Option<Value>) -> ApiResponse {
     let (method, path) = request.split_once(' ').unwrap();
     let token = format!("Bearer {token}");
-    world.send(method, path, &[("authorization", &token)], body.map(|body| body.to_string())).await
+    fixture.send(method, path, &[("authorization", &token)], body.map(|body| body.to_string())).await
 }
 
-/// Creates Bob, who has a telephone number, a webhook and a private e-mail address; a heartbeat; and an incident whose
-/// event contains the keys and a mail address of its service. Returns Bob's id, his token and the heartbeat's key.
-async fn create_private_data(world: &Fixture) -> (String, String, String) {
-    let (bob, token) = create_user(world, "bob", "limited_user").await;
+/// Creates a heartbeat, a user Bob with a phone number, a webhook and a private email address, and an incident
+/// whose event contains its service's keys and email address. Returns Bob's ID, his token and the heartbeat's key.
+async fn create_private_data(fixture: &Fixture) -> (String, String, String) {
+    let (bob, token) = create_user(fixture, "bob", "limited_user").await;
     for (kind, address) in [
         ("sms_contact_method", format!("+49{PHONE}")),
         ("webhook_contact_method", format!("https://hooks.example.org/{HOOK}")),
         ("email_contact_method", EMAIL.to_owned()),
     ] {
         let method = json!({"contact_method": {"type": kind, "label": kind, "address": address}});
-        world.call("POST", &format!("/users/{bob}/contact_methods"), Some(method)).await.expect(201);
+        fixture.call("POST", &format!("/users/{bob}/contact_methods"), Some(method)).await.expect(201);
     }
-    let service = world.first_id("services").await;
+    let service = fixture.first_id("services").await;
     let beat = json!({"heartbeat": {"name": "backup", "period": 3600, "service": {"id": service}}});
-    let beat = world.call("POST", "/heartbeats", Some(beat)).await.expect(201);
+    let beat = fixture.call("POST", "/heartbeats", Some(beat)).await.expect(201);
     let beat = beat["heartbeat"]["key"].as_str().unwrap().to_owned();
     for integration in [
         json!({"type": "generic_email_inbound_integration", "integration_email": INBOX}),
         json!({"type": "opsgenie_inbound_integration", "key": OPSGENIE_KEY}),
     ] {
         let path = format!("/services/{service}/integrations");
-        world.call("POST", &path, Some(json!({ "integration": integration }))).await.expect(201);
+        fixture.call("POST", &path, Some(json!({ "integration": integration }))).await.expect(201);
     }
-    world.send_event(EventAction::Trigger, &format!("{}/{beat} {INBOX} {OPSGENIE_KEY}", routing_key()));
+    fixture.send_event(EventAction::Trigger, &format!("{}/{beat} {INBOX} {OPSGENIE_KEY}", routing_key()));
     (bob, token, beat)
 }
 
-/// The paths of all GET routes; `/stream` has an endless response.
+/// Returns the paths of all GET routes except `/stream`, whose response never ends.
 fn routes() -> impl Iterator<Item = &'static str> {
     let gets = pd_api::table().into_iter().filter(|route| route.method == "GET");
     gets.map(|route| route.path).filter(|path| *path != "/stream").chain(["/health", "/metrics"])
 }
 
-/// The path with ids of existing objects; `None` if there is no object of that kind.
-async fn path_with_real_ids(world: &Fixture, path: &str) -> Option<String> {
-    let mut at = String::new();
+/// Fills in the path's parameters with the IDs of existing objects. Returns `None` if there is no object of a
+/// required kind.
+async fn path_with_real_ids(fixture: &Fixture, path: &str) -> Option<String> {
+    let mut resolved = String::new();
     for part in path.split('/').skip(1) {
         if part.starts_with('{') {
-            let list = world.call("GET", &at, None).await;
+            let list = fixture.call("GET", &resolved, None).await;
             let list: Value = serde_json::from_str(&list.text).ok()?;
             let first = list.as_object()?.values().find_map(Value::as_array)?.first()?;
-            let _ = write!(at, "/{}", first["id"].as_str()?);
+            let _ = write!(resolved, "/{}", first["id"].as_str()?);
         } else {
-            let _ = write!(at, "/{part}");
+            let _ = write!(resolved, "/{part}");
         }
     }
-    Some(at)
+    Some(resolved)
 }
 
 #[tokio::test]
-async fn no_route_shows_what_the_rule_hides() {
-    let world = Fixture::new();
-    let (_, bob, beat) = create_private_data(&world).await;
+async fn no_route_leaks_private_data() {
+    let fixture = Fixture::new();
+    let (_, bob, beat) = create_private_data(&fixture).await;
     let key = routing_key().to_string();
     let secrets = [key.as_str(), &beat, INBOX, OPSGENIE_KEY, HOOK, PHONE, EMAIL];
     let include: String = INCLUDE.iter().map(|name| format!("&include[]={name}")).collect();
     let mut paths = Vec::new();
     for route in routes() {
         paths.extend(
-            path_with_real_ids(&world, route).await.map(|path| format!("GET {path}?total=true{include}")),
+            path_with_real_ids(&fixture, route).await.map(|path| format!("GET {path}?total=true{include}")),
         );
     }
     assert!(paths.len() > 45, "{paths:?}");
     let mut readers = vec![("bob himself", bob, [false, false, false, false, true, true, true])];
     let agent = json!({"token": {"label": "assistant", "scope": "agent"}});
-    let agent = world.call("POST", "/tokens", Some(agent)).await.expect(201);
+    let agent = fixture.call("POST", "/tokens", Some(agent)).await.expect(201);
     readers.push(("agent", agent["token"]["token"].as_str().unwrap().to_owned(), [false; 7]));
-    for (role, sees) in [
+    for (role, visible) in [
         ("observer", [false; 7]),
         ("restricted_access", [false; 7]),
         ("limited_user", [false; 7]),
         ("user", [true, true, true, true, false, false, false]),
         ("admin", [true; 7]),
     ] {
-        readers.push((role, create_user(&world, role, role).await.1, sees));
+        readers.push((role, create_user(&fixture, role, role).await.1, visible));
     }
-    for (role, token, sees) in readers {
+    for (role, token, visible) in readers {
         let mut found = [None; 7];
         for path in &paths {
-            let response = send(&world, &token, path, None).await;
+            let response = send(&fixture, &token, path, None).await;
             for (secret, found) in secrets.iter().zip(&mut found) {
                 if response.text.contains(secret) {
                     found.get_or_insert(path);
                 }
             }
         }
-        assert_eq!(found.map(|path| path.is_some()), sees, "{role} finds them at {found:?}");
+        assert_eq!(found.map(|path| path.is_some()), visible, "{role} finds them at {found:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn neither_the_page_nor_the_stream_shows_keys() {
-    let world = Fixture::with_streams(Settings::default());
-    let (_, _, beat) = create_private_data(&world).await;
+    let fixture = Fixture::with_streams(Settings::default());
+    let (_, _, beat) = create_private_data(&fixture).await;
     let keys = [routing_key().to_string(), beat, INBOX.to_owned(), OPSGENIE_KEY.to_owned()];
-    let incident = world.get("/incidents").await["incidents"][0].take();
+    let incident = fixture.get("/incidents").await["incidents"][0].take();
     let page = incident["html_url"].as_str().unwrap().split_once("/i/").unwrap().1.to_owned();
-    let page = world.send("GET", &format!("/i/{page}"), &[], None).await.text;
-    let (_, observer) = create_user(&world, "olga", "observer").await;
-    let mut stream = world.open_stream("/stream", &observer, &[]).await.into_body();
-    let mut told = String::new();
-    while !told.contains("log_entry") || !told.contains("is down") {
+    let page = fixture.send("GET", &format!("/i/{page}"), &[], None).await.text;
+    let (_, observer) = create_user(&fixture, "olga", "observer").await;
+    let mut stream = fixture.open_stream("/stream", &observer, &[]).await.into_body();
+    let mut streamed = String::new();
+    while !streamed.contains("log_entry") || !streamed.contains("is down") {
         let part = stream.frame().await.unwrap().unwrap().into_data().unwrap();
-        told += std::str::from_utf8(&part).unwrap();
+        streamed += std::str::from_utf8(&part).unwrap();
     }
-    for text in [page, told] {
+    for text in [page, streamed] {
         assert!(text.contains("(hidden P") && text.contains("is down"), "{text}");
         assert!(!keys.iter().any(|key| text.contains(key)), "{text}");
     }
 }
 
 #[tokio::test]
-async fn what_is_hidden_may_be_written_back() {
-    let world = Fixture::new();
-    let (bob, ..) = create_private_data(&world).await;
-    let (_, manager) = create_user(&world, "mia", "user").await;
-    let (_, observer) = create_user(&world, "olga", "observer").await;
-    let before = world.get("/configuration").await;
+async fn redacted_data_can_be_written_back_unchanged() {
+    let fixture = Fixture::new();
+    let (bob, ..) = create_private_data(&fixture).await;
+    let (_, manager) = create_user(&fixture, "mia", "user").await;
+    let (_, observer) = create_user(&fixture, "olga", "observer").await;
+    let before = fixture.get("/configuration").await;
     for collection in ["services", "heartbeats"] {
-        let path = format!("/{collection}/{}", world.first_id(collection).await);
+        let path = format!("/{collection}/{}", fixture.first_id(collection).await);
         let shown =
-            send(&world, &manager, &format!("GET {path}?include[]=integrations"), None).await.expect(200);
-        send(&world, &manager, &format!("PUT {path}"), Some(shown)).await.expect(200);
+            send(&fixture, &manager, &format!("GET {path}?include[]=integrations"), None).await.expect(200);
+        send(&fixture, &manager, &format!("PUT {path}"), Some(shown)).await.expect(200);
     }
-    assert_eq!(world.get("/configuration").await, before);
+    assert_eq!(fixture.get("/configuration").await, before);
 
     // An administrator can apply what other users have exported.
     for reader in [&manager, &observer] {
         let mut file =
-            send(&world, reader, "GET /configuration", None).await.expect(200)["configuration"].take();
+            send(&fixture, reader, "GET /configuration", None).await.expect(200)["configuration"].take();
         assert!(file.to_string().contains("https://hooks.example.org/(hidden P"), "{file}");
         let apply = json!({"configuration": file, "dry_run": true});
-        let plan = world.call("POST", "/configuration", Some(apply)).await.expect(200);
+        let plan = fixture.call("POST", "/configuration", Some(apply)).await.expect(200);
         assert_eq!(plan["plan"]["changes"], json!([]));
         // A redacted address cannot be given to another user.
         let users = file["users"].as_array_mut().unwrap();
-        let of_bob = users.iter().find(|it| it["name"] == "bob").unwrap()["contact_methods"].clone();
-        users.iter_mut().find(|it| it["name"] == "olga").unwrap()["contact_methods"] = of_bob;
+        let bobs_methods =
+            users.iter().find(|user| user["name"] == "bob").unwrap()["contact_methods"].clone();
+        users.iter_mut().find(|user| user["name"] == "olga").unwrap()["contact_methods"] = bobs_methods;
         let error =
-            world.call("POST", "/configuration", Some(json!({"configuration": file}))).await.error(400).1;
+            fixture.call("POST", "/configuration", Some(json!({"configuration": file}))).await.error(400).1;
         assert!(
             error.contains("users[\"olga@example.org\"].contact_methods[1]: the address is redacted"),
             "{error}"
@@ -190,56 +192,63 @@ async fn what_is_hidden_may_be_written_back() {
     }
 
     let methods = format!("/users/{bob}/contact_methods");
-    let shown = send(&world, &manager, &format!("GET {methods}"), None).await.expect(200);
+    let shown = send(&fixture, &manager, &format!("GET {methods}"), None).await.expect(200);
     for method in shown["contact_methods"].as_array().unwrap() {
         let path = format!("{methods}/{}", method["id"].as_str().unwrap());
-        world.call("PUT", &path, Some(json!({"contact_method": method}))).await.expect(200);
+        fixture.call("PUT", &path, Some(json!({"contact_method": method}))).await.expect(200);
         if method["address"].as_str().unwrap().contains("(hidden") {
-            let made = world.call("POST", &methods, Some(json!({"contact_method": method}))).await;
-            assert!(made.error(400).1.contains("provide the actual address"));
+            let response = fixture.call("POST", &methods, Some(json!({"contact_method": method}))).await;
+            assert!(response.error(400).1.contains("provide the actual address"));
         }
     }
-    assert_eq!(world.get("/configuration").await, before);
+    assert_eq!(fixture.get("/configuration").await, before);
 }
 
 #[tokio::test]
-async fn who_may_act_sends_events_without_the_key() {
-    let world = Fixture::new();
-    let service = world.first_id("services").await;
+async fn responder_can_send_events_without_seeing_routing_key() {
+    let fixture = Fixture::new();
+    let service = fixture.first_id("services").await;
     let path = format!("/services/{service}/events");
-    let (_, responder) = create_user(&world, "rob", "limited_user").await;
-    let (_, observer) = create_user(&world, "olga", "observer").await;
-    // The mock of the event routes returns the key that an event came with.
-    let sent = send(&world, &responder, &format!("POST {path}"), Some(json!({}))).await;
+    let (_, responder) = create_user(&fixture, "rob", "limited_user").await;
+    let (_, observer) = create_user(&fixture, "olga", "observer").await;
+    // The stub for the event routes echoes the routing key that it received.
+    let sent = send(&fixture, &responder, &format!("POST {path}"), Some(json!({}))).await;
     assert_eq!(sent.status.as_u16(), 202);
     assert!(sent.text.starts_with("came by (hidden P"), "{}", sent.text);
-    assert_eq!(send(&world, &observer, &format!("POST {path}"), Some(json!({}))).await.status.as_u16(), 403);
+    assert_eq!(
+        send(&fixture, &observer, &format!("POST {path}"), Some(json!({}))).await.status.as_u16(),
+        403
+    );
 
-    // A dry run accepts the redacted key, too.
+    // Dry runs also accept the redacted key.
     let shown =
-        send(&world, &observer, &format!("GET /services/{service}/integrations"), None).await.expect(200);
+        send(&fixture, &observer, &format!("GET /services/{service}/integrations"), None).await.expect(200);
     let event = json!({"event_action": "trigger", "routing_key": shown["integrations"][0]["integration_key"],
         "payload": {"summary": "s", "source": "h", "severity": "info"}});
     for route in ["POST /simulate", "POST /event_rules/test"] {
-        send(&world, &observer, route, Some(json!({ "event": event }))).await.expect(200);
+        send(&fixture, &observer, route, Some(json!({ "event": event }))).await.expect(200);
     }
 }
 
 #[tokio::test]
-async fn who_is_on_call_together_sees_how_to_call_each_other_if_the_account_wants_it() {
+async fn users_on_same_policy_see_contacts_only_if_enabled() {
     for enabled in [false, true] {
-        let world = Fixture::with(Settings { on_call_contacts: enabled, ..Settings::default() });
-        let (bob, ..) = create_private_data(&world).await;
-        let (ann, of_ann) = create_user(&world, "ann", "limited_user").await;
-        let (_, of_cid) = create_user(&world, "cid", "limited_user").await;
+        let fixture = Fixture::with(Settings { on_call_contacts: enabled, ..Settings::default() });
+        let (bob, ..) = create_private_data(&fixture).await;
+        let (ann, ann_token) = create_user(&fixture, "ann", "limited_user").await;
+        let (_, cid_token) = create_user(&fixture, "cid", "limited_user").await;
         let target = |id: &str| json!({"id": id, "type": "user_reference"});
         let level = |id: &str| json!({"escalation_delay_in_minutes": 10, "targets": [target(id)]});
         let policy =
             json!({"escalation_policy": {"name": "both", "escalation_rules": [level(&ann), level(&bob)]}});
-        world.call("POST", "/escalation_policies", Some(policy)).await.expect(201);
-        for (token, sees) in [(&of_ann, enabled), (&of_cid, false)] {
-            let shown = send(&world, token, &format!("GET /users/{bob}/contact_methods"), None).await.text;
-            assert_eq!([PHONE, EMAIL, HOOK].map(|it| shown.contains(it)), [sees, sees, false], "{shown}");
+        fixture.call("POST", "/escalation_policies", Some(policy)).await.expect(201);
+        for (token, visible) in [(&ann_token, enabled), (&cid_token, false)] {
+            let shown = send(&fixture, token, &format!("GET /users/{bob}/contact_methods"), None).await.text;
+            assert_eq!(
+                [PHONE, EMAIL, HOOK].map(|address| shown.contains(address)),
+                [visible, visible, false],
+                "{shown}"
+            );
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Services of the process that the API only passes on, with fixed results.
+//! Stubs with fixed results for the server components that the API only delegates to.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use pd_wire::rest::drill::{Drill, DrillKind, NewDrill};
 use pd_wire::rest::email_relay::MailRelay;
 use pd_wire::rest::message_preview::MessagePreview;
 
-/// Starts no drills.
+/// A stub that never starts a drill.
 pub(super) struct NoDrills;
 
 impl Drills for NoDrills {
@@ -38,7 +38,7 @@ impl Drills for NoDrills {
     }
 }
 
-/// Messages consist of the incident's title.
+/// A preview stub that renders every message as the incident's title.
 pub(super) struct Titles;
 
 impl MessagePreviews for Titles {
@@ -50,13 +50,14 @@ impl MessagePreviews for Titles {
         channel: Channel,
     ) -> BoxFuture<'a, Option<MessagePreview>> {
         Box::pin(async move {
-            let (channel, text) = (channel.name().to_owned(), incident.title.to_string());
+            let channel = channel.name().to_owned();
+            let text = incident.title.to_string();
             Some(MessagePreview { channel, text, subject: None, body: None })
         })
     }
 }
 
-/// One relay, which has no problem until it is tested.
+/// A stub with one email relay, which reports a problem only when it is tested.
 pub(super) struct OneRelay;
 
 impl EmailRelays for OneRelay {

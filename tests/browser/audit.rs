@@ -1,4 +1,4 @@
-//! Checks of how a page looks: accessibility, width, and what is on the first screen.
+//! Helpers that check a page's accessibility, its width, and what is visible without scrolling.
 
 use std::path::PathBuf;
 use std::sync::LazyLock;
@@ -24,7 +24,8 @@ fn emulate(browser: &mut Chromium, (width, height): (u32, u32), scheme: &str) {
     browser.call("Emulation.setEmulatedMedia", json!({"features": features}));
 }
 
-/// The problems of the open page on a desktop and on a phone. The browser ends up at phone size.
+/// Returns the accessibility and overflow problems of the current page at desktop and phone sizes. Leaves the
+/// browser at phone size.
 pub(crate) fn findings(browser: &mut Chromium, name: &str) -> Vec<String> {
     let mut findings = Vec::new();
     browser.evaluate(&format!("{}; 0", *AXE));
@@ -43,7 +44,8 @@ pub(crate) fn findings(browser: &mut Chromium, name: &str) -> Vec<String> {
     findings
 }
 
-/// Saves screenshots of the open page if `PD_TEST_SCREENSHOTS` names a directory. The browser ends up at phone size.
+/// Saves screenshots of the current page if `PD_TEST_SCREENSHOTS` is set to a directory, which leaves the browser
+/// at phone size.
 pub(crate) fn save_screenshots(browser: &mut Chromium, name: &str) {
     let Some(directory) = std::env::var_os("PD_TEST_SCREENSHOTS").map(PathBuf::from) else { return };
     for (device, size) in [("desktop", DESKTOP), ("phone", PHONE)] {
@@ -56,7 +58,8 @@ pub(crate) fn save_screenshots(browser: &mut Chromium, name: &str) {
     }
 }
 
-/// Asserts that the first element for each selector has this text, and is fully visible without scrolling.
+/// Asserts that the first element that matches each selector contains the given text and is fully visible without
+/// scrolling.
 #[track_caller]
 pub(crate) fn assert_on_first_screen(browser: &mut Chromium, expected: &[(&str, &str)]) {
     browser.evaluate("document.querySelector('#said')?.remove(); scrollTo(0, 0)");
@@ -74,7 +77,7 @@ pub(crate) fn assert_on_first_screen(browser: &mut Chromium, expected: &[(&str, 
     }
 }
 
-/// Asserts that the page has exactly one primary action, and that it is on the first screen.
+/// Asserts that the page has exactly one primary action, and that it is visible without scrolling.
 #[track_caller]
 pub(crate) fn assert_primary_action(browser: &mut Chromium, label: &str) {
     assert_on_first_screen(browser, &[(".main", label)]);

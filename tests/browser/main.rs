@@ -1,4 +1,4 @@
-//! The browser tier: the web app in headless Chromium. `docs/design/testing.md` lists what it needs.
+//! Tests the web app in headless Chromium. See `docs/design/testing.md` for the prerequisites.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod audit;
@@ -13,7 +13,7 @@ use pd_kit::office::{LIMIT, Office, SCREENS, assert_contains_all, link, office, 
 use pd_kit::rig::chromium::Chromium;
 use serde_json::json;
 
-/// By `pd open`, which needs no tap.
+/// Signs in through `pd open`, whose link needs no confirmation.
 fn sign_in_as_bob(office: &Office, browser: &mut Chromium) {
     browser.open(&office.run(
         "as bob pd login $(pd user login bob --jq .url) >/dev/null 2>&1; as bob pd open --print --jq .url",
@@ -21,10 +21,12 @@ fn sign_in_as_bob(office: &Office, browser: &mut Chromium) {
     browser.see("Page someone");
 }
 
-/// Presses a form's button until the page shows this. Like a person, it taps again when told that the page had just changed.
+/// Presses a form's button and waits for the page to show `outcome`. Like a real user, presses it again if the page
+/// reports that it had just changed.
 #[track_caller]
 fn submit(browser: &mut Chromium, button: &str, outcome: &str) {
-    // A message hides after a few seconds, which a slow machine could miss.
+    // Also read the status message's `textContent`, because it is hidden after a few seconds and a slow machine
+    // could miss it.
     let shown = "document.body.innerText + document.querySelector('#said')?.textContent";
     let find_outcome =
         format!("[{}, 'so nothing was done'].find((text) => ({shown}).includes(text))", json!(outcome));
@@ -40,19 +42,19 @@ fn submit(browser: &mut Chromium, button: &str, outcome: &str) {
 }
 
 #[test]
-fn a_first_day_with_scripts() {
+fn first_day_walkthrough_works_with_javascript() {
     first_day(true);
 }
 
 #[test]
-fn a_first_day_without_scripts() {
+fn first_day_walkthrough_works_without_javascript() {
     first_day(false);
 }
 
 fn first_day(has_scripts: bool) {
     let browser = &mut Chromium::start();
     browser.call("Emulation.setScriptExecutionDisabled", json!({"value": !has_scripts}));
-    // A Tuesday: Bob takes tomorrow off, which must be part of his shift.
+    // Start on a Tuesday, because Bob takes the next day off and it must fall within his shift.
     let office = office_at(Some("2041-01-08T12:00:00Z"));
     onboard(&office, browser);
     assert_eq!(browser.evaluate("document.body.classList.contains('scripted')"), has_scripts);
@@ -142,7 +144,7 @@ fn change_shifts(office: &Office, browser: &mut Chromium) {
 }
 
 #[test]
-fn rows_keep_their_places_keys_work_and_nothing_is_claimed_offline() {
+fn rows_stay_put_shortcuts_work_and_offline_actions_fail_visibly() {
     let browser = &mut Chromium::start();
     let mut office = office();
     browser.resize(1280, 800);
@@ -151,13 +153,13 @@ fn rows_keep_their_places_keys_work_and_nothing_is_claimed_offline() {
     browser.see("disk full");
     browser.wait_for("navigator.serviceWorker.ready.then(() => true)");
     browser.type_key('1');
-    let place = "document.querySelector('.full #i1')?.getBoundingClientRect().y";
-    let before = browser.wait_for(place);
-    // A hand stays near.
+    let position = "document.querySelector('.full #i1')?.getBoundingClientRect().y";
+    let before = browser.wait_for(position);
+    // Simulate a user who keeps moving the pointer.
     browser.evaluate("setInterval(() => dispatchEvent(new Event('pointermove')), 500)");
     office.trigger("shop", "queue grows");
     browser.see("1 new");
-    assert_eq!(browser.evaluate(place), before);
+    assert_eq!(browser.evaluate(position), before);
     browser.press("1 new");
     browser.see("queue grows");
     browser.type_key('j');
@@ -167,7 +169,7 @@ fn rows_keep_their_places_keys_work_and_nothing_is_claimed_offline() {
     browser.see("Acknowledged #1.");
     assert_eq!([1, 2].map(|number| status(&office, number)), ["acknowledged", "triggered"]);
 
-    // A shortcut also reaches an action that is in the menu.
+    // Keyboard shortcuts also work for actions that are inside the menu.
     browser.open(&office.url("/app/incidents/1"));
     browser.type_key('s');
     submit(browser, "1 hour", "Snoozed #1 until");
@@ -184,22 +186,22 @@ fn rows_keep_their_places_keys_work_and_nothing_is_claimed_offline() {
 }
 
 #[test]
-fn the_acknowledge_button_stays_in_place_when_an_unknown_browser_must_tap_again() {
+fn acknowledge_button_does_not_move_when_confirmation_is_required() {
     let browser = &mut Chromium::start();
-    // As on a phone, where a scrollbar takes no room.
+    // Hide scrollbars, which take up no space on a phone.
     browser.call("Emulation.setScrollbarsHidden", json!({"hidden": true}));
     let office = office();
     office.trigger("shop", "disk full");
     browser.open(&link(&office.wait_for_email("bob", "disk full"), "/a/"));
-    let place = "JSON.stringify(document.querySelector('.main').getBoundingClientRect())";
-    let before = browser.evaluate(place);
+    let position = "JSON.stringify(document.querySelector('.main').getBoundingClientRect())";
+    let before = browser.evaluate(position);
     submit(browser, "Acknowledge", "Tap again to confirm");
-    assert_eq!(browser.evaluate(place), before);
+    assert_eq!(browser.evaluate(position), before);
     submit(browser, "Acknowledge", "Acknowledged by bob");
 }
 
 #[test]
-fn a_board_is_live_turns_grey_and_ends_with_its_link() {
+fn wallboard_updates_live_grays_out_offline_and_can_be_revoked() {
     let browser = &mut Chromium::start();
     let mut office = office();
     browser.open(&office.run("pd feed create --board store --jq .url"));
@@ -208,16 +210,16 @@ fn a_board_is_live_turns_grey_and_ends_with_its_link() {
     browser.see("disk full");
     office.rig.kill9();
     browser.evaluate("{ const now = Date.now; Date.now = () => now() + 20000 }");
-    let is_grey = "getComputedStyle(document.querySelector('main')).filter.includes('grayscale')";
-    browser.wait_for(is_grey);
+    let is_gray = "getComputedStyle(document.querySelector('main')).filter.includes('grayscale')";
+    browser.wait_for(is_gray);
     office.rig.up();
-    browser.wait_for(&format!("!{is_grey}"));
+    browser.wait_for(&format!("!{is_gray}"));
     office.run("pd feed delete $(pd feed list -q)");
     browser.see("This board link is no longer valid");
 }
 
 #[test]
-fn every_screen_is_accessible_fits_and_shows_hostile_text_as_text() {
+fn every_screen_is_accessible_fits_and_escapes_hostile_text() {
     let browser = &mut Chromium::start();
     let office = office();
     let mut findings = Vec::new();

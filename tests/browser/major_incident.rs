@@ -1,4 +1,4 @@
-//! A major incident on phones, from the first page to the postmortem.
+//! Walks through a major incident on phone-sized screens, from the first page to the postmortem.
 
 use std::time::Duration;
 
@@ -31,22 +31,23 @@ struct Scenario {
 
 #[test]
 fn a_p1_among_50_minor_incidents_runs_from_page_to_postmortem() {
-    // A Tuesday, so that Bob's week does not end during the story.
+    // Start on a Tuesday, so that Bob's weekly shift does not end during the test.
     let office = office_at(Some("2041-01-08T14:00:00Z"));
-    let mut story = Scenario { office, browser: Chromium::start(), findings: Vec::new() };
-    story.start_outage();
-    story.bob_finds_the_p1();
-    story.bob_organizes_the_response();
-    story.responders_join();
-    story.bob_sends_a_second_update();
-    story.carol_takes_over_and_resolves();
-    story.carol_writes_the_postmortem();
-    assert!(story.findings.is_empty(), "{:#?}", story.findings);
-    assert!(story.browser.errors().is_empty(), "{:#?}", story.browser.errors());
+    let mut scenario = Scenario { office, browser: Chromium::start(), findings: Vec::new() };
+    scenario.start_outage();
+    scenario.bob_finds_the_p1();
+    scenario.bob_organizes_the_response();
+    scenario.responders_join();
+    scenario.bob_sends_a_second_update();
+    scenario.carol_takes_over_and_resolves();
+    scenario.carol_writes_the_postmortem();
+    assert!(scenario.findings.is_empty(), "{:#?}", scenario.findings);
+    assert!(scenario.browser.errors().is_empty(), "{:#?}", scenario.browser.errors());
 }
 
 impl Scenario {
-    /// #1 is an earlier occurrence, #2 is the P1, #3 to #5 are its symptoms in the database, and the rest are minor.
+    /// Opens the incidents: #1 is an earlier occurrence, #2 is the P1, #3 to #5 are its symptoms in the database,
+    /// and the rest are minor.
     fn start_outage(&self) {
         let office = &self.office;
         office.run(
@@ -73,7 +74,7 @@ impl Scenario {
             let incident = json!({
                 "title": format!("{} on host-{index}", MINOR_TITLES[index % 5]),
                 "service": {"id": services[index % 2].trim()},
-                // Two of them are P2, and the others P3 to P5.
+                // The first two are P2, and the rest are P3 to P5.
                 "priority": {"id": priorities[if index < 2 { 1 } else { (2 + index / 4).min(4) }]["id"]},
                 "urgency": "low",
             });
@@ -143,7 +144,7 @@ impl Scenario {
         );
         assert!(!self.browser.text().contains("Nothing needs you"));
 
-        // Erin is signed in, so the link in her email needs one tap.
+        // Erin is signed in, so the link in her email needs no confirmation.
         let request = self.office.wait_for_email("erin", "Help needed");
         self.sign_in("erin");
         self.browser.open(&link(&request, "/a/"));
@@ -176,7 +177,7 @@ impl Scenario {
         self.audit("menu");
 
         self.browser.open(&self.office.run("pd show 2 --jq .html_url"));
-        // The page loads again with the browser's time zone.
+        // Wait for the page to reload with the browser's time zone.
         self.browser.wait_for("location.search.includes('time_zone')");
         assert_on_first_screen(&mut self.browser, &expected[2..5]);
         self.audit("read-only");
@@ -207,7 +208,7 @@ impl Scenario {
     fn carol_writes_the_postmortem(&mut self) {
         self.office.wait(Duration::from_hours(48));
         let Self { office, browser, .. } = self;
-        // Only the page of an archived incident has no live updates.
+        // Only an archived incident's page has no live updates, so their absence shows that it was archived.
         office.rig.wait_until("the incident is archived", LIMIT, || {
             browser.open(&office.url("/app/incidents/2"));
             browser.evaluate("!!document.querySelector('#head') && !document.querySelector('[data-refresh]')")
@@ -238,7 +239,8 @@ impl Scenario {
         assert_contains_all(markdown.as_str().unwrap(), &facts);
     }
 
-    /// Olga subscribes only to the database, so she gets updates because of the merge.
+    /// Sends a status update and checks that Olga receives it. She subscribes only to the database service, so she
+    /// gets it because of the merge.
     fn send_update(&mut self, text: &str) {
         self.browser.press("Status update");
         self.browser.see("To olga (email");

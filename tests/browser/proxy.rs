@@ -1,4 +1,4 @@
-//! Sign-in behind a real nginx that terminates TLS and passes no headers.
+//! Tests sign-in behind a real nginx that terminates TLS and sets no forwarding headers.
 
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command};
@@ -36,7 +36,7 @@ impl Nginx {
         for (name, content) in [("cert.pem", certificate), ("key.pem", key), ("nginx.conf", config)] {
             std::fs::write(directory.path().join(name), content).unwrap();
         }
-        // Debian installs it in a directory that is only on root's path.
+        // Debian installs nginx in a directory that is only on root's `PATH`.
         let program = if std::fs::exists("/usr/sbin/nginx").unwrap() { "/usr/sbin/nginx" } else { "nginx" };
         let process = Command::new(program)
             .args(["-e", "stderr", "-c", "nginx.conf", "-p"])

@@ -1,4 +1,4 @@
-//! Web Push in the browser: the notification and its button.
+//! Tests Web Push in the browser: showing the notification, and acknowledging from its button.
 
 use pd_kit::mocks::web_push::Subscription;
 use pd_kit::office::LIMIT;
@@ -10,14 +10,15 @@ use std::time::Duration;
 use crate::{sign_in_as_bob, submit};
 
 #[test]
-fn a_push_is_shown_and_its_button_acknowledges_or_says_that_it_has_not() {
+fn push_notification_button_acknowledges_or_reports_failure() {
     let browser = &mut Chromium::start();
-    let (mut office, subscription) = (office(), Subscription::start());
+    let mut office = office();
+    let subscription = Subscription::start();
     browser.call("Browser.grantPermissions", json!({"permissions": ["notifications"]}));
     browser.call("ServiceWorker.enable", json!({}));
     sign_in_as_bob(&office, browser);
     browser.open(&office.url("/app/me"));
-    // The real one would ask the browser's maker.
+    // Stub out `PushManager`, because the real one would contact the browser vendor's push service.
     browser.evaluate(&format!(
         "PushManager.prototype.getSubscription = async () => window.made;
         PushManager.prototype.subscribe = async ({{applicationServerKey}}) => {{
@@ -41,12 +42,12 @@ fn a_push_is_shown_and_its_button_acknowledges_or_says_that_it_has_not() {
         json!({"origin": office.url(""), "registrationId": registration, "data": data}),
     );
 
-    let shown = |browser: &mut Chromium, title: &str| {
-        // One that is asked for while it is being shown vanishes.
+    let wait_for_notification = |browser: &mut Chromium, title: &str| {
+        // A notification disappears if it is queried while the browser is still displaying it, so wait first.
         std::thread::sleep(Duration::from_secs(2));
-        let all = "navigator.serviceWorker.ready.then((it) => it.getNotifications())";
+        let notifications = "navigator.serviceWorker.ready.then((it) => it.getNotifications())";
         browser.wait_for(&format!(
-            "{all}.then(([it]) => it.title.includes('{title}') && it.actions.map((it) => it.title))"
+            "{notifications}.then(([it]) => it.title.includes('{title}') && it.actions.map((it) => it.title))"
         ))
     };
     let acknowledge = |browser: &mut Chromium| {
@@ -58,11 +59,11 @@ fn a_push_is_shown_and_its_button_acknowledges_or_says_that_it_has_not() {
             })()",
         )
     };
-    assert_eq!(shown(browser, "disk full")[0], "Acknowledge");
+    assert_eq!(wait_for_notification(browser, "disk full")[0], "Acknowledge");
     office.rig.wait_until_idle();
     office.rig.kill9();
     acknowledge(browser);
-    shown(browser, "NOT acknowledged");
+    wait_for_notification(browser, "NOT acknowledged");
     office.rig.up();
     assert_eq!(status(&office, 1), "triggered");
     acknowledge(browser);

@@ -1,4 +1,5 @@
-//! Nothing of a cluster remains, however its run ends: a child process starts real nodes, and is then killed.
+//! Tests that a cluster leaves nothing behind, however its test run ends. A child process starts real nodes and is
+//! then killed.
 
 use std::fs;
 use std::os::unix::process::CommandExt as _;
@@ -11,12 +12,12 @@ use pd_kit::cluster::{Cluster, Speed, fetch};
 use pd_kit::rig::poll;
 use rustix::process::{Pid, Signal, kill_process};
 
-/// Names the file in which the child reports what it has started.
+/// The environment variable with the path of the file in which the child lists the resources it has created.
 const REPORT: &str = "PD_CLUSTER_REPORT";
-/// A generous limit: the machine may be busy with other tests.
+/// Generous, because the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// What the child has started, as it reports.
+/// The resources that the child reported creating.
 struct ChildResources {
     directory: PathBuf,
     link: Option<PathBuf>,
@@ -25,34 +26,34 @@ struct ChildResources {
 }
 
 #[test]
-fn nothing_is_left_of_a_killed_run() {
-    let (mut child, traces) = start_child();
+fn killed_run_leaves_nothing_behind() {
+    let (mut child, resources) = start_child();
     child.kill().unwrap();
     child.wait().unwrap();
-    traces.assert_removed(true);
+    resources.assert_removed(true);
 }
 
 #[test]
-fn nothing_is_left_of_an_interrupted_run() {
-    let (mut child, traces) = start_child();
+fn interrupted_run_leaves_nothing_behind() {
+    let (mut child, resources) = start_child();
     let group = Pid::from_child(&child);
     rustix::process::kill_process_group(group, Signal::INT).unwrap();
     assert!(poll(TIMEOUT, || child.try_wait().unwrap().is_some()), "the run does not end");
-    traces.assert_removed(true);
+    resources.assert_removed(true);
 }
 
-/// The kernel kills the nodes then, and the next run removes the directory.
+/// If the supervisor is killed, the kernel kills the nodes and the next run removes the directory.
 #[test]
-fn nothing_is_left_when_the_supervisor_is_killed_too() {
-    let (mut child, traces) = start_child();
-    kill_process(Pid::from_raw(traces.supervisor).unwrap(), Signal::KILL).unwrap();
-    traces.assert_removed(false);
+fn killed_supervisor_leaves_nothing_behind() {
+    let (mut child, resources) = start_child();
+    kill_process(Pid::from_raw(resources.supervisor).unwrap(), Signal::KILL).unwrap();
+    resources.assert_removed(false);
     remove_old_directories();
-    assert!(traces.directory.exists(), "the directory of a living run was removed");
+    assert!(resources.directory.exists(), "the directory of a living run was removed");
     child.kill().unwrap();
     child.wait().unwrap();
     remove_old_directories();
-    assert!(!traces.directory.exists());
+    assert!(!resources.directory.exists());
 }
 
 #[test]
@@ -72,11 +73,11 @@ fn a_run_to_be_killed() {
     }
 }
 
-/// A child that is starting two nodes, in its own process group.
+/// Spawns a child in its own process group and waits until it has launched two nodes.
 fn start_child() -> (Child, ChildResources) {
     fetch::tools().unwrap();
-    let folder = tempfile::Builder::new().prefix("pd-end").tempdir().unwrap();
-    let report = folder.path().join("report");
+    let report_directory = tempfile::Builder::new().prefix("pd-end").tempdir().unwrap();
+    let report = report_directory.path().join("report");
     // Shells may start background jobs with interrupts ignored.
     let child = Command::new("env")
         .arg("--default-signal=INT")
@@ -92,33 +93,33 @@ fn start_child() -> (Child, ChildResources) {
     assert!(poll(TIMEOUT, || report.exists()), "the child does not report");
     let text = fs::read_to_string(&report).unwrap();
     let mut lines = text.lines();
-    let folder = PathBuf::from(lines.next().unwrap());
+    let directory = PathBuf::from(lines.next().unwrap());
     let link =
         lines.next().filter(|name| !name.is_empty()).map(|name| Path::new("/sys/class/net").join(name));
-    let mut numbers = lines.map(|line| line.parse().unwrap());
-    let traces = ChildResources {
-        directory: folder,
-        link,
-        supervisor: numbers.next().unwrap(),
-        processes: numbers.collect(),
-    };
-    let java = || {
+    let mut pids = lines.map(|line| line.parse().unwrap());
+    let resources =
+        ChildResources { directory, link, supervisor: pids.next().unwrap(), processes: pids.collect() };
+    let java_process_count = || {
         let name = |id: &i32| fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
-        traces.processes.iter().filter(|id| name(id) == "java\n").count()
+        resources.processes.iter().filter(|id| name(id) == "java\n").count()
     };
-    assert!(poll(TIMEOUT, || java() == 2), "two nodes");
-    assert!(traces.directory.exists() && traces.link.as_ref().is_none_or(|link| link.exists()));
-    (child, traces)
+    assert!(poll(TIMEOUT, || java_process_count() == 2), "two nodes");
+    assert!(resources.directory.exists() && resources.link.as_ref().is_none_or(|link| link.exists()));
+    (child, resources)
 }
 
 impl ChildResources {
-    fn assert_removed(&self, folder_too: bool) {
-        let lives = |id: &i32| Path::new("/proc").join(id.to_string()).exists();
-        // A process without a parent stays a zombie until its new parent waits for it.
-        let ended = poll(TIMEOUT, || !self.processes.iter().any(lives));
-        assert!(ended, "still there: {:?}", self.processes.iter().filter(|id| lives(id)).collect::<Vec<_>>());
+    fn assert_removed(&self, including_directory: bool) {
+        let is_alive = |id: &i32| Path::new("/proc").join(id.to_string()).exists();
+        // An orphaned process remains a zombie until its new parent reaps it.
+        let exited = poll(TIMEOUT, || !self.processes.iter().any(is_alive));
+        assert!(
+            exited,
+            "still there: {:?}",
+            self.processes.iter().filter(|id| is_alive(id)).collect::<Vec<_>>()
+        );
         assert!(poll(TIMEOUT, || self.link.as_ref().is_none_or(|link| !link.exists())), "{:?}", self.link);
-        if folder_too {
+        if including_directory {
             assert!(poll(TIMEOUT, || !self.directory.exists()), "{}", self.directory.display());
         }
     }

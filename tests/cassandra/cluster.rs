@@ -1,4 +1,4 @@
-//! Tests of the cluster itself: it starts, and each injected failure does what it promises.
+//! Tests the test cluster itself: it starts, and each injected failure has the intended effect.
 
 use std::io::Error;
 use std::net::{SocketAddr, UdpSocket};
@@ -15,12 +15,12 @@ use scylla::client::session_builder::SessionBuilder;
 use scylla::policies::load_balancing::DefaultPolicy;
 use scylla::statement::Consistency as Level;
 
-/// A generous limit: the machine may be busy with other tests.
+/// Generous, because the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(60);
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[test]
-fn five_nodes_are_up_and_know_a_fresh_keyspace() {
+fn all_five_nodes_serve_a_new_keyspace() {
     let cluster = shared();
     let table = create_table(&cluster);
     assert_ne!(cluster.keyspace(), cluster.keyspace());
@@ -32,7 +32,7 @@ fn five_nodes_are_up_and_know_a_fresh_keyspace() {
 }
 
 #[tokio::test]
-async fn a_quorum_goes_on_without_a_frozen_datacenter_and_a_killed_node() {
+async fn quorum_survives_frozen_datacenter_and_killed_node() {
     let cluster = alone();
     let table = create_table(&cluster);
     let session = session(&cluster, Datacenter::One).await;
@@ -45,7 +45,7 @@ async fn a_quorum_goes_on_without_a_frozen_datacenter_and_a_killed_node() {
     cluster.thaw(&[4]);
     cluster.kill(&[1]);
     assert!(!cluster.is_running(1));
-    // The driver must find out by itself that a node is down; the remaining nodes are a quorum.
+    // The driver has to detect on its own that a node is down. The remaining nodes form a quorum.
     let insert = format!("INSERT INTO {table} (id) VALUES (2)");
     assert!(poll(TIMEOUT, || succeeds(&cluster, 2, &insert, Consistency::Quorum)));
     cluster.kill(&[5]);
@@ -59,22 +59,24 @@ async fn a_quorum_goes_on_without_a_frozen_datacenter_and_a_killed_node() {
 }
 
 #[test]
-fn packets_are_lost_one_way_or_both_ways() {
+fn packets_can_be_dropped_in_one_or_both_directions() {
     let cluster = alone_with_partitions();
-    let (one, two) = (cluster.place(Datacenter::One), cluster.place(Datacenter::Two));
-    let (here, there) = (socket(&one), socket(&two));
-    let ways = || (arrives(&here, &there), arrives(&there, &here));
-    assert_eq!(ways(), (true, true));
+    let one = cluster.place(Datacenter::One);
+    let two = cluster.place(Datacenter::Two);
+    let here = socket(&one);
+    let there = socket(&two);
+    let connectivity = || (arrives(&here, &there), arrives(&there, &here));
+    assert_eq!(connectivity(), (true, true));
     cluster.drop_packets(&Datacenter::One.members(), &Datacenter::Two.members());
-    assert_eq!(ways(), (false, true));
+    assert_eq!(connectivity(), (false, true));
     cluster.partition(&[Member::Place(Datacenter::One)], &[Member::Place(Datacenter::Two)]);
-    assert_eq!(ways(), (false, false));
+    assert_eq!(connectivity(), (false, false));
     cluster.heal();
-    assert_eq!(ways(), (true, true));
+    assert_eq!(connectivity(), (true, true));
 }
 
 #[test]
-fn a_node_that_others_do_not_hear_is_no_part_of_a_quorum() {
+fn node_behind_one_way_partition_cannot_reach_quorum() {
     let cluster = alone_with_partitions();
     let table = create_table(&cluster);
     let insert = format!("INSERT INTO {table} (id) VALUES (1)");
@@ -89,7 +91,7 @@ fn a_node_that_others_do_not_hear_is_no_part_of_a_quorum() {
 }
 
 #[test]
-fn what_a_node_acknowledged_survives_a_power_cut() {
+fn acknowledged_writes_survive_a_power_cut() {
     let cluster = alone();
     let table = create_table(&cluster);
     let nodes = Datacenter::Three.nodes();
@@ -101,7 +103,7 @@ fn what_a_node_acknowledged_survives_a_power_cut() {
     }
     cluster.cut_power(nodes, Unsynced::Lost);
     cluster.start_nodes(nodes);
-    // No other node may supply the missing rows.
+    // Freeze the other nodes so that they cannot supply any missing rows.
     cluster.freeze(&[1, 2, 3, 4]);
     let select = format!("SELECT id FROM {table}");
     let mut found = Err(Error::other("not asked"));
@@ -131,7 +133,7 @@ fn succeeds(cluster: &Access, node: u8, statement: &str, consistency: Consistenc
     execute(cluster.address(node), statement, consistency, STATEMENT_TIMEOUT).is_ok()
 }
 
-/// A session of the driver with this preferred datacenter.
+/// Opens a driver session that prefers the given datacenter.
 async fn session(cluster: &Access, datacenter: Datacenter) -> Session {
     let policy = DefaultPolicy::builder().prefer_datacenter(datacenter.name().to_owned()).build();
     let profile =
@@ -146,7 +148,7 @@ fn socket(place: &Place) -> Arc<UdpSocket> {
     Arc::new(socket)
 }
 
-/// Whether any of a few datagrams arrives.
+/// Sends a few datagrams and returns whether any of them arrives.
 fn arrives(from: &UdpSocket, to: &UdpSocket) -> bool {
     let address: SocketAddr = to.local_addr().unwrap();
     (0..4).any(|_| {

@@ -1,4 +1,4 @@
-//! The checks that every store must pass, on Cassandra.
+//! Runs the store conformance checks against Cassandra.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,21 +27,21 @@ async fn with_archive(case: impl AsyncFn(&dyn Archive)) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_journal_on_a_cluster_may_begin_later() {
+async fn journal_can_begin_at_a_later_slot() {
     let cluster = store().await;
-    let shelf = namespace();
-    let of = journal(&cluster, shelf).await;
-    let begin = async |log: &JournalName, first| of.begin_at(log, Seq(first)).await;
-    start_later::check(of.clone(), begin, async || {
-        journal(&another_session(&cluster).await, shelf).await as Arc<dyn JournalStore>
+    let shared_namespace = namespace();
+    let journals = journal(&cluster, shared_namespace).await;
+    let begin = async |name: &JournalName, first| journals.begin_at(name, Seq(first)).await;
+    start_later::check(journals.clone(), begin, async || {
+        journal(&another_session(&cluster).await, shared_namespace).await as Arc<dyn JournalStore>
     })
     .await;
 }
 
-/// All histories share one session. They are fewer and shorter, because each append takes
-/// several round trips there.
+/// All generated histories share one session. There are fewer and shorter ones than for other stores, because each
+/// append takes several round trips on Cassandra.
 #[test]
-fn cassandra_does_what_the_model_does() {
+fn cassandra_journal_matches_the_model() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let cluster = runtime.block_on(store());
     let config = ProptestConfig {
@@ -52,7 +52,7 @@ fn cassandra_does_what_the_model_does() {
         ..ProptestConfig::default()
     };
     let mut runner = proptest::test_runner::TestRunner::new(config);
-    let done = runner.run(&proptest::collection::vec((0..2usize, journal_model::step()), 1..16), |steps| {
+    let result = runner.run(&proptest::collection::vec((0..2usize, journal_model::step()), 1..16), |steps| {
         runtime.block_on(async {
             journal_model::compare(
                 journal_model::Shared::new(Database::Cassandra(cluster.store.clone()), namespace()).await,
@@ -63,21 +63,21 @@ fn cassandra_does_what_the_model_does() {
         });
         Ok(())
     });
-    done.unwrap();
+    result.unwrap();
 }
 
-/// All histories share one session.
+/// All generated histories share one session.
 #[test]
-fn cassandra_answers_as_the_model() {
+fn cassandra_archive_matches_the_model() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let cluster = runtime.block_on(store());
     let config = ProptestConfig { cases: 5, source_file: Some(file!()), ..ProptestConfig::default() };
     let mut runner = proptest::test_runner::TestRunner::new(config);
-    let played = runner.run(&vec(archive_model::step(), 1..15), |steps| {
+    let result = runner.run(&vec(archive_model::step(), 1..15), |steps| {
         let database = Database::Cassandra(cluster.store.clone());
         runtime.block_on(async {
             archive_model::play(archive_model::Shared::open(database, namespace()).await, steps).await
         })
     });
-    played.unwrap();
+    result.unwrap();
 }

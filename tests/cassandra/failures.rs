@@ -1,4 +1,4 @@
-//! The failures that the ordinary test run includes.
+//! The failure scenarios that are part of the regular test run.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use pd_kit::cluster::alone;
 use pd_kit::datacenter::installation::status;
 use pd_kit::datacenter::{Failure, Installation, Pace, drill, run};
 
-/// Short: this test checks nothing that needs a long failure.
+/// Short durations, because nothing that these tests check requires a long failure.
 const PACE: Pace = Pace {
     clients: 2,
     pause: Duration::from_millis(250),
@@ -20,19 +20,19 @@ const PACE: Pace = Pace {
 };
 
 #[test]
-fn nothing_is_lost_or_repeated_when_a_datacenter_or_a_server_fails() {
+fn datacenter_and_server_failures_cause_no_loss_or_duplicates() {
     let cluster = alone();
     let mut installation = Installation::start(&cluster);
-    // First, while nothing else fails: a drill must be the only failure.
+    // Run the drill first, because it must be the only failure in progress.
     let (report, passed) = drill(&installation, 0, &["datacenter", "--for", "6s"]);
     let _ = writeln!(std::io::stderr(), "{report}");
     assert!(passed, "{report}\n{}", installation.output());
-    // Failures that are slow to repair come last: the next test waits for the repair, not this one.
+    // Failures that are slow to repair come last, so that the next test waits for the repair instead of this one.
     let failures =
         [Failure::DatacenterFrozen, Failure::ServerKilled, Failure::QuorumFrozen, Failure::DatacenterKilled];
     for failure in failures {
         let figures = run(&cluster, &mut installation, failure, &PACE);
-        // Not by a macro: the figures are of interest when the test passes, too.
+        // Bypass `eprintln!`, whose output is captured, because the figures are useful even when the test passes.
         let _ = writeln!(std::io::stderr(), "{figures}");
         assert_eq!(figures.violated_guarantees(), Vec::<String>::new(), "{}", installation.output());
     }
@@ -40,7 +40,7 @@ fn nothing_is_lost_or_repeated_when_a_datacenter_or_a_server_fails() {
 
 #[test]
 #[ignore = "needs the binary of 0.3.0 in PD_PREVIOUS_PROGRAM"]
-fn nothing_is_lost_or_repeated_in_a_rolling_upgrade() {
+fn rolling_upgrade_causes_no_loss_or_duplicates() {
     let cluster = alone();
     let mut installation =
         Installation::start_with_binary(&cluster, &std::env::var("PD_PREVIOUS_PROGRAM").unwrap());

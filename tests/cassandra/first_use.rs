@@ -1,4 +1,5 @@
-//! A new cluster has every feature without an upgrade step: from `pd setup` to an acknowledged Alertmanager alert.
+//! Tests that a new cluster has every feature without an upgrade step, from `pd setup` to an acknowledged
+//! Alertmanager alert.
 
 use std::net::TcpListener;
 use std::process::{Command, Stdio};
@@ -58,7 +59,7 @@ fn run(rig: &Rig, script: &str) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// Starts an Alertmanager that sends everything to this integration, and returns it with its address.
+/// Starts an Alertmanager that sends all alerts to the given integration. Returns the process and its address.
 fn start_alertmanager(rig: &Rig, key: &str) -> (Running, String) {
     let webhook = format!("{}/integration/{key}/enqueue", rig.url());
     let config = json!({

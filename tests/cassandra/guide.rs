@@ -1,4 +1,5 @@
-//! Five nodes and three servers, set up with the commands of `docs/operations/cassandra.md`, survive the loss of each datacenter.
+//! Sets up five nodes and three servers with the commands in `docs/operations/cassandra.md`, and checks that they
+//! survive the loss of each datacenter in turn.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -58,7 +59,7 @@ fn paging_with_authentication_survives_the_loss_of_each_datacenter() {
     }
 }
 
-/// Starts the nodes one by one, with authentication and TLS from their first start.
+/// Starts the nodes one at a time, with authentication and TLS enabled from the beginning.
 fn start_nodes(cluster: &Cluster, admin: &Rig) {
     let authority = Authority::generate();
     let ca = admin.secret_file("ca.pem", &authority.pem());
@@ -107,8 +108,8 @@ fn set_up_store(cluster: &Cluster, admin: &Rig) {
     admin.secret_file("admin.toml", &configuration(cluster, admin, Datacenter::One, ADMIN_LOGIN));
     admin.secret_file("pd.toml", &configuration(cluster, admin, Datacenter::One, ("pd", PASSWORD)));
     let hosts = [1, 3, 5].map(|node| cluster.address(node).to_string()).join(",");
-    let run_command = |start: &str, expected| {
-        let line = GUIDE.lines().find(|line| line.starts_with(start)).unwrap();
+    let run_command = |prefix: &str, expected| {
+        let line = GUIDE.lines().find(|line| line.starts_with(prefix)).unwrap();
         let line =
             line.replace("10.0.0.1,10.0.1.1,10.0.2.1", &hosts).replace('\'', "").replace("/etc/pd/", "");
         retry(admin, &line.split(' ').skip(1).collect::<Vec<_>>(), expected);
@@ -155,7 +156,7 @@ fn nodetool(cluster: &Cluster, node: u8, arguments: &str) {
     assert!(output.status.success(), "nodetool {arguments} on node {node}: {output:?}");
 }
 
-/// Retries, because nodes cache roles for two seconds.
+/// Executes a CQL statement, retrying because nodes cache roles for two seconds.
 fn execute(cluster: &Cluster, login: (&str, &str), statement: &str) {
     let mut last_error = String::new();
     let is_done = poll(TIMEOUT, || {
@@ -177,7 +178,7 @@ fn retry(rig: &Rig, arguments: &[&str], expected: &str) {
     assert!(is_done, "{arguments:?}: {last_output:?}");
 }
 
-/// By dedup key. A retried webhook keeps its ID.
+/// Returns the IDs of the received webhooks, grouped by dedup key. A retried webhook keeps its ID.
 fn message_ids(pager: &http::Server) -> BTreeMap<String, BTreeSet<String>> {
     let mut ids = BTreeMap::<_, BTreeSet<_>>::new();
     for page in pager.requests() {

@@ -1,4 +1,4 @@
-//! Equal servers: two that race for the same journal, and one whose clock is wrong.
+//! High availability: two servers that race for the same journal, and a server with a skewed clock.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -16,15 +16,15 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 const COMMANDS: usize = 1000;
-/// Clients of each of the two servers.
+/// Number of clients per server.
 const CLIENTS: usize = 12;
 /// A generous limit: the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(180);
-/// The offset of the wrong clock, in milliseconds: more than the bound for clocks.
+/// The offset of the skewed clock in milliseconds, which exceeds the allowed clock skew.
 const OFFSET: &str = "20000";
 
 #[test]
-fn two_servers_race_and_go_on_beside_one_whose_clock_is_wrong() {
+fn two_servers_handle_concurrent_commands_and_clock_skew() {
     let cluster = alone();
     let mut installation = Installation::start_with(&cluster, &[Datacenter::One, Datacenter::Two], 0);
     race_a_thousand_commands(&installation);
@@ -37,7 +37,8 @@ fn two_servers_race_and_go_on_beside_one_whose_clock_is_wrong() {
     assert_server_with_correct_clock_is_active(&installation);
 }
 
-/// Opens an incident with low urgency. Returns its number, or `None` if refused.
+/// Opens a low-urgency incident. Returns its number, or `None` if the request was throttled or the server was
+/// unavailable.
 fn open_incident(connection: &mut Connection, token: &str, service: &Value, title: &str) -> Option<u64> {
     let body =
         json!({"incident": {"type": "incident", "title": title, "urgency": "low", "service": service}});
@@ -45,7 +46,7 @@ fn open_incident(connection: &mut Connection, token: &str, service: &Value, titl
     let response = connection.request("POST", "/incidents", token, Some(&body)).expect("an answer");
     match response.status {
         201 => Some(response.json()["incident"]["incident_number"].as_u64().expect("a number")),
-        // Nothing was done: the client retries.
+        // The request had no effect, so the client retries.
         429 | 503 => None,
         _ => panic!("{response}"),
     }
@@ -76,8 +77,8 @@ fn race_a_thousand_commands(installation: &Installation) {
         let running: Vec<_> = clients.map(|(address, n)| scope.spawn(move || client(address, n))).collect();
         running.into_iter().map(|client| client.join().unwrap()).collect()
     });
-    for (server, of) in numbers_by_client.chunks(CLIENTS).enumerate() {
-        let done: usize = of.iter().map(Vec::len).sum();
+    for (server, per_client) in numbers_by_client.chunks(CLIENTS).enumerate() {
+        let done: usize = per_client.iter().map(Vec::len).sum();
         assert!(done > 0, "server {server} did nothing");
     }
     let numbers: BTreeSet<u64> = numbers_by_client.iter().flatten().copied().collect();
@@ -93,28 +94,28 @@ fn race_a_thousand_commands(installation: &Installation) {
     }
 }
 
-/// The other server continues a stream without repeating what the first has sent.
+/// Checks that the second server resumes a stream without repeating what the first has sent.
 fn assert_stream_resumes_on_other_server(installation: &Installation) {
     let [one, other] = &installation.servers[..] else { panic!("there are two") };
     let token = &one.context().token;
-    // The outcome of a page changes its incident, which is then rightly sent again.
+    // Wait for all delivery outcomes, because each one changes its incident, which would then be streamed again.
     let outcomes = || one.get("/notifications?total=true&limit=1").json()["total"].as_u64().unwrap();
     one.wait_until("each page has its outcome", TIMEOUT, || outcomes() >= COMMANDS as u64);
     let whole = read_stream(&one.context().address, token, None);
-    let count = |told: &[String]| told.iter().filter(|line| *line == "event: incident").count();
+    let count = |lines: &[String]| lines.iter().filter(|line| *line == "event: incident").count();
     assert!(count(&whole) >= COMMANDS, "{} incidents", count(&whole));
-    let place = whole.iter().rev().find_map(|line| line.strip_prefix("id: ")).expect("an id");
+    let last_event_id = whole.iter().rev().find_map(|line| line.strip_prefix("id: ")).expect("an id");
     let known = |rig: &Rig| rig.list("/incidents?urgencies[]=high", "incidents").len();
     let before = known(other);
     assert_eq!(one.trigger("after the break").status, 202, "{}", one.output());
     other.wait_until("the other knows it, too", TIMEOUT, || known(other) > before);
-    let rest = read_stream(&other.context().address, token, Some(place));
+    let rest = read_stream(&other.context().address, token, Some(last_event_id));
     let has = |text: &str| rest.iter().any(|line| line.contains(text));
     assert!(has("\"resumed\":true") && has("after the break"), "{rest:?}");
     assert_eq!(count(&rest), 1, "{rest:?}");
 }
 
-/// The lines of a stream, up to the end of the backlog.
+/// Returns the lines of a stream, up to the end of the backlog.
 fn read_stream(address: &str, token: &str, last: Option<&str>) -> Vec<String> {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
@@ -122,36 +123,40 @@ fn read_stream(address: &str, token: &str, last: Option<&str>) -> Vec<String> {
     let request =
         format!("GET /stream HTTP/1.1\r\nhost: pd\r\nauthorization: Token token={token}\r\n{last}\r\n");
     stream.write_all(request.as_bytes()).unwrap();
-    let (mut told, mut synced) = (Vec::new(), false);
+    let mut lines = Vec::new();
+    let mut synced = false;
     for line in BufReader::new(stream).lines() {
         let line = line.unwrap().trim().to_owned();
         synced |= line == "event: synced";
         let is_end = synced && line.starts_with("id: ");
-        told.push(line);
+        lines.push(line);
         if is_end {
-            return told;
+            return lines;
         }
     }
-    panic!("the stream ended: {told:?}");
+    panic!("the stream ended: {lines:?}");
 }
 
 fn assert_reports_clock_skew(rig: &Rig) {
     let mut shown = String::new();
-    let said = poll(TIMEOUT, || {
-        // Until its state is loaded it answers with 503.
-        let told = rig.pd(&["status"]);
-        shown = String::from_utf8_lossy(&[told.stdout, told.stderr].concat()).into_owned();
+    let reported = poll(TIMEOUT, || {
+        // The server responds with 503 until its state is loaded.
+        let output = rig.pd(&["status"]);
+        shown = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         shown.contains("clock is 20.") && shown.contains("other servers take priority")
     });
-    assert!(said, "{shown}");
+    assert!(reported, "{shown}");
 }
 
-/// The first server to take over does the work; events from both servers are processed.
+/// Checks that the server with the correct clock takes over the work, and that events from both servers are
+/// processed.
 fn assert_server_with_correct_clock_is_active(installation: &Installation) {
     let [wrong, right] = &installation.servers[..] else { panic!("there are two") };
     installation.wait_ready();
-    let (mut number, mut accepted) = (0, BTreeSet::new());
-    // The kinds of work, with their stages. The servers can have some each.
+    let mut number = 0;
+    let mut accepted = BTreeSet::new();
+    // Returns the (stage, kind of work) pairs that a server is active for. The work can be split between the
+    // servers.
     let work = |rig: &Rig| -> BTreeSet<(String, String)> {
         let stages = status(rig).map(|status| status.process.stages).unwrap_or_default();
         let kinds =
@@ -164,14 +169,16 @@ fn assert_server_with_correct_clock_is_active(installation: &Installation) {
             let key = format!("{name} {number}");
             match rig.trigger(&key).status {
                 202 => _ = accepted.insert(key),
-                // A busy machine may refuse the event, and may have stored it all the same.
+                // A busy machine may reject the event even though it was stored.
                 503 => std::thread::sleep(Duration::from_secs(1)),
                 status => panic!("{status}: {}", rig.output()),
             }
         }
-        let (of_right, of_wrong) = (work(right), work(wrong));
-        if !of_wrong.is_subset(&of_right) {
-            // The other server was too busy to be first. Freezing the worker lets the other take over.
+        let right_work = work(right);
+        let wrong_work = work(wrong);
+        if !wrong_work.is_subset(&right_work) {
+            // The server with the correct clock was too busy to take over first. Freeze the skewed server to force
+            // a failover.
             wrong.signal(Signal::STOP);
             poll(TIMEOUT, || {
                 number += 1;
@@ -179,11 +186,11 @@ fn assert_server_with_correct_clock_is_active(installation: &Installation) {
                 if right.trigger(&key).status == 202 {
                     accepted.insert(key);
                 }
-                of_wrong.is_subset(&work(right))
+                wrong_work.is_subset(&work(right))
             });
             wrong.signal(Signal::CONT);
         }
-        !of_right.is_empty() && of_wrong.is_empty()
+        !right_work.is_empty() && wrong_work.is_empty()
     });
     assert!(found, "{:?}\n{:?}", status(wrong), status(right));
     right.wait_until("every accepted event is an incident", TIMEOUT, || {

@@ -1,4 +1,5 @@
-//! The Cassandra tier: the store and several servers on five real nodes. `docs/design/testing.md` lists what it needs.
+//! Tests the Cassandra store and several servers on five real nodes. See `docs/design/testing.md` for the
+//! prerequisites.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod cleanup;

@@ -12,35 +12,43 @@ use pd_server::offline::{self, Error, Phase};
 use pd_store::journal::StoreUnusable;
 use serde_json::Value;
 
-/// The stores in a new keyspace.
+/// Initializes a new keyspace and returns its stores. Also checks that initializing it again changes nothing.
 async fn keyspace(cluster: &Shared) -> Stores {
     let url = cluster.url(&cluster.keyspace_name(), Datacenter::One);
     let stores = stores(&url);
-    let done = offline::init(&stores, None).await.unwrap();
-    assert_eq!((done.len(), done[0].keyspace, done[0].tables.len()), (1, true, 9), "{done:?}");
+    let initialized = offline::init(&stores, None).await.unwrap();
+    assert_eq!(
+        (initialized.len(), initialized[0].keyspace, initialized[0].tables.len()),
+        (1, true, 9),
+        "{initialized:?}"
+    );
     let again = offline::init(&stores, None).await.unwrap();
     assert_eq!((again[0].keyspace, again[0].tables.len()), (false, 0), "{again:?}");
     stores
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_installation_moves_to_the_cluster_and_back() {
+async fn interrupted_move_to_cassandra_resumes_and_is_reversible() {
     let cluster = shared();
     let data = tempfile::tempdir().unwrap();
     let data = data.path();
     create_installation(data).await;
     let before = in_files(data, "pd").await;
-    let (files, middle, back) = (stores("sqlite:pd.db"), keyspace(&cluster).await, stores("sqlite:back.db"));
+    let files = stores("sqlite:pd.db");
+    let middle = keyspace(&cluster).await;
+    let back = stores("sqlite:back.db");
 
-    // Interrupted at various points: each time, the same call continues.
-    let there = new_move(&files, &middle, data);
-    for at in [(Phase::Copying, 300), (Phase::Copying, 600), (Phase::Checking, 200)] {
-        let done = run_until(&there, |progress| progress.phase == at.0 && progress.done >= at.1).await;
-        assert!(done.is_none(), "{at:?}: {done:?}");
+    // Interrupt the move at several points. Each time, repeating the same call resumes it.
+    let to_cluster = new_move(&files, &middle, data);
+    for stop_at in [(Phase::Copying, 300), (Phase::Copying, 600), (Phase::Checking, 200)] {
+        let result =
+            run_until(&to_cluster, |progress| progress.phase == stop_at.0 && progress.done >= stop_at.1)
+                .await;
+        assert!(result.is_none(), "{stop_at:?}: {result:?}");
         assert_eq!(in_files(data, "pd").await, before, "the source is as it was");
         assert_eq!(read_marker(data, "pd.db").await, None);
     }
-    let moved = run(&there).await.unwrap();
+    let moved = run(&to_cluster).await.unwrap();
     assert_eq!((moved.journals as usize, moved.incidents), (before.logs.len(), 100));
     assert_eq!(before.counts().1, 100);
     assert_eq!(before.counts().2, 11, "events of archived incidents, and one of an open one");
@@ -51,16 +59,16 @@ async fn an_installation_moves_to_the_cluster_and_back() {
     run(&new_move(&middle, &back, data)).await.unwrap();
     assert_eq!(in_files(data, "back").await, before);
     assert_eq!((read_marker(data, "back.db").await, read_marker(data, "back-doors.db").await), (None, None));
-    let again = run(&new_move(&middle, &stores("sqlite:third.db"), data)).await.unwrap_err();
+    let error = run(&new_move(&middle, &stores("sqlite:third.db"), data)).await.unwrap_err();
     assert!(
-        matches!(&again, Error::Unusable { rejected: StoreUnusable::Moved(note), .. }
+        matches!(&error, Error::Unusable { rejected: StoreUnusable::Moved(note), .. }
         if note.stores.iter().any(|store| store.ends_with("back.db"))),
-        "{again}"
+        "{error}"
     );
 }
 
 #[test]
-fn an_installation_is_moved_to_a_cluster_and_back() {
+fn store_copy_moves_installation_to_cassandra_and_back() {
     let cluster = shared();
     let url = cluster.url(&cluster.keyspace_name(), Datacenter::One);
     let mut rig = Rig::start();
@@ -68,31 +76,32 @@ fn an_installation_is_moved_to_a_cluster_and_back() {
     assert_eq!(rig.term(), Some(0));
     let data = rig.data().to_str().unwrap().to_owned();
 
-    let said = failing_output(&rig, &["store", "check", &url], 1);
-    assert!(said.contains("pd store init"), "{said}");
-    let said = rig.ok(&["store", "init", &url, "--replication", "dc1=2,dc2=2,dc3=1"]);
-    assert!(said.contains("created the keyspace (dc1 2, dc2 2, dc3 1)"), "{said}");
-    let said = rig.ok(&["store", "init", &url]);
-    assert!(said.contains("already initialized"), "{said}");
-    let said = failing_output(&rig, &["store", "init", &url, "--replication", "dc1=1"], 1);
-    assert!(said.contains("nothing was changed"), "{said}");
+    let output = failing_output(&rig, &["store", "check", &url], 1);
+    assert!(output.contains("pd store init"), "{output}");
+    let output = rig.ok(&["store", "init", &url, "--replication", "dc1=2,dc2=2,dc3=1"]);
+    assert!(output.contains("created the keyspace (dc1 2, dc2 2, dc3 1)"), "{output}");
+    let output = rig.ok(&["store", "init", &url]);
+    assert!(output.contains("already initialized"), "{output}");
+    let output = failing_output(&rig, &["store", "init", &url, "--replication", "dc1=1"], 1);
+    assert!(output.contains("nothing was changed"), "{output}");
 
-    // Other tests change the schema meanwhile, and nodes of a busy machine may be slow to agree and to answer.
+    // Retry, because other tests change the schema concurrently, and on a busy machine the nodes may be slow to
+    // agree and to respond.
     let check = ["store", "check", &url, "-o", "json"];
-    let mut found: Vec<Value> = Vec::new();
+    let mut checks: Vec<Value> = Vec::new();
     rig.wait_until("all is well", INCIDENT_TIMEOUT * 3, || {
         let output = rig.pd(&check);
-        found = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        checks = serde_json::from_slice(&output.stdout).unwrap_or_default();
         output.status.success()
     });
-    assert_eq!(found.iter().filter(|check| check["check"] == "node").count(), 5, "{found:?}");
-    assert_eq!(find_check(&found, "margin")["margin"], 2);
-    assert_eq!(find_check(&found, "node")["commitlog_sync"], "batch");
-    assert_eq!(find_check(&found, "node")["paxos_variant"], "v2");
-    assert!(find_check(&found, "append")["median_ms"].as_f64().unwrap() > 0.0);
-    assert_eq!(find_check(&found, "schema")["verdict"], "ok");
+    assert_eq!(checks.iter().filter(|check| check["check"] == "node").count(), 5, "{checks:?}");
+    assert_eq!(find_check(&checks, "margin")["margin"], 2);
+    assert_eq!(find_check(&checks, "node")["commitlog_sync"], "batch");
+    assert_eq!(find_check(&checks, "node")["paxos_variant"], "v2");
+    assert!(find_check(&checks, "append")["median_ms"].as_f64().unwrap() > 0.0);
+    assert_eq!(find_check(&checks, "schema")["verdict"], "ok");
     assert!(
-        find_check(&found, "skew")["skew_ms"].is_i64() && find_check(&found, "clock")["ahead_ms"].is_i64()
+        find_check(&checks, "skew")["skew_ms"].is_i64() && find_check(&checks, "clock")["ahead_ms"].is_i64()
     );
 
     rig.ok(&["store", "copy", "sqlite:pd.db", &url, "--data", &data]);
@@ -105,13 +114,13 @@ fn an_installation_is_moved_to_a_cluster_and_back() {
     assert_eq!(rig.term(), Some(0));
 
     let back = ["store", "copy", &url, "sqlite:back.db", "--data", &data];
-    let said = failing_output(&rig, &back, 1);
-    assert!(said.contains("within the last minute"), "{said}");
+    let output = failing_output(&rig, &back, 1);
+    assert!(output.contains("within the last minute"), "{output}");
     rig.ok(&[&back[..], &["--force"]].concat());
     let error = rig.try_up().unwrap_err();
     assert!(error.contains("was moved to sqlite:"), "{error}");
-    let said = failing_output(&rig, &["store", "check", &url], 1);
-    assert!(said.contains("was moved to"), "{said}");
+    let output = failing_output(&rig, &["store", "check", &url], 1);
+    assert!(output.contains("was moved to"), "{output}");
     rig.configure("[store]\ndefault = \"sqlite:back.db\"\n");
     rig.up();
     assert_eq!(open_incidents(&rig).len(), 2);

@@ -1,4 +1,4 @@
-//! What is checked before a store is opened, how a keyspace is created, and what a store reports about its cluster.
+//! Tests keyspace creation, the checks that run before a store is opened, and the store's cluster report.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use pd_store::cassandra::{InitError, OpenError, connect, default_replication, in
 use crate::store::{access, open, store};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_keyspace_is_made_once_and_another_ones_is_left_alone() {
+async fn init_is_idempotent_and_rejects_bad_replication_or_foreign_keyspace() {
     let store = store().await;
     let access = access(store.name());
     let session = connect(&access).await.unwrap();
@@ -29,7 +29,7 @@ async fn a_keyspace_is_made_once_and_another_ones_is_left_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_missing_is_said() {
+async fn open_reports_missing_schema_durability_or_datacenter() {
     let store = store().await;
     let address = store.name().split('?').next().unwrap().to_owned();
     let (hosts, _) = address.rsplit_once('/').unwrap();
@@ -37,7 +37,7 @@ async fn what_is_missing_is_said() {
     assert!(missing.to_string().contains("keyspace `pd_nothing`: run `pd store init`"), "{missing}");
     let partly = open(&access(&format!("{hosts}/system_traces"))).await.unwrap_err();
     assert!(matches!(partly, OpenError::NoSchema { .. }), "{partly}");
-    // Without durable writes, the commit log skips this keyspace, whatever its settings.
+    // Without `durable_writes`, this keyspace bypasses the commit log, regardless of the commit log's settings.
     let session = connect(&access(store.name())).await.unwrap();
     let replication = "{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}";
     let cql = format!(
@@ -55,9 +55,9 @@ async fn what_is_missing_is_said() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_store_says_how_its_cluster_does() {
+async fn store_reports_cluster_health() {
     let store = store().await;
-    // Meanwhile other tests create keyspaces, on which the nodes agree a little later.
+    // Other tests create keyspaces concurrently, and the nodes take a moment to agree on the schema.
     let agreed = async {
         loop {
             let report = store.refresh_report().await;
@@ -73,8 +73,8 @@ async fn a_store_says_how_its_cluster_does() {
     let margin = i64::try_from(replication.total() - replication.quorum()).unwrap();
     assert_eq!(report.margin(), Some(margin));
     for node in &report.nodes {
-        let said = node.info.as_ref().unwrap();
-        assert_eq!((said.commitlog_sync.as_str(), said.paxos.as_str()), ("batch", "v2"));
+        let info = node.info.as_ref().unwrap();
+        assert_eq!((info.commitlog_sync.as_str(), info.paxos.as_str()), ("batch", "v2"));
     }
     assert_eq!(store.risks(&report).count(), 0);
     assert!(report.skew_ms().unwrap() < 5_000 && report.ahead_ms().unwrap().abs() < 5_000);

@@ -1,4 +1,4 @@
-//! Three servers ask Twilio for answers, one at a time.
+//! Three servers take turns polling Twilio for replies, with only one polling at a time.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,9 +18,10 @@ fn has_polled(rig: &Rig) -> bool {
 }
 
 #[test]
-fn another_server_reads_the_answers_after_a_kill_and_a_name_is_not_shared_unnoticed() {
+fn reply_polling_fails_over_and_duplicate_node_name_is_reported() {
     let cluster = alone();
-    let (twilio, token) = (Server::start_at(cluster.tests()), tempfile::NamedTempFile::new().unwrap());
+    let twilio = Server::start_at(cluster.tests());
+    let token = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(token.path(), TOKEN).unwrap();
     let config = twilio.config(&token.path().display().to_string());
     let mut installation = Installation::start_with_options(&cluster, &DATACENTERS, 0, (&[], &config));
@@ -39,7 +40,7 @@ fn another_server_reads_the_answers_after_a_kill_and_a_name_is_not_shared_unnoti
     let polls_before = twilio.polls().len();
     twilio.receive(ANN, "ack, on it");
     assert!(poll(TIMEOUT, || installation.servers.iter().any(has_polled)), "{}", installation.output());
-    // It comes back with the name of the server that has not taken over.
+    // Restart the killed server with the node name of the server that did not take over.
     let other = (0..3).find(|at| *at != owner && !has_polled(&installation.servers[*at])).unwrap();
     let store = format!("default = '{}'", cluster.url(&installation.keyspace, DATACENTERS[owner]));
     let renamed = configuration(DATACENTERS[other], &store, &installation.email);
@@ -50,7 +51,7 @@ fn another_server_reads_the_answers_after_a_kill_and_a_name_is_not_shared_unnoti
     assert!(reply.get("Body").contains("acknowledged by you"), "{reply:?}");
     let pollers: BTreeSet<_> = twilio.polls().into_iter().skip(polls_before).collect();
     assert_eq!(pollers.len(), 1, "{}", installation.output());
-    // With its reply, both texts before it have been read again.
+    // By the time this SMS is confirmed, the two earlier ones have been read again.
     twilio.receive(ANN, "6");
     assert!(twilio.wait_for(ANN, 4, TIMEOUT).get("Body").contains("resolved by you"));
     let rig = &installation.servers[other];
@@ -60,18 +61,19 @@ fn another_server_reads_the_answers_after_a_kill_and_a_name_is_not_shared_unnoti
     assert_eq!(entries(rig, number, "acknowledge").len(), 1);
 
     rig.wait_until("what the killed server had accepted is listed here", TIMEOUT, || {
-        let said = rig.pd(&["integration", "watch", "--since", "1h", "--once"]).stdout;
-        String::from_utf8_lossy(&said).contains("never triggered\tno open alert")
+        let output = rig.pd(&["integration", "watch", "--since", "1h", "--once"]).stdout;
+        String::from_utf8_lossy(&output).contains("never triggered\tno open alert")
     });
 
     let hint = "2 servers share the node name";
     for rig in [owner, other].map(|at| &installation.servers[at]) {
-        let has_hint = || status(rig).is_some_and(|it| it.process.hints.iter().any(|it| it.contains(hint)));
+        let has_hint =
+            || status(rig).is_some_and(|status| status.process.hints.iter().any(|text| text.contains(hint)));
         rig.wait_until("the name is noticed", TIMEOUT, has_hint);
         assert!(rig.output().contains(hint), "{}", rig.output());
     }
     for command in ["status", "doctor"] {
-        let said = rig.pd(&[command]).stdout;
-        assert!(String::from_utf8_lossy(&said).contains(hint), "{}", String::from_utf8_lossy(&said));
+        let output = rig.pd(&[command]).stdout;
+        assert!(String::from_utf8_lossy(&output).contains(hint), "{}", String::from_utf8_lossy(&output));
     }
 }

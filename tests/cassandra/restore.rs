@@ -1,4 +1,4 @@
-//! Backups of a Cassandra installation that is in use, and restores from them.
+//! Backing up a live Cassandra installation, and restoring it.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +35,7 @@ fn pages_for(pager: &http::Server, key: &str) -> usize {
 }
 
 #[test]
-fn a_backup_under_load_restores_into_a_new_keyspace_without_paging_again() {
+fn backup_under_load_restores_to_new_keyspace_without_paging_again() {
     const INSTALLATION: [&str; 4] = ["--config", "pd.toml", "--data", "data"];
     let cluster = alone();
     let pager = http::Server::start();
@@ -80,7 +80,7 @@ fn a_backup_under_load_restores_into_a_new_keyspace_without_paging_again() {
     assert!((0..copied).all(|number| keys.contains(&format!("load-{number}"))), "a gap in {keys:?}");
     assert_eq!(pages_for(&pager, "before"), 1);
 
-    // Removing the server's report saves the minute that a restore would wait for it.
+    // Remove the server's process report, because the restore would otherwise wait a minute for it to go stale.
     restored.kill9();
     execute(cluster.address(1), &format!("TRUNCATE {keyspace}.processes"), Consistency::All, LIMIT).unwrap();
     assert_contains_all(&String::from_utf8_lossy(&restored.pd(&restore).stderr), &["already contains data"]);

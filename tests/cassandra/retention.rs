@@ -1,4 +1,4 @@
-//! The purge on Cassandra, across restarts and crashes.
+//! Purging expired data on Cassandra, across restarts and crashes.
 
 use pd_kit::cluster::cql::rows;
 use pd_kit::cluster::{Datacenter, shared};
@@ -21,7 +21,7 @@ fn after_twenty_restarts_only_retained_data_remains() {
         });
         u64::from(counted.expect(&query))
     };
-    // An estimate from the live rows that can hold an event: deleted rows leave the disk only days later.
+    // Estimate the size from the live rows that can hold an event, because deleted rows stay on disk for days.
     only_retained_data_remains(rig, &format!("[store]\ndefault = {url:?}\n"), |_| {
         let large = DETAILS_BYTES / 4;
         let entries =

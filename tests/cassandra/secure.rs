@@ -16,27 +16,35 @@ const STATEMENT: Duration = Duration::from_secs(10);
 const INCIDENT_TIMEOUT: Duration = Duration::from_secs(60);
 const ADMIN: (&str, &str) = ("cassandra", "cassandra");
 
-/// A server configuration that uses these files of the directory `at`.
-fn configuration(at: &Path, url: &str, user: &str, password: &str, ca: &str, shows: bool) -> String {
+/// Returns a server configuration that uses the named files in the directory `at`.
+fn configuration(
+    at: &Path,
+    url: &str,
+    user: &str,
+    password: &str,
+    ca: &str,
+    with_client_cert: bool,
+) -> String {
     let file = |name: &str| at.join(name).display().to_string();
-    let shown = format!("cert = {:?}\nkey = {:?}\n", file("pd.pem"), file("pd.key"));
+    let client_cert = format!("cert = {:?}\nkey = {:?}\n", file("pd.pem"), file("pd.key"));
     format!(
         "[store]\ndefault = {url:?}\n[store.cassandra]\nusername = {user:?}\npassword_file = {:?}\nca = {:?}\n{}",
         file(password),
         file(ca),
-        if shows { shown } else { String::new() }
+        if with_client_cert { client_cert } else { String::new() }
     )
 }
 
 #[test]
-fn pd_logs_in_and_shows_its_certificate() {
+fn connects_with_password_and_client_certificate() {
     let tools = fetch::tools().unwrap();
     let cluster = Cluster::prepare(&tools, Speed::Start);
     let node = cluster.network.address(Member::Node(1));
     let mut rig = Rig::prepare("");
     let home = rig.home().to_owned();
     let put = |name: &str, text: &str| fs::write(home.join(name), text).unwrap();
-    let (authority, another) = (Authority::generate(), Authority::generate());
+    let authority = Authority::generate();
+    let another = Authority::generate();
     let (certificate, key) = authority.sign(&node.to_string());
     put("node.pem", &format!("{key}{certificate}"));
     put("ca.pem", &authority.pem());
@@ -51,13 +59,13 @@ fn pd_logs_in_and_shows_its_certificate() {
     cluster.spawn_nodes(&[1]);
     let execute = |statement: &str| cql::execute_as(node, ADMIN, statement, STATEMENT);
     let role = "CREATE ROLE IF NOT EXISTS pd WITH PASSWORD = 'open sesame' AND LOGIN = true";
-    let mut said = String::new();
-    let up = poll(START, || execute(role).map_err(|error| said = error.to_string()).is_ok());
-    assert!(up, "{said}\n{}", cluster.logs());
+    let mut last_error = String::new();
+    let up = poll(START, || execute(role).map_err(|error| last_error = error.to_string()).is_ok());
+    assert!(up, "{last_error}\n{}", cluster.logs());
 
     let url = format!("cassandra://{node}/secure?dc=dc1");
-    let config = |name: &str, (user, password, ca, shows): (&str, &str, &str, bool)| {
-        put(name, &configuration(&home, &url, user, password, ca, shows));
+    let config = |name: &str, (user, password, ca, with_client_cert): (&str, &str, &str, bool)| {
+        put(name, &configuration(&home, &url, user, password, ca, with_client_cert));
         home.join(name).display().to_string()
     };
     let admin = config("admin.toml", (ADMIN.0, "admin", "ca.pem", true));
@@ -66,12 +74,12 @@ fn pd_logs_in_and_shows_its_certificate() {
     let client = Rig::prepare("");
     let failed_check = |config: &str| {
         let output = client.pd(&["store", "check", "--config", config]);
-        let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        assert!(!output.status.success(), "{said}");
-        said
+        let message = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert!(!output.status.success(), "{message}");
+        message
     };
-    let said = failed_check(&own);
-    assert!(said.contains("SELECT"), "{said}");
+    let message = failed_check(&own);
+    assert!(message.contains("SELECT"), "{message}");
     execute("GRANT SELECT ON KEYSPACE secure TO pd").unwrap();
     execute("GRANT MODIFY ON KEYSPACE secure TO pd").unwrap();
     assert_contains_all(&failed_check(&own), &["GRANT SELECT ON KEYSPACE system_views"]);
@@ -82,20 +90,20 @@ fn pd_logs_in_and_shows_its_certificate() {
     );
     execute("GRANT SELECT ON KEYSPACE system_views TO pd").unwrap();
     // A node reloads permissions every two seconds.
-    let mut said = String::new();
+    let mut message = String::new();
     let granted = poll(INCIDENT_TIMEOUT, || {
         let output = rig.pd(&["store", "check", "--config", &own]);
-        said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        message = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         output.status.success()
     });
-    assert!(granted, "{said}");
-    for (wrong, says) in [
+    assert!(granted, "{message}");
+    for (wrong, expected) in [
         (("pd", "wrong", "ca.pem", true), "password"),
         (("pd", "password", "another.pem", true), "certificate"),
         (("pd", "password", "ca.pem", false), "certificate"),
     ] {
-        let said = failed_check(&config("wrong.toml", wrong));
-        assert!(said.to_lowercase().contains(says), "{wrong:?}: {said}");
+        let message = failed_check(&config("wrong.toml", wrong));
+        assert!(message.to_lowercase().contains(expected), "{wrong:?}: {message}");
     }
 
     rig.configure(&configuration(&home, &url, "pd", "password", "ca.pem", true));
@@ -105,14 +113,14 @@ fn pd_logs_in_and_shows_its_certificate() {
     rig.wait_until("the incident", INCIDENT_TIMEOUT, || {
         !rig.list("/incidents?statuses[]=triggered", "incidents").is_empty()
     });
-    // Whoever has lost all tokens can create one on the machine of any server.
+    // An operator who has lost every token can create a new one on any server's host.
     let token = rig.ok(&["admin", "token", "-q", "--data", &rig.data().display().to_string()]);
-    let mut by_it = rig.command();
-    by_it.env("PD_URL", rig.url()).env("PD_TOKEN", token.trim()).args(["audit", "-o", "json"]);
-    let made = String::from_utf8(by_it.output().unwrap().stdout).unwrap();
-    assert!(made.contains("pd admin token"), "{made}");
+    let mut audit_command = rig.command();
+    audit_command.env("PD_URL", rig.url()).env("PD_TOKEN", token.trim()).args(["audit", "-o", "json"]);
+    let audit_log = String::from_utf8(audit_command.output().unwrap().stdout).unwrap();
+    assert!(audit_log.contains("pd admin token"), "{audit_log}");
 
-    // The CA, both certificates and the password are rotated under the running server.
+    // Rotate the CA, both certificates and the password while the server is running.
     execute("ALTER ROLE pd WITH PASSWORD = 'rotated'").unwrap();
     put("password", "rotated");
     put("ca.pem", &another.pem());
@@ -128,7 +136,7 @@ fn pd_logs_in_and_shows_its_certificate() {
     };
     restart_node_as("cassandra.example.org");
     assert_contains_all(&failed_check(&own), &["does not list its IP address"]);
-    // With one node, the server has been without a quorum since the restart.
+    // The cluster has only one node, so the server has had no quorum since the restart.
     rig.wait_until("the server is not ready", INCIDENT_TIMEOUT, || {
         ["/health", "/health?check=intake"].iter().all(|path| rig.get(path).status == 503)
     });

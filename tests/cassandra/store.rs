@@ -1,4 +1,5 @@
-//! Stores on the cluster: one keyspace for all tests that only use it, in which each has its own namespaces.
+//! Test stores on the cluster. Tests that do not alter the keyspace share a single one, each with its own
+//! namespaces.
 
 use std::ops::Deref;
 use std::sync::atomic::{AtomicI32, Ordering};
@@ -28,13 +29,13 @@ impl Deref for OnCluster {
     }
 }
 
-/// Limits the tests that use the cluster at the same time: its nodes share the machine's few cores.
+/// Limits how many tests use the cluster concurrently, because its nodes share the machine's few cores.
 static CONCURRENT_TESTS: Semaphore = Semaphore::const_new(2);
 
-/// A store in the shared keyspace.
+/// Opens a store in the shared keyspace.
 pub(crate) async fn store() -> OnCluster {
     static KEYSPACE: OnceLock<String> = OnceLock::new();
-    let turn = CONCURRENT_TESTS.acquire().await.unwrap();
+    let permit = CONCURRENT_TESTS.acquire().await.unwrap();
     let (cluster, url) = find_cluster(Datacenter::One);
     let name = KEYSPACE.get_or_init(|| {
         let name = keyspace_name(cluster.as_ref());
@@ -51,7 +52,7 @@ pub(crate) async fn store() -> OnCluster {
         name
     });
     let store = open(&access(&url(name))).await.unwrap();
-    OnCluster { store, _permit: turn, _cluster: cluster }
+    OnCluster { store, _permit: permit, _cluster: cluster }
 }
 
 type Url = Box<dyn Fn(&str) -> String + Send>;
@@ -72,7 +73,7 @@ fn keyspace_name(cluster: Option<&Shared>) -> String {
     }
 }
 
-/// The access settings for the keyspace in this URL.
+/// Returns the access settings for the keyspace in `url`.
 pub(crate) fn access(url: &str) -> Access {
     let StoreUrl::Cassandra(url) = url.parse().unwrap() else { panic!("{url} is no cluster") };
     Access { url, cassandra: Cassandra::default() }
@@ -82,21 +83,21 @@ pub(crate) async fn open(access: &Access) -> Result<Arc<Store>, pd_store::cassan
     Store::open(access, Arc::new(SystemClock::new()), Arc::new(SystemIds)).await
 }
 
-/// An unused namespace.
+/// Returns an unused namespace.
 pub(crate) fn namespace() -> Namespace {
     static NEXT: AtomicI32 = AtomicI32::new(100);
     Namespace(NEXT.fetch_add(1, Ordering::Relaxed))
 }
 
-pub(crate) async fn journal(store: &Arc<Store>, shelf: Namespace) -> Arc<dyn SharedJournals> {
-    Database::Cassandra(Arc::clone(store)).journals(shelf).await.unwrap()
+pub(crate) async fn journal(store: &Arc<Store>, namespace: Namespace) -> Arc<dyn SharedJournals> {
+    Database::Cassandra(Arc::clone(store)).journals(namespace).await.unwrap()
 }
 
-pub(crate) async fn archive(store: &Arc<Store>, shelf: Namespace) -> SharedArchive {
-    Database::Cassandra(Arc::clone(store)).archive(shelf).await.unwrap()
+pub(crate) async fn archive(store: &Arc<Store>, namespace: Namespace) -> SharedArchive {
+    Database::Cassandra(Arc::clone(store)).archive(namespace).await.unwrap()
 }
 
-/// Another session on the same keyspace, as in another process.
+/// Opens a second session on the same keyspace, as another process would.
 pub(crate) async fn another_session(store: &Arc<Store>) -> Arc<Store> {
     open(&access(store.name())).await.unwrap()
 }

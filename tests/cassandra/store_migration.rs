@@ -1,4 +1,4 @@
-//! A team moves its installation from files to PostgreSQL, on to Cassandra, and back.
+//! A team migrates its installation from SQLite to PostgreSQL, then to Cassandra, and back again.
 
 use pd_kit::cluster::{Datacenter, shared};
 
@@ -6,7 +6,7 @@ use pd_kit::office::{LIMIT, Office};
 
 const RETENTION: &str = "[retention]\nincidents = '1s'\n[store.postgres]\nreplication = 'none'";
 
-/// What the team would ask.
+/// Queries whose output must be identical in every store.
 const QUERIES: &str = "
     pd export
     for list in users teams schedules escalation_policies services; do pd api GET /$list; done
@@ -19,7 +19,7 @@ const QUERIES: &str = "
     as bob pd api GET /users/me";
 
 #[test]
-fn every_answer_is_the_same_in_each_store() {
+fn query_results_are_unchanged_after_each_store_migration() {
     let postgres = pd_kit::postgres::shared();
     let mut office = Office::open(RETENTION);
     office.add_signed_in_user("bob", "--name bob --zone Asia/Singapore");
@@ -37,7 +37,8 @@ fn every_answer_is_the_same_in_each_store() {
         || office.run("pd journal incidents --limit 100000 --data data").contains("IncidentArchived");
     office.rig.wait_until("an incident is archived", LIMIT, is_archived);
     office.rig.wait_until_idle();
-    let (expected, emails) = (office.run(QUERIES), office.relay.emails().len());
+    let expected = office.run(QUERIES);
+    let emails = office.relay.emails().len();
 
     let cluster = shared();
     let cassandra = cluster.url(&cluster.keyspace_name(), Datacenter::One);

@@ -1,4 +1,4 @@
-//! E-mail: the outcome by phase and failure, the order of relays, and what a relay receives.
+//! Email delivery: the outcome of each failure in each SMTP phase, relay failover, and what a relay receives.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use pd_kit::mocks::smtp::{Behavior, Extensions, Phase, Server};
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::{MessageKind, Outcome, Transport};
 
-/// Short, so that a relay that hangs is given up soon; long enough for a busy machine.
+/// Short enough to give up quickly on a hung relay, but long enough for a busy machine.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(3);
 const LONG_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -31,7 +31,7 @@ async fn send(urls: &[String], timeout: Duration) -> Outcome {
 }
 
 #[tokio::test]
-async fn the_outcome_follows_from_the_phase() {
+async fn outcome_depends_on_smtp_phase_and_failure() {
     use Behavior::{Close, Hang, Reply, Reset};
     use Phase::{Body, Data, Ehlo, Email, End, Greeting, Rcpt};
     let cases = [
@@ -72,27 +72,27 @@ async fn the_outcome_follows_from_the_phase() {
         (End, Hang, "unknown", 1),
         (End, Close, "unknown", 1),
         (End, Reset, "unknown", 1),
-        // The mail is short: all of it may be in buffers before the relay's failure is noticed.
+        // The email is short, so all of it may be buffered before the relay's failure is noticed.
         (Body, Hang, "unknown", 0),
         (Body, Close, "unknown", 0),
         (Body, Reset, "unknown", 0),
     ];
-    // Concurrently, since most of the time is spent waiting for relays that hang.
-    join_all(cases.map(|(phase, behaviour, expected, taken)| async move {
+    // Run the cases concurrently, because most of the time is spent waiting for hung relays.
+    join_all(cases.map(|(phase, behaviour, expected, accepted)| async move {
         let server = Server::start();
         server.set_behavior(phase, behaviour);
         let timeout = if behaviour == Hang { SHORT_TIMEOUT } else { LONG_TIMEOUT };
-        let (word, said) = outcome_text(&send(&[server.url()], timeout).await);
-        assert_eq!(word, expected, "{phase:?} {behaviour:?}: {said}");
-        assert_eq!(server.emails().len(), taken, "{phase:?} {behaviour:?}: {said}");
+        let (outcome_kind, detail) = outcome_text(&send(&[server.url()], timeout).await);
+        assert_eq!(outcome_kind, expected, "{phase:?} {behaviour:?}: {detail}");
+        assert_eq!(server.emails().len(), accepted, "{phase:?} {behaviour:?}: {detail}");
         assert_eq!(server.connections(), 1, "{phase:?} {behaviour:?}: one attempt is one attempt");
     }))
     .await;
 }
 
 #[tokio::test]
-async fn a_mail_that_was_not_written_to_its_end_was_surely_not_taken() {
-    // Too large for the buffers of both sides, and the relay reads only its start.
+async fn partially_written_email_is_retried() {
+    // The email is too large for the socket buffers on both sides, and the relay reads only the start of it.
     let mut message = fixture::message();
     let mut about = fixture::about(7, "disk full");
     about.service_name = "x".repeat(3_000_000).into();
@@ -102,21 +102,21 @@ async fn a_mail_that_was_not_written_to_its_end_was_surely_not_taken() {
         server.set_behavior(Phase::Body, behaviour);
         let timeout = if behaviour == Behavior::Hang { 2 * SHORT_TIMEOUT } else { LONG_TIMEOUT };
         let email = Email::new(config(&[server.url()], timeout), clock()).unwrap();
-        let (word, said) = outcome_text(&email.send(&message).await);
-        assert_eq!(word, "retry", "{behaviour:?}: {said}");
-        assert!(said.contains("while sending the message"), "{said}");
+        let (outcome_kind, detail) = outcome_text(&email.send(&message).await);
+        assert_eq!(outcome_kind, "retry", "{behaviour:?}: {detail}");
+        assert!(detail.contains("while sending the message"), "{detail}");
     }
     assert_eq!(server.emails().len(), 0);
 }
 
 #[tokio::test]
-async fn nothing_listens() {
+async fn refused_connection_is_retried_and_reported() {
     let url = Server::start().url();
     let email = Email::new(config(&[url], LONG_TIMEOUT), clock()).unwrap();
-    let (word, said) = outcome_text(&email.send(&fixture::message()).await);
-    assert_eq!(word, "retry", "{said}");
-    assert!(said.contains("while connecting: Connection refused"), "{said}");
-    assert_eq!(*email.relay_statuses().remove(0).problem.unwrap().reply, *said);
+    let (outcome_kind, detail) = outcome_text(&email.send(&fixture::message()).await);
+    assert_eq!(outcome_kind, "retry", "{detail}");
+    assert!(detail.contains("while connecting: Connection refused"), "{detail}");
+    assert_eq!(*email.relay_statuses().remove(0).problem.unwrap().reply, *detail);
 }
 
 #[tokio::test]
@@ -139,16 +139,16 @@ async fn a_relay_is_reported_as_failing_only_for_its_own_failures() {
         server.set_behavior(phase, behaviour);
         let timeout = if behaviour == Hang { SHORT_TIMEOUT } else { LONG_TIMEOUT };
         let email = Email::new(config(&[server.url()], timeout), clock()).unwrap();
-        let (word, said) = outcome_text(&email.send(&fixture::message()).await);
-        assert_eq!(word, expected, "{phase:?} {behaviour:?}: {said}");
+        let (outcome_kind, detail) = outcome_text(&email.send(&fixture::message()).await);
+        assert_eq!(outcome_kind, expected, "{phase:?} {behaviour:?}: {detail}");
         let problem = email.relay_statuses().remove(0).problem.map(|problem| problem.reply.to_string());
-        assert_eq!(problem, is_failing.then_some(said), "{phase:?} {behaviour:?}");
+        assert_eq!(problem, is_failing.then_some(detail), "{phase:?} {behaviour:?}");
     }))
     .await;
 }
 
 #[tokio::test]
-async fn a_relay_that_has_turned_off_passwords_gets_advice_about_oauth() {
+async fn oauth_is_suggested_when_relay_disables_password_auth() {
     let rejects = Server::start_with(Extensions { auth: true, ..Extensions::default() });
     let reply = "550 5.7.30 Basic authentication is not supported for Client Submission.";
     rejects.set_behavior(Phase::Auth, Behavior::Reply(reply));
@@ -165,7 +165,7 @@ async fn a_relay_that_has_turned_off_passwords_gets_advice_about_oauth() {
 }
 
 #[tokio::test]
-async fn the_next_relay_is_tried_only_after_a_certain_refusal() {
+async fn next_relay_is_tried_only_after_definite_failure() {
     use Behavior::{Close, Hang, Reply};
     let cases = [
         (Phase::Greeting, Hang, "sent", 1),
@@ -180,13 +180,14 @@ async fn the_next_relay_is_tried_only_after_a_certain_refusal() {
         (Phase::End, Close, "unknown", 0),
         (Phase::End, Hang, "unknown", 0),
     ];
-    join_all(cases.map(|(phase, behaviour, expected, second_takes)| async move {
-        let (first, second) = (Server::start(), Server::start());
+    join_all(cases.map(|(phase, behaviour, expected, accepted_by_second)| async move {
+        let first = Server::start();
+        let second = Server::start();
         first.set_behavior(phase, behaviour);
         let timeout = if behaviour == Hang { 2 * SHORT_TIMEOUT } else { LONG_TIMEOUT };
-        let (word, said) = outcome_text(&send(&[first.url(), second.url()], timeout).await);
-        assert_eq!(word, expected, "{phase:?} {behaviour:?}: {said}");
-        assert_eq!(second.emails().len(), second_takes, "{phase:?} {behaviour:?}: {said}");
+        let (outcome_kind, detail) = outcome_text(&send(&[first.url(), second.url()], timeout).await);
+        assert_eq!(outcome_kind, expected, "{phase:?} {behaviour:?}: {detail}");
+        assert_eq!(second.emails().len(), accepted_by_second, "{phase:?} {behaviour:?}: {detail}");
     }))
     .await;
 }
@@ -194,7 +195,8 @@ async fn the_next_relay_is_tried_only_after_a_certain_refusal() {
 #[tokio::test]
 async fn a_failover_keeps_the_error_of_the_first_relay() {
     for (reply, is_error) in [("451 4.3.0 disk full", true), ("450 4.2.0 greylisted", false)] {
-        let (first, second) = (Server::start(), Server::start());
+        let first = Server::start();
+        let second = Server::start();
         first.set_behavior(Phase::Rcpt, Behavior::Reply(reply));
         let outcome = send(&[first.url(), second.url()], LONG_TIMEOUT).await;
         let Outcome::Sent { failover, .. } = outcome else { panic!("{outcome:?}") };
@@ -203,19 +205,20 @@ async fn a_failover_keeps_the_error_of_the_first_relay() {
 }
 
 #[tokio::test]
-async fn refusals_of_all_relays_are_told() {
-    let (first, second) = (Server::start(), Server::start());
+async fn outcome_lists_rejections_from_all_relays() {
+    let first = Server::start();
+    let second = Server::start();
     first.set_behavior(Phase::Rcpt, Behavior::Reply("450 4.2.0 <ann@example.com> greylisted"));
     second.set_behavior(Phase::Greeting, Behavior::Reply("421 busy"));
-    let (word, said) = outcome_text(&send(&[first.url(), second.url()], LONG_TIMEOUT).await);
-    let said = said
+    let (outcome_kind, detail) = outcome_text(&send(&[first.url(), second.url()], LONG_TIMEOUT).await);
+    let detail = detail
         .replace(&first.address().port().to_string(), "FIRST")
         .replace(&second.address().port().to_string(), "SECOND");
-    insta::assert_snapshot!(format!("{word}: {said}"), @r##"retry: smtp://127.0.0.1:FIRST, while sending RCPT TO: the relay returned 450 4.2.0 <(address)> greylisted; smtp://127.0.0.1:SECOND, while connecting: the relay returned 421 busy"##);
+    insta::assert_snapshot!(format!("{outcome_kind}: {detail}"), @r##"retry: smtp://127.0.0.1:FIRST, while sending RCPT TO: the relay returned 450 4.2.0 <(address)> greylisted; smtp://127.0.0.1:SECOND, while connecting: the relay returned 421 busy"##);
 }
 
 #[tokio::test]
-async fn a_relay_gets_a_whole_mail() {
+async fn relay_receives_complete_email() {
     let server = Server::start();
     let outcome = send(&[server.url()], LONG_TIMEOUT).await;
     assert_eq!(outcome, Outcome::sent("250 2.0.0 taken as 4711"));
@@ -229,37 +232,38 @@ async fn a_relay_gets_a_whole_mail() {
     assert_eq!(server.counts().values().copied().collect::<Vec<_>>(), [1]);
 }
 
-/// Sends a mail to a relay that refuses this, with a second relay as fallback. Returns the outcome, the number of mails
-/// that the fallback accepted, and the remedy for the first relay.
+/// Sends an email through a relay that enforces the given restriction, with a second relay as a fallback. Returns
+/// the outcome, the number of emails that the fallback accepted, and the suggested fix for the first relay.
 async fn send_with_fallback(
-    house: RelayKind,
-    habit: Restriction,
+    relay_kind: RelayKind,
+    restriction: Restriction,
     helo: Option<&str>,
 ) -> (&'static str, usize, &'static str) {
-    let (first, second) = (Server::start(), Server::start());
-    first.restrict(house, habit);
+    let first = Server::start();
+    let second = Server::start();
+    first.restrict(relay_kind, restriction);
     let mut config = config(&[first.url(), second.url()], LONG_TIMEOUT);
     config.helo = helo.map(str::to_owned);
     let email = Email::new(config, clock()).unwrap();
-    let (word, _) = outcome_text(&email.send(&fixture::message()).await);
-    let complaint = email.relay_statuses().remove(0).problem;
-    (word, second.emails().len(), complaint.and_then(|it| it.remedy).unwrap_or_default())
+    let (outcome_kind, _) = outcome_text(&email.send(&fixture::message()).await);
+    let problem = email.relay_statuses().remove(0).problem;
+    (outcome_kind, second.emails().len(), problem.and_then(|problem| problem.remedy).unwrap_or_default())
 }
 
 #[tokio::test]
-async fn relays_are_understood_as_they_answer() {
+async fn postfix_exchange_and_google_rejections_are_classified() {
     const NAME: &str = "set `helo` in [deliver.email] to this host's fully qualified domain name";
     const LOGIN: &str = "check `username` and `password_file` in [deliver.email]";
     const RELAYING: &str =
         "set `username` and `password_file` to authenticate, or allow this host to send through the relay";
-    for house in [RelayKind::Postfix, RelayKind::Exchange, RelayKind::Google] {
-        let login = if house == RelayKind::Postfix {
+    for relay_kind in [RelayKind::Postfix, RelayKind::Exchange, RelayKind::Google] {
+        let login = if relay_kind == RelayKind::Postfix {
             "allow this host's IP address on the relay, or use a different relay"
         } else {
             LOGIN
         };
-        for (habit, helo, expected) in [
-            // The other relay accepts the mail at once, and the administrator is told what to change.
+        for (restriction, helo, expected) in [
+            // The fallback accepts the email immediately, and the relay status suggests a fix.
             (Restriction::BareName, Some("pd-1"), ("sent", 1, NAME)),
             (Restriction::NoLogin, None, ("sent", 1, login)),
             (Restriction::Relaying, None, ("sent", 1, RELAYING)),
@@ -269,26 +273,26 @@ async fn relays_are_understood_as_they_answer() {
             (Restriction::CodesOnly, None, ("sent", 0, "")),
             (Restriction::BareName, None, ("sent", 0, "")),
         ] {
-            let came = send_with_fallback(house, habit, helo).await;
-            assert_eq!(came, expected, "{house:?} {habit:?}");
+            let actual = send_with_fallback(relay_kind, restriction, helo).await;
+            assert_eq!(actual, expected, "{relay_kind:?} {restriction:?}");
         }
     }
 }
 
 #[tokio::test]
-async fn a_mail_that_is_put_off_is_not_given_up_and_rests() {
+async fn deferred_email_is_retried_after_a_delay() {
     let relay = Server::start();
     let email = Email::new(config(&[relay.url()], LONG_TIMEOUT), clock()).unwrap();
-    for habit in [Restriction::Greylisting, Restriction::Relaying] {
-        relay.restrict(RelayKind::Postfix, habit);
+    for restriction in [Restriction::Greylisting, Restriction::Relaying] {
+        relay.restrict(RelayKind::Postfix, restriction);
         let outcome = email.send(&fixture::message()).await;
-        let pause = match (habit, &outcome) {
-            // Only the second is a problem of the relay.
+        let pause = match (restriction, &outcome) {
+            // Only the relaying restriction counts as a problem with the relay.
             (Restriction::Greylisting, Outcome::Deferred { after, .. })
             | (Restriction::Relaying, Outcome::Retry { after: Some(after), .. }) => *after,
-            _ => panic!("{habit:?}: {outcome:?}"),
+            _ => panic!("{restriction:?}: {outcome:?}"),
         };
-        assert!(pause >= Duration::from_secs(30), "{habit:?}: {outcome:?}");
+        assert!(pause >= Duration::from_secs(30), "{restriction:?}: {outcome:?}");
         relay.accept_all();
     }
     assert!(email.relay_statuses()[0].problem.is_some());
@@ -297,26 +301,27 @@ async fn a_mail_that_is_put_off_is_not_given_up_and_rests() {
 }
 
 #[tokio::test]
-async fn relays_are_tried_without_a_mail() {
+async fn probe_checks_relays_without_sending_email() {
     let relay = Server::start();
     let email = Email::new(config(&[relay.url()], LONG_TIMEOUT), clock()).unwrap();
-    let tried =
-        async || email.probe().await.remove(0).problem.map(|it| it.reply.to_string()).unwrap_or_default();
-    assert_eq!(tried().await, "");
+    let probe_error = async || {
+        email.probe().await.remove(0).problem.map(|problem| problem.reply.to_string()).unwrap_or_default()
+    };
+    assert_eq!(probe_error().await, "");
     relay.set_behavior(Phase::Ehlo, Behavior::Reply("504 5.5.2 need fully-qualified hostname"));
-    assert!(tried().await.ends_with("504 5.5.2 need fully-qualified hostname"));
+    assert!(probe_error().await.ends_with("504 5.5.2 need fully-qualified hostname"));
     relay.accept_all();
-    assert_eq!((tried().await.as_str(), email.relay_statuses()[0].problem.as_ref()), ("", None));
+    assert_eq!((probe_error().await.as_str(), email.relay_statuses()[0].problem.as_ref()), ("", None));
     // A successful login does not prove that the relay accepts mail.
     relay.restrict(RelayKind::Postfix, Restriction::Relaying);
     email.send(&fixture::message()).await;
-    assert!(tried().await.ends_with("Relay access denied"));
+    assert!(probe_error().await.ends_with("Relay access denied"));
     assert_eq!(relay.emails().len(), 0);
 }
 
 #[tokio::test]
-async fn a_relay_hears_what_it_offers_to_hear() {
-    let server = |offers| Server::start_with(Extensions { others: offers, ..Extensions::default() });
+async fn advertised_smtp_extensions_are_used() {
+    let server = |extensions| Server::start_with(Extensions { others: extensions, ..Extensions::default() });
     let sized = server(&["SIZE 100000"]);
     send(&[sized.url()], LONG_TIMEOUT).await;
     let email = sized.wait_for(1, LONG_TIMEOUT).remove(0);
@@ -327,16 +332,18 @@ async fn a_relay_hears_what_it_offers_to_hear() {
         email.ehlo_name
     );
 
-    // A relay whose limit is below the mail's size is skipped without a MAIL command.
-    let (small, large) = (server(&["SIZE 100"]), server(&["SIZE"]));
+    // A relay whose size limit is too small for the email is skipped without sending a MAIL command.
+    let small = server(&["SIZE 100"]);
+    let large = server(&["SIZE"]);
     assert_eq!(outcome_text(&send(&[small.url(), large.url()], LONG_TIMEOUT).await).0, "sent");
-    let (word, said) = outcome_text(&send(&[small.url()], LONG_TIMEOUT).await);
-    assert_eq!(word, "permanent", "{said}");
-    assert!(said.contains("bytes, which exceeds the relay's limit of 100"), "{said}");
+    let (outcome_kind, detail) = outcome_text(&send(&[small.url()], LONG_TIMEOUT).await);
+    assert_eq!(outcome_kind, "permanent", "{detail}");
+    assert!(detail.contains("bytes, which exceeds the relay's limit of 100"), "{detail}");
 
     let mut message = fixture::message();
     message.to.address = "änn@example.com".to_owned();
-    let (ascii, utf8) = (server(&[]), server(&["SMTPUTF8"]));
+    let ascii = server(&[]);
+    let utf8 = server(&["SMTPUTF8"]);
     let email = Email::new(config(&[ascii.url(), utf8.url()], LONG_TIMEOUT), clock()).unwrap();
     assert_eq!(outcome_text(&email.send(&message).await).0, "sent");
     let email = utf8.wait_for(1, LONG_TIMEOUT).remove(0);
@@ -347,12 +354,12 @@ async fn a_relay_hears_what_it_offers_to_hear() {
 }
 
 #[tokio::test]
-async fn replies_in_latin_1_are_replies() {
+async fn latin_1_smtp_replies_are_decoded() {
     let server = Server::start();
     server.set_behavior(Phase::Rcpt, Behavior::Bytes(b"550 5.1.1 Empf\xe4nger unbekannt\r\n"));
-    let (word, said) = outcome_text(&send(&[server.url()], LONG_TIMEOUT).await);
-    assert_eq!(word, "permanent", "{said}");
-    assert!(said.ends_with("550 5.1.1 Empfänger unbekannt"), "{said}");
+    let (outcome_kind, detail) = outcome_text(&send(&[server.url()], LONG_TIMEOUT).await);
+    assert_eq!(outcome_kind, "permanent", "{detail}");
+    assert!(detail.ends_with("550 5.1.1 Empfänger unbekannt"), "{detail}");
     server.accept_all();
     server.set_behavior(Phase::End, Behavior::Bytes(b"250 f\xfcr sp\xe4ter\r\n"));
     assert_eq!(
@@ -362,7 +369,7 @@ async fn replies_in_latin_1_are_replies() {
 }
 
 #[test]
-fn a_configuration_that_cannot_work_is_refused() {
+fn config_without_relays_or_with_invalid_ca_is_rejected() {
     assert!(matches!(Email::new(config(&[], LONG_TIMEOUT), clock()), Err(Error::NoRelay)));
     let mut bad = config(&["smtp://mx".to_owned()], LONG_TIMEOUT);
     bad.ca_pem = Some(b"-----BEGIN CERTIFICATE-----\n!\n-----END CERTIFICATE-----\n".to_vec());

@@ -37,7 +37,7 @@ struct Fixture {
 }
 
 impl Fixture {
-    /// `files` are the keys that name a file, each with its content.
+    /// `files` lists the configuration keys that refer to a file, each paired with that file's contents.
     fn try_start(keys: &str, files: &[(&str, &str)]) -> Result<Self, String> {
         let relay =
             smtp::Server::start_with(Extensions { others: &["AUTH LOGIN XOAUTH2"], ..Extensions::default() });
@@ -72,11 +72,11 @@ impl Fixture {
     }
 
     async fn assert_sent(&self) {
-        let (word, said) = self.send().await;
-        assert_eq!(word, "sent", "{said}");
+        let (outcome_kind, detail) = self.send().await;
+        assert_eq!(outcome_kind, "sent", "{detail}");
     }
 
-    /// The fields of each token request.
+    /// Returns the form fields of each token request.
     fn forms(&self) -> Vec<BTreeMap<String, String>> {
         let requests = self.endpoint.requests();
         requests
@@ -98,55 +98,55 @@ async fn skip_minutes(minutes: u64) {
 
 #[tokio::test]
 async fn client_credentials_token_is_shared_and_renewed_before_it_expires() {
-    let world = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
-    join_all([world.assert_sent(), world.assert_sent(), world.assert_sent()]).await;
+    let setup = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
+    join_all([setup.assert_sent(), setup.assert_sent(), setup.assert_sent()]).await;
     let expected = json!([{
         "grant_type": "client_credentials",
         "client_id": "app",
         "client_secret": "s3cret&+",
         "scope": "https://outlook.office365.com/.default",
     }]);
-    assert_eq!(json!(world.forms()), expected);
-    let login = world.relay.emails().remove(0).login.unwrap();
+    assert_eq!(json!(setup.forms()), expected);
+    let login = setup.relay.emails().remove(0).login.unwrap();
     assert_eq!(login, "XOAUTH2 user=pd@example.com\x01auth=Bearer first\x01\x01");
 
-    // The token is still valid, so a failed renewal stops no mail.
+    // The token is still valid, so a failed renewal does not block delivery.
     skip_minutes(55).await;
-    world.endpoint.reply_once_with(Reply::Status(503));
-    world.assert_sent().await;
-    assert_eq!(world.forms().len(), 2);
+    setup.endpoint.reply_once_with(Reply::Status(503));
+    setup.assert_sent().await;
+    assert_eq!(setup.forms().len(), 2);
 
     skip_minutes(1).await;
-    world.endpoint.reply_with(SECOND);
-    world.relay.set_valid_token("second");
-    world.assert_sent().await;
-    assert_eq!(world.relay.connections(), 5, "no login was rejected");
+    setup.endpoint.reply_with(SECOND);
+    setup.relay.set_valid_token("second");
+    setup.assert_sent().await;
+    assert_eq!(setup.relay.connections(), 5, "no login was rejected");
 }
 
 #[tokio::test]
 async fn a_rejected_token_is_renewed_once() {
-    let world = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
-    world.assert_sent().await;
-    world.endpoint.reply_with(SECOND);
-    world.relay.set_valid_token("second");
-    world.assert_sent().await;
-    assert_eq!((world.forms().len(), world.relay.emails().len()), (2, 2));
+    let setup = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
+    setup.assert_sent().await;
+    setup.endpoint.reply_with(SECOND);
+    setup.relay.set_valid_token("second");
+    setup.assert_sent().await;
+    assert_eq!((setup.forms().len(), setup.relay.emails().len()), (2, 2));
 
     skip_minutes(1).await;
-    world.relay.set_valid_token("never issued");
-    let (word, said) = world.send().await;
-    assert_eq!((word, world.forms().len()), ("retry", 3));
-    assert!(said.contains("535 5.7.8") && !said.contains("second"), "{said}");
-    assert!(world.advice().contains("is allowed to send as `username`"), "{}", world.advice());
+    setup.relay.set_valid_token("never issued");
+    let (outcome_kind, detail) = setup.send().await;
+    assert_eq!((outcome_kind, setup.forms().len()), ("retry", 3));
+    assert!(detail.contains("535 5.7.8") && !detail.contains("second"), "{detail}");
+    assert!(setup.advice().contains("is allowed to send as `username`"), "{}", setup.advice());
 }
 
 #[tokio::test]
-async fn a_token_too_long_for_a_command_is_sent() {
-    let world = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
+async fn token_longer_than_smtp_command_limit_is_sent() {
+    let setup = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
     let token = "x".repeat(2500);
-    world.endpoint.reply_with(Reply::Text(json!({"access_token": token}).to_string().leak()));
-    world.relay.set_valid_token(&token);
-    world.assert_sent().await;
+    setup.endpoint.reply_with(Reply::Text(json!({"access_token": token}).to_string().leak()));
+    setup.relay.set_valid_token(&token);
+    setup.assert_sent().await;
 }
 
 #[tokio::test]
@@ -158,33 +158,33 @@ async fn token_endpoint_errors_are_reported_and_a_new_secret_needs_no_restart() 
         (Reply::Status(503), "returned 503", false),
         (Reply::Reset, "while requesting an OAuth token", false),
     ] {
-        let world = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
-        world.endpoint.reply_once_with(reply);
-        let (word, said) = world.send().await;
-        assert_eq!(word, "retry", "{said}");
-        assert!(said.contains(reason) && !said.contains("s3cret"), "{said}");
-        assert_eq!(world.advice().contains("[deliver.email.oauth]"), needs_change, "{said}");
-        assert_eq!(world.transports.statuses().remove(0).problem, Some(said));
+        let setup = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
+        setup.endpoint.reply_once_with(reply);
+        let (outcome_kind, detail) = setup.send().await;
+        assert_eq!(outcome_kind, "retry", "{detail}");
+        assert!(detail.contains(reason) && !detail.contains("s3cret"), "{detail}");
+        assert_eq!(setup.advice().contains("[deliver.email.oauth]"), needs_change, "{detail}");
+        assert_eq!(setup.transports.statuses().remove(0).problem, Some(detail));
 
-        fs::write(world.folder.path().join("client_secret_file"), "renewed").unwrap();
+        fs::write(setup.folder.path().join("client_secret_file"), "renewed").unwrap();
         skip_minutes(1).await;
-        world.assert_sent().await;
-        assert_eq!(world.forms()[1]["client_secret"], "renewed");
-        assert_eq!(world.transports.statuses().remove(0).problem, None);
+        setup.assert_sent().await;
+        assert_eq!(setup.forms()[1]["client_secret"], "renewed");
+        assert_eq!(setup.transports.statuses().remove(0).problem, None);
     }
 }
 
 #[tokio::test]
 async fn a_new_refresh_token_is_saved_and_used() {
-    let world = Fixture::start(MICROSOFT, &[("refresh_token_file", "old")]);
-    world
+    let setup = Fixture::start(MICROSOFT, &[("refresh_token_file", "old")]);
+    setup
         .endpoint
         .reply_with(Reply::Text(r#"{"access_token":"first","expires_in":3600,"refresh_token":"new"}"#));
-    world.assert_sent().await;
-    assert_eq!(fs::read_to_string(world.folder.path().join("refresh_token_file")).unwrap(), "new\n");
+    setup.assert_sent().await;
+    assert_eq!(fs::read_to_string(setup.folder.path().join("refresh_token_file")).unwrap(), "new\n");
     skip_minutes(60).await;
-    world.assert_sent().await;
-    let forms = world.forms();
+    setup.assert_sent().await;
+    let forms = setup.forms();
     assert_eq!(forms[0]["grant_type"], "refresh_token");
     assert_eq!([&forms[0]["refresh_token"], &forms[1]["refresh_token"]], ["old", "new"]);
 }
@@ -196,10 +196,10 @@ async fn a_service_account_signs_an_assertion_for_the_mailbox() {
     let label = "PRIVATE KEY";
     let pem = format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der.as_ref()));
     let file = json!({"client_email": "pd@project.example", "private_key": pem}).to_string();
-    let world = Fixture::start("provider = 'google'", &[("service_account_file", &file)]);
-    world.assert_sent().await;
+    let setup = Fixture::start("provider = 'google'", &[("service_account_file", &file)]);
+    setup.assert_sent().await;
 
-    let form = world.forms().remove(0);
+    let form = setup.forms().remove(0);
     assert_eq!(form["grant_type"], "urn:ietf:params:oauth:grant-type:jwt-bearer");
     let (signed, signature) = form["assertion"].rsplit_once('.').unwrap();
     UnparsedPublicKey::new(&RSA_PKCS1_2048_8192_SHA256, key.public_key().as_ref())
@@ -212,7 +212,7 @@ async fn a_service_account_signs_an_assertion_for_the_mailbox() {
         "iss": "pd@project.example",
         "sub": "pd@example.com",
         "scope": "https://mail.google.com/",
-        "aud": world.endpoint.url(),
+        "aud": setup.endpoint.url(),
         "iat": issued_at,
         "exp": issued_at + 3600,
     });

@@ -1,4 +1,5 @@
-//! The notification channels against mock servers: the outcome of an attempt, whatever the receiver does.
+//! Tests the notification channels against mock servers, checking the delivery outcome for each way a receiver can
+//! behave.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod email;
@@ -15,7 +16,7 @@ fn clock() -> SharedClock {
     Arc::new(SystemClock::new())
 }
 
-/// The outcome in one word, and its text.
+/// Returns the kind of outcome as one word, along with its receipt or failure reason.
 fn outcome_text(outcome: &Outcome) -> (&'static str, String) {
     match outcome {
         Outcome::Sent { receipt, .. } => ("sent", receipt.clone()),

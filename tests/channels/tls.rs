@@ -1,4 +1,4 @@
-//! E-mail over TLS: when it is used, which certificates are checked, and when a password is sent.
+//! Email over TLS: when TLS is used, which certificates are verified, and when a password is sent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use super::email::config;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A server certificate for 127.0.0.1, and the CA that signed it.
+/// Returns a server configuration with a certificate for 127.0.0.1, and the CA that signed it.
 fn certificate() -> (Arc<ServerConfig>, Vec<u8>) {
     let CertifiedKey { cert, signing_key } =
         generate_simple_self_signed(vec!["127.0.0.1".to_owned()]).unwrap();
@@ -35,14 +35,14 @@ fn certificate() -> (Arc<ServerConfig>, Vec<u8>) {
 
 struct Case {
     scheme: &'static str,
-    /// Whether the relay supports TLS; with `implicit`, from the first byte.
+    /// Whether the relay supports TLS. If `implicit` is also set, it uses TLS from the first byte.
     tls: bool,
     implicit: bool,
     trusted: bool,
     login: bool,
 }
 
-/// Returns the outcome, and whether the mail came over TLS.
+/// Returns the outcome, and whether the email was received over TLS.
 async fn check(case: Case) -> (String, Option<bool>) {
     let (tls, authority) = certificate();
     let tls = case.tls.then_some(tls);
@@ -52,53 +52,54 @@ async fn check(case: Case) -> (String, Option<bool>) {
     let password = Password::from_file_text("secret\n");
     config.relays[0].login = case.login.then(|| Login::Password { user: "ann".to_owned(), password });
     config.ca_pem = case.trusted.then_some(authority);
-    let (word, said) = outcome_text(&Email::new(config, clock()).unwrap().send(&fixture::message()).await);
+    let (outcome_kind, detail) =
+        outcome_text(&Email::new(config, clock()).unwrap().send(&fixture::message()).await);
     let emails = server.emails();
     if let Some(email) = emails.first() {
         // base64 of NUL ann NUL secret
         let login = case.login.then(|| "PLAIN AGFubgBzZWNyZXQ=".to_owned());
         assert_eq!(email.login, login);
     }
-    let said = said.replace(&format!("{}://{}", case.scheme, server.address()), "RELAY");
-    (format!("{word}: {said}"), emails.first().map(|email| email.over_tls))
+    let detail = detail.replace(&format!("{}://{}", case.scheme, server.address()), "RELAY");
+    (format!("{outcome_kind}: {detail}"), emails.first().map(|email| email.over_tls))
 }
 
 #[tokio::test]
-async fn plain_is_protected_when_the_relay_offers_it() {
+async fn plain_smtp_upgrades_to_tls_when_offered() {
     let case = |tls, login, trusted| Case { scheme: "smtp", tls, implicit: false, trusted, login };
     assert_eq!(check(case(false, false, false)).await.1, Some(false));
     assert_eq!(check(case(true, false, false)).await.1, Some(true), "no certificate is asked for");
     assert_eq!(check(case(true, true, true)).await.1, Some(true));
-    let (said, _) = check(case(true, true, false)).await;
+    let (detail, _) = check(case(true, true, false)).await;
     assert!(
-        said.starts_with("retry: RELAY, while starting TLS: "),
-        "a password goes to a known relay only: {said}"
+        detail.starts_with("retry: RELAY, while starting TLS: "),
+        "a password goes to a known relay only: {detail}"
     );
     assert_eq!(check(case(false, true, false)).await.1, Some(false), "to this machine itself");
 }
 
 #[tokio::test]
-async fn starttls_is_insisted_on() {
+async fn starttls_scheme_requires_tls_and_trusted_certificate() {
     let case = |tls, trusted| Case { scheme: "smtp+starttls", tls, implicit: false, trusted, login: false };
     assert_eq!(check(case(true, true)).await.1, Some(true));
-    let (said, _) = check(case(true, false)).await;
-    assert!(said.starts_with("retry: RELAY, while starting TLS: "), "{said}");
-    let (said, _) = check(case(false, true)).await;
-    assert_eq!(said, "retry: RELAY, while starting TLS: the relay does not offer STARTTLS");
+    let (detail, _) = check(case(true, false)).await;
+    assert!(detail.starts_with("retry: RELAY, while starting TLS: "), "{detail}");
+    let (detail, _) = check(case(false, true)).await;
+    assert_eq!(detail, "retry: RELAY, while starting TLS: the relay does not offer STARTTLS");
 }
 
 #[tokio::test]
-async fn implicit_tls_is_checked() {
+async fn implicit_tls_requires_trusted_certificate() {
     let case = |implicit, trusted, login| Case { scheme: "smtps", tls: true, implicit, trusted, login };
     assert_eq!(check(case(true, true, true)).await.1, Some(true));
     assert_eq!(check(case(true, true, false)).await.1, Some(true));
     for (implicit, trusted) in [(true, false), (false, true)] {
-        let (said, _) = check(case(implicit, trusted, false)).await;
-        assert!(said.starts_with("retry: RELAY, while connecting: "), "{said}");
+        let (detail, _) = check(case(implicit, trusted, false)).await;
+        assert!(detail.starts_with("retry: RELAY, while connecting: "), "{detail}");
     }
 }
 
-/// What `openssl x509 -req` makes without extensions.
+/// A certificate as produced by `openssl x509 -req` without extensions.
 const VERSION_1_CERTIFICATE: &str = "\
 -----BEGIN CERTIFICATE-----
 MIIBGjCBwQIUAIruKa09GlgCZgH1qU2O/bsAyo8wCgYIKoZIzj0EAwIwEDEOMAwG
@@ -126,15 +127,15 @@ async fn a_version_1_certificate_is_accepted_without_a_login() {
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
     let server = Server::start_with(Extensions { tls: Some(Arc::new(tls)), ..Extensions::default() });
     let email = Email::new(config(&[server.url()], TIMEOUT), clock()).unwrap();
-    let (word, said) = outcome_text(&email.send(&fixture::message()).await);
-    assert_eq!(word, "sent", "{said}");
+    let (outcome_kind, detail) = outcome_text(&email.send(&fixture::message()).await);
+    assert_eq!(outcome_kind, "sent", "{detail}");
     assert!(server.emails()[0].over_tls);
 }
 
 #[tokio::test]
 async fn broken_starttls_falls_back_to_plain_text_only_where_tls_is_optional() {
     for behaviour in [
-        // The mock hangs up on the handshake, which is not text, as old relays do without a common cipher.
+        // The mock hangs up on the binary handshake, as old relays do when they share no cipher with the client.
         Behavior::Reply("220 go ahead"),
         Behavior::Reply("454 4.7.0 TLS not available due to local problem"),
         Behavior::Close,
@@ -148,9 +149,9 @@ async fn broken_starttls_falls_back_to_plain_text_only_where_tls_is_optional() {
             let mut config = config(&[format!("{scheme}://{}", server.address())], TIMEOUT);
             let password = Password::from_file_text("secret");
             config.relays[0].login = has_login.then(|| Login::Password { user: "ann".to_owned(), password });
-            let (word, said) =
+            let (outcome_kind, detail) =
                 outcome_text(&Email::new(config, clock()).unwrap().send(&fixture::message()).await);
-            assert_eq!(word, expected, "{scheme} {behaviour:?}: {said}");
+            assert_eq!(outcome_kind, expected, "{scheme} {behaviour:?}: {detail}");
             assert_eq!(server.emails().len(), usize::from(expected == "sent"), "{scheme} {behaviour:?}");
         }
     }

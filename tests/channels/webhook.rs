@@ -1,4 +1,4 @@
-//! Webhooks: what is posted, what a response means, which addresses are refused, and that connections are reused.
+//! Webhooks: the request format, how responses are interpreted, which addresses are blocked, and connection reuse.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ fn webhook(allow: &[&str], timeout: Duration) -> Webhook {
 }
 
 #[tokio::test]
-async fn what_is_posted() {
+async fn request_has_expected_headers_and_signature() {
     let server = Server::start();
     let mut signed = fixture::message_to(server.url());
     signed.to.secret = Some("shared secret".to_owned());
@@ -45,7 +45,7 @@ async fn what_is_posted() {
 }
 
 #[tokio::test]
-async fn what_an_answer_means() {
+async fn http_response_determines_outcome() {
     let seconds = |n| Some(Duration::from_secs(n));
     for (mode, expected, after) in [
         (Reply::Normal, "sent", None),
@@ -73,10 +73,10 @@ async fn what_an_answer_means() {
         let timeout = if mode == Reply::Hang { SHORT_TIMEOUT } else { LONG_TIMEOUT };
         let webhook = webhook(&["127.0.0.1"], timeout);
         let outcome = webhook.send(&fixture::message_to(server.url())).await;
-        let (word, said) = outcome_text(&outcome);
-        assert_eq!(word, expected, "{mode:?}: {said}");
-        if let Outcome::Retry { after: wish, .. } = outcome {
-            assert_eq!(wish, after, "{mode:?}");
+        let (outcome_kind, detail) = outcome_text(&outcome);
+        assert_eq!(outcome_kind, expected, "{mode:?}: {detail}");
+        if let Outcome::Retry { after: retry_after, .. } = outcome {
+            assert_eq!(retry_after, after, "{mode:?}");
         }
         assert_eq!(
             server.requests().len(),
@@ -87,16 +87,16 @@ async fn what_an_answer_means() {
 }
 
 #[tokio::test]
-async fn nothing_listens() {
+async fn refused_connection_is_retried() {
     let url = Server::start().url();
-    let (word, said) =
+    let (outcome_kind, detail) =
         outcome_text(&webhook(&["127.0.0.1"], LONG_TIMEOUT).send(&fixture::message_to(&url)).await);
-    assert_eq!(word, "retry", "{said}");
-    assert!(said.contains("Connection refused") && !said.contains("/hook"), "{said}");
+    assert_eq!(outcome_kind, "retry", "{detail}");
+    assert!(detail.contains("Connection refused") && !detail.contains("/hook"), "{detail}");
 }
 
 #[tokio::test]
-async fn private_addresses_are_refused_however_they_are_written() {
+async fn private_addresses_are_blocked_in_any_notation() {
     let server = Server::start();
     let port = server.address().port();
     let webhook = webhook(&[], LONG_TIMEOUT);
@@ -128,16 +128,16 @@ async fn private_addresses_are_refused_however_they_are_written() {
         "LOCALHOST",
         "user:password@localhost",
     ] {
-        let (word, said) =
+        let (outcome_kind, detail) =
             outcome_text(&webhook.send(&fixture::message_to(format!("http://{host}:{port}/"))).await);
-        assert_eq!(word, "permanent", "{host}: {said}");
-        assert!(said.contains("to allow it, add \""), "{host}: {said}");
+        assert_eq!(outcome_kind, "permanent", "{host}: {detail}");
+        assert!(detail.contains("to allow it, add \""), "{host}: {detail}");
     }
     assert_eq!(server.connections(), 0);
 }
 
 #[tokio::test]
-async fn a_name_may_lead_to_an_allowed_address() {
+async fn hostname_resolving_to_allowed_address_is_accepted() {
     let server = Server::start();
     let url = format!("http://localhost:{}/hook", server.address().port());
     let outcome = webhook(&["127.0.0.0/8", "::1"], LONG_TIMEOUT).send(&fixture::message_to(&url)).await;
@@ -145,7 +145,7 @@ async fn a_name_may_lead_to_an_allowed_address() {
 }
 
 #[tokio::test]
-async fn what_is_no_web_address_is_refused() {
+async fn invalid_or_non_http_url_fails_permanently() {
     let webhook = webhook(&["0.0.0.0/0"], LONG_TIMEOUT);
     for (url, expected) in [
         ("", "invalid URL: it is empty"),
@@ -160,23 +160,25 @@ async fn what_is_no_web_address_is_refused() {
 }
 
 #[tokio::test]
-async fn connections_are_used_again() {
+async fn connections_are_reused() {
     let server = Server::start();
     let webhook = Arc::new(webhook(&["127.0.0.1"], LONG_TIMEOUT));
     let url = server.url();
-    let (count, at_once) = (10_000, 32);
+    let count = 10_000;
+    let concurrency = 32;
     let sent = stream::iter(0..count)
         .map(|n| {
-            let (webhook, mut message) = (webhook.clone(), fixture::message_to(&url));
+            let webhook = webhook.clone();
+            let mut message = fixture::message_to(&url);
             message.id = message.id.map(|id| NotificationId::new(id.page(), n));
             async move { webhook.send(&message).await }
         })
-        .buffer_unordered(at_once)
+        .buffer_unordered(concurrency)
         .filter(|outcome| std::future::ready(matches!(outcome, Outcome::Sent { .. })))
         .count()
         .await;
     assert_eq!(sent, 10_000);
     assert_eq!(server.counts().len(), 10_000);
     assert!(server.counts().values().all(|count| *count == 1));
-    assert!(server.connections() <= 2 * at_once, "{} connections", server.connections());
+    assert!(server.connections() <= 2 * concurrency, "{} connections", server.connections());
 }

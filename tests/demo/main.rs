@@ -1,4 +1,4 @@
-//! `cargo demo`. It is a test target because Cargo builds the `pd` binary for those.
+//! The entry point for `cargo demo`. It is a test target because Cargo builds the `pd` binary for test targets.
 #![allow(clippy::print_stderr, reason = "a command")]
 
 use std::process::ExitCode;

@@ -1,4 +1,5 @@
-//! Checks the documents: commands run or parse, the configuration is valid, and the map shows every module.
+//! Checks the documentation: commands run or parse, example configurations are valid, and ARCHITECTURE.md lists
+//! every crate.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::fs;
@@ -8,10 +9,10 @@ use pd_server::config::Config;
 
 use pd_kit::rig::Rig;
 
-/// Replaced by the test server's address.
+/// The server address used in the documentation, which tests replace with the test server's address.
 const ADDRESS: &str = "127.0.0.1:7433";
 
-/// A fenced block: the words after the fence, and its text.
+/// A fenced code block: the info string after the opening fence, and the contents.
 struct Block {
     kind: String,
     text: String,
@@ -76,28 +77,28 @@ fn blocks_of_pages(pages: &[&str], kind: &str) -> Vec<String> {
     found
 }
 
-/// The commands run in order, in one shell, with a server that has just started for the first time.
+/// The commands run in order in a single shell, against a freshly installed server.
 #[test]
-fn the_commands_of_the_readme_work() {
+fn readme_and_guide_commands_succeed() {
     let rig = Rig::start();
     let script = guide_blocks("sh tested").concat().replace(ADDRESS, &rig.context().address);
     let output = rig.shell(&script);
-    let said =
+    let printed =
         format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "{script}\n{said}\n{}", rig.output());
+    assert!(output.status.success(), "{script}\n{printed}\n{}", rig.output());
     for word in ["disk full on db-1", "old logs removed"] {
-        assert!(said.contains(word), "no {word:?} in what the commands print:\n{said}");
+        assert!(printed.contains(word), "no {word:?} in what the commands print:\n{printed}");
     }
 }
 
 #[test]
-fn the_stream_is_as_its_page_shows_it() {
+fn change_stream_matches_its_documentation() {
     let rig = Rig::start();
     let script = page_blocks("docs/reference/change-stream.md", "sh tested")
         .concat()
         .replace(ADDRESS, &rig.context().address);
     let output = rig.shell(&script);
-    let said = String::from_utf8_lossy(&output.stdout).into_owned();
+    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(
         output.status.success(),
         "{script}\n{}\n{}",
@@ -106,17 +107,18 @@ fn the_stream_is_as_its_page_shows_it() {
     );
     for line in ["event: hello\ndata: {\"version\":", "event: services\n", "event: synced\ndata: {}\nid: 0-"]
     {
-        assert!(said.contains(line), "no {line:?} in:\n{said}");
+        assert!(printed.contains(line), "no {line:?} in:\n{printed}");
     }
 }
 
-/// Commands that would install, serve or read missing files are not run; every `pd` command line must parse.
+/// Commands that would install software, start a server or read missing files are not run, but every `pd` command
+/// line must still parse.
 #[test]
-fn every_other_command_of_the_readme_parses() {
+fn untested_readme_and_guide_commands_parse() {
     let rig = Rig::prepare("");
     for block in guide_blocks("sh") {
-        let others = "cargo() { :; }\n./backup.sh() { :; }\npd() { command pd \"$@\" --help >/dev/null; }\n";
-        let output = rig.shell(&format!("{others}{block}"));
+        let stubs = "cargo() { :; }\n./backup.sh() { :; }\npd() { command pd \"$@\" --help >/dev/null; }\n";
+        let output = rig.shell(&format!("{stubs}{block}"));
         assert!(output.status.success(), "{block}\n{}", String::from_utf8_lossy(&output.stderr));
     }
     let wrong = rig.shell("command pd list --no-such-option --help");
@@ -125,9 +127,9 @@ fn every_other_command_of_the_readme_parses() {
 
 /// Other tests cover what the commands do to a cluster.
 #[test]
-fn every_command_of_the_pages_on_shared_stores_parses() {
+fn shared_store_documentation_examples_parse() {
     let rig = Rig::prepare("");
-    let others = "nodetool() { :; }\nsystemctl() { :; }\ninstall() { :; }\npd() { command pd \"$@\" --help >/dev/null; }\n";
+    let stubs = "nodetool() { :; }\nsystemctl() { :; }\ninstall() { :; }\npd() { command pd \"$@\" --help >/dev/null; }\n";
     for block in blocks_of_pages(
         &[
             "docs/operations/cassandra.md",
@@ -136,7 +138,7 @@ fn every_command_of_the_pages_on_shared_stores_parses() {
         ],
         "sh",
     ) {
-        let output = rig.shell(&format!("{others}{block}"));
+        let output = rig.shell(&format!("{stubs}{block}"));
         assert!(output.status.success(), "{block}\n{}", String::from_utf8_lossy(&output.stderr));
     }
     for block in blocks_of_pages(&["docs/operations/cassandra.md", "docs/operations/postgres.md"], "toml") {
@@ -158,13 +160,13 @@ fn configuration_files_in_the_guides_can_be_applied() {
 
 /// The page's configuration files are applied unchanged, and its commands run.
 #[test]
-fn the_page_on_configuration_as_code_is_true() {
+fn config_as_code_guide_examples_work() {
     let rig = Rig::start();
     for block in page_blocks("docs/guides/config-as-code.md", "toml config") {
         fs::write(rig.home().join("page.toml"), block).unwrap();
         let first = rig.shell("pd apply -f page.toml && pd apply -f page.toml --error-unchanged");
-        let said = String::from_utf8_lossy(&first.stderr);
-        assert_eq!(first.status.code(), Some(3), "the second time there is nothing to do: {said}");
+        let printed = String::from_utf8_lossy(&first.stderr);
+        assert_eq!(first.status.code(), Some(3), "the second time there is nothing to do: {printed}");
     }
     let output = rig.shell(&page_blocks("docs/guides/config-as-code.md", "sh tested").concat());
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -176,7 +178,7 @@ fn the_page_on_configuration_as_code_is_true() {
 
 /// The page's example file must be valid for both programs that read it.
 #[test]
-fn the_page_on_the_terminal_is_true() {
+fn tui_guide_examples_are_valid() {
     for block in page_blocks("docs/guides/tui.md", "toml client") {
         let rig = Rig::prepare("");
         let path = rig.home().join("client.toml");
@@ -192,9 +194,10 @@ fn the_page_on_the_terminal_is_true() {
     }
 }
 
-/// Blocks within lists are indented. What continues another block is marked as `toml part`.
+/// Code blocks inside lists are indented. A block that continues an earlier one is marked `toml part` and is not
+/// checked.
 #[test]
-fn the_page_on_channels_is_true() {
+fn channel_guide_examples_are_valid() {
     let page: String =
         crate::manual::files_in("docs/guides/channels").into_iter().map(|(_, text)| text).collect();
     assert!(page.contains("```toml\n"));
@@ -220,15 +223,15 @@ fn the_page_on_channels_is_true() {
 }
 
 #[test]
-fn the_configuration_of_the_readme_is_valid() {
+fn readme_and_guide_configurations_are_valid() {
     for block in guide_blocks("toml") {
         Config::parse("pd.toml", &block).unwrap();
     }
 }
 
-/// Each file is a complete piece of configuration.
+/// Each example file must be a valid configuration by itself.
 #[test]
-fn the_examples_of_gateways_are_valid() {
+fn gateway_examples_are_valid() {
     let rig = Rig::prepare("");
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/gateways");
     let files: Vec<_> = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path()).collect();
@@ -240,13 +243,13 @@ fn the_examples_of_gateways_are_valid() {
         let text = secret_path.replace_all(&text, secret.as_str());
         fs::write(rig.home().join("gateway.toml"), &*text).unwrap();
         let output = rig.pd(&["config", "check", "--config", "gateway.toml"]);
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{}: {said}", file.display());
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{}: {printed}", file.display());
     }
 }
 
 #[test]
-fn the_architecture_is_short_and_shows_every_crate() {
+fn architecture_doc_is_short_and_lists_every_crate() {
     let text = read("ARCHITECTURE.md");
     assert!(text.lines().count() < 150, "ARCHITECTURE.md has {} lines", text.lines().count());
     for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src")).unwrap() {

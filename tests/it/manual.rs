@@ -1,4 +1,5 @@
-//! Checks the manual's links and table of contents, and its generated references. `PD_UPDATE_REFERENCE=1` writes those.
+//! Checks the manual's links, table of contents and generated reference pages. Set `PD_UPDATE_REFERENCE=1` to
+//! regenerate the reference pages.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,7 +18,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).canonicalize().unwrap()
 }
 
-/// All text files below a directory of the repository.
+/// Returns the path and contents of every text file under a repository directory.
 pub(crate) fn files_in(directory: &str) -> Vec<(PathBuf, String)> {
     let mut files = Vec::new();
     let mut directories = vec![root().join(directory)];
@@ -35,14 +36,17 @@ pub(crate) fn files_in(directory: &str) -> Vec<(PathBuf, String)> {
 }
 
 fn pages() -> Vec<(PathBuf, String)> {
-    files_in("docs").into_iter().filter(|(path, _)| path.extension().is_some_and(|end| end == "md")).collect()
+    files_in("docs")
+        .into_iter()
+        .filter(|(path, _)| path.extension().is_some_and(|extension| extension == "md"))
+        .collect()
 }
 
 fn without_code_blocks(page: &str) -> String {
     page.split("```").step_by(2).collect()
 }
 
-/// As GitHub and mdBook derive them from headings.
+/// Returns the anchors that GitHub and mdBook derive from a page's headings.
 fn anchors(page: &str) -> BTreeSet<String> {
     let slug = |heading: &str| {
         let title = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
@@ -133,7 +137,8 @@ fn the_cli_reference_is_current() {
 #[test]
 fn the_metrics_reference_is_current() {
     // Some metrics exist only with a certificate, backups or a reference clock, or after the first page.
-    let (mut rig, clock) = (Rig::prepare(""), Rig::start_alone(""));
+    let mut rig = Rig::prepare("");
+    let clock = Rig::start_alone("");
     write_certificate(&rig, 4000);
     rig.configure(&format!(
         "[tls]\ncert = 'cert.pem'\nkey = 'key.pem'\nlisten = '{SECOND_LOOPBACK}:0'\n[watch]\nclock_url = '{}'\n\

@@ -1,7 +1,7 @@
-//! Opens the data of earlier releases, and checks that every response is the same as from that release.
+//! Opens data written by earlier releases, and checks that every response matches the one from that release.
 //!
-//! `tests/golden/15bf717/make.sh` says how the data were made. The clock is frozen at the moment at which they were
-//! complete, so nothing that depends on it changes, nobody is paged, and what could be undone still can be.
+//! `tests/golden/15bf717/make.sh` shows how the data was generated. The clock is frozen at the time generation
+//! finished, so time-dependent values do not change, no one is paged, and recent actions can still be undone.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,8 +15,8 @@ use pd_domain::format::{NEWEST, is_legacy};
 use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
 
-/// Intended differences from the releases before a format: the route with `*` for ids, the path in the response with `*`
-/// for list items, and the reason.
+/// Intentional differences from earlier releases. Each entry has the first format with the change, the route (with
+/// `*` for IDs), the path within the response (with `*` for list items), and the reason.
 const INTENDED_CHANGES: [(u16, &str, &str, &str); 5] = [
     (
         4,
@@ -33,7 +33,8 @@ const INTENDED_CHANGES: [(u16, &str, &str, &str); 5] = [
 /// The format of the last release with the old wording.
 const REWORDED_AFTER: u16 = 6;
 
-/// Prose that was reworded since then, by route and path. It must still pass [`keeps_names_and_numbers`].
+/// Text fields that were reworded after that release, by route and path. They must still pass
+/// [`keeps_names_and_numbers`].
 const REWORDED: [(&str, &str); 22] = [
     ("/check", "check.findings.*.summary"),
     ("/feeds", "feeds.*.summary"),
@@ -59,29 +60,33 @@ const REWORDED: [(&str, &str); 22] = [
     ("/users/*/license", "license.description"),
 ];
 
-/// Whether both are texts, and the new one has every number and capitalized word of the old one. The capital at the
-/// start of the old text does not count.
+/// Whether both values are strings and the new one contains every number and capitalized word of the old one.
+/// Capitalization of the old string's first word is ignored.
 fn keeps_names_and_numbers(old: &Value, new: &Value) -> bool {
     let (Some(old), Some(new)) = (old.as_str(), new.as_str()) else { return false };
     let is_separator = |c: char| !c.is_alphanumeric();
     let kept: BTreeSet<_> = new.split(is_separator).collect();
     old.split(is_separator).enumerate().all(|(at, word)| {
         let matters = word.contains(char::is_numeric) || (at > 0 && word.contains(char::is_uppercase));
-        // `Nobody` began a sentence that is now a clause.
+        // `Nobody` started a sentence in the old text, but is mid-sentence in the new one.
         !matters || kept.contains(word) || (word == "Nobody" && kept.contains("nobody"))
     })
 }
 
-/// Corrections since the latest release: abilities were denied, and entries that are no notes had the type of notes.
+/// Whether a difference is one of two fixes made since the latest release, which omitted some abilities and gave
+/// the note type to log entries that are not notes.
 fn is_corrected(object: &serde_json::Map<String, Value>, key: &str, new: &Value) -> bool {
     match (key, &object[key]) {
-        ("abilities", Value::Array(old)) => old.iter().all(|it| new[key].as_array().unwrap().contains(it)),
+        ("abilities", Value::Array(old)) => {
+            old.iter().all(|ability| new[key].as_array().unwrap().contains(ability))
+        }
         ("type", old) => old == "annotate_log_entry" && object["channel"]["type"] != "note",
         _ => false,
     }
 }
 
-/// Incident #14 was paged before its urgency was lowered, and earlier releases explained those pages by the low-urgency rules.
+/// Whether a difference is the fix for incident #14's explanation. It paged before its urgency was lowered, and
+/// earlier releases wrongly attributed those pages to the low-urgency rules.
 fn is_corrected_explanation(response: &Value, old: &Value, new: &Value) -> bool {
     let (Some(old), Some(new)) = (old.as_str(), new.as_str()) else { return false };
     let summary = response["explanation"]["summary"].as_str().unwrap_or_default();
@@ -92,17 +97,18 @@ fn is_corrected_explanation(response: &Value, old: &Value, new: &Value) -> bool 
 /// How long the server may take for background work.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Long enough to keep everything that is in the data.
+/// The retention periods are long enough that none of the golden data is purged.
 const CONFIG: &str = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n\
                       [retention]\nincidents = \"3000d\"\narchive = \"3600d\"\njournal = \"3000d\"\n";
 
-/// Routes below an object. The name is that of a list whose items are requested, too; empty for others.
+/// An object's sub-routes. The second element is the response key of a list whose items are also fetched, or empty
+/// if there is no such list.
 type Routes = &'static [(&'static str, &'static str)];
 
-/// Lists, the name of their items, and the routes of each item; for routes that are lists, their items, too.
+/// The list endpoints, each with the response key of its items and the sub-routes to fetch for each item.
 ///
-/// Left out are `/status` and `/metrics`, which are about the process and not about the data, `/stream`, which sends
-/// only new changes, and `/ical`, whose URLs only their owners know.
+/// This omits `/status` and `/metrics`, which describe the process rather than the data, `/stream`, which sends
+/// only new changes, and `/ical`, whose URLs are known only to their owners.
 const LISTS: [(&str, &str, Routes); 25] = [
     (
         "/incidents?date_range=all&held=all&statuses[]=triggered&statuses[]=acknowledged&statuses[]=resolved",
@@ -169,7 +175,7 @@ const LISTS: [(&str, &str, Routes); 25] = [
     ("/change_events", "change_events", &[("", "")]),
 ];
 
-/// Responses that are not lists.
+/// Routes that do not return lists.
 const SINGLE_ROUTES: [&str; 10] = [
     "/last_resort",
     "/event_rules",
@@ -183,12 +189,12 @@ const SINGLE_ROUTES: [&str; 10] = [
     "/reports/noise",
 ];
 
-/// A release whose data are in `tests/golden`.
+/// A release whose data is in `tests/golden`.
 struct Release {
     commit: &'static str,
-    /// The format of its stores.
+    /// The release's storage format.
     format: u16,
-    /// The day on which the data were made, and the end of the override that can be undone.
+    /// The date on which the data was generated, and the end date of the override that can be undone.
     days: [&'static str; 2],
 }
 
@@ -213,20 +219,20 @@ impl Release {
     }
 }
 
-/// An installation with the data of the release, on the day on which they were made.
-fn installation(of: &Release) -> Rig {
+/// Returns an installation with the release's data and the clock frozen at the time the data was generated.
+fn installation(release: &Release) -> Rig {
     let mut rig = Rig::prepare(CONFIG);
-    rig.use_released_data(of.commit);
-    rig.stop_clock_at(&of.text("at"));
+    rig.use_released_data(release.commit);
+    rig.stop_clock_at(&release.text("at"));
     // Some users are paged on the console.
     rig.use_terminal();
     rig
 }
 
-/// Starts the current server on the data. As no other process uses them, it switches to its own format, after it has
-/// copied the files. Data of that format need neither.
-fn upgrade(rig: &mut Rig, of: &Release) {
-    // An earlier start was killed during its backup.
+/// Starts the current server on the release's data. Because no other process uses the store, the server backs up
+/// the files and then upgrades to the newest format. Data that is already in that format needs neither step.
+fn upgrade(rig: &mut Rig, release: &Release) {
+    // Simulate an earlier start that was killed during its backup.
     let partial = rig.data().join(".backup-format-partial");
     fs::create_dir(&partial).unwrap();
     rig.up();
@@ -235,9 +241,9 @@ fn upgrade(rig: &mut Rig, of: &Release) {
         status["format"] == NEWEST && status["newest_format"] == NEWEST
     });
     let folders = fs::read_dir(rig.data()).unwrap().map(|entry| entry.unwrap().path());
-    let name = format!("/backup-format-{}-", of.format);
+    let name = format!("/backup-format-{}-", release.format);
     let copies: Vec<_> = folders.filter(|path| path.to_str().unwrap().contains(&name)).collect();
-    assert_eq!(copies.len(), usize::from(of.format < NEWEST), "{copies:?}");
+    assert_eq!(copies.len(), usize::from(release.format < NEWEST), "{copies:?}");
     assert!(!partial.exists());
     let Some(copy) = copies.first() else { return };
     // A downgrade restores the copy, which contains nothing that the earlier release does not know.
@@ -247,24 +253,24 @@ fn upgrade(rig: &mut Rig, of: &Release) {
         let facts = ["journal", "incidents", "--limit", "10000", "--data", data.to_str().unwrap()];
         rig.ok(&facts).matches("FormatEnabled").count()
     };
-    let steps = if is_legacy(of.format) { 2 } else { 1 };
+    let steps = if is_legacy(release.format) { 2 } else { 1 };
     assert_eq!(switches(rig.data()), switches(&restored) + steps);
 }
 
-/// The response without the server's address.
-fn fetch(rig: &Rig, of: &Release, path: &str) -> Value {
-    let token = if path == "/undo" { of.text("token-ann") } else { rig.context().token.clone() };
+/// Returns the response to a GET request, with the server's address replaced by a placeholder.
+fn fetch(rig: &Rig, release: &Release, path: &str) -> Value {
+    let token = if path == "/undo" { release.text("token-ann") } else { rig.context().token.clone() };
     let response =
         Connection::open(&rig.context().address).unwrap().request("GET", path, &token, None).unwrap();
     let body = String::from_utf8(response.body).unwrap().replace(&rig.url(), "http://pd");
     json!({ "status": response.status, "body": serde_json::from_str::<Value>(&body).unwrap_or_default() })
 }
 
-/// Requests everything that the lists name.
-fn fetch_all(rig: &Rig, of: &Release) -> BTreeMap<String, Value> {
+/// Fetches every route in `LISTS` and `SINGLE_ROUTES`.
+fn fetch_all(rig: &Rig, release: &Release) -> BTreeMap<String, Value> {
     let mut responses = BTreeMap::new();
     let mut get = |path: String| {
-        let response = fetch(rig, of, &path);
+        let response = fetch(rig, release, &path);
         assert_eq!(response["status"], 200, "{path}: {response}");
         responses.insert(path, response.clone());
         response["body"].clone()
@@ -299,29 +305,29 @@ fn fetch_all(rig: &Rig, of: &Release) -> BTreeMap<String, Value> {
     responses
 }
 
-/// Records where a value is missing or different. New keys are allowed.
-fn compare(place: &str, old: &Value, new: &Value, into: &mut Vec<(String, Value, Value)>) {
+/// Records every path at which a value is missing or different. New keys are allowed.
+fn compare(place: &str, old: &Value, new: &Value, differences: &mut Vec<(String, Value, Value)>) {
     match (old, new) {
         (Value::Object(old), Value::Object(_)) => {
             for (key, value) in old.iter().filter(|(key, _)| !is_corrected(old, key, new)) {
                 let place = if place.is_empty() { key.clone() } else { format!("{place}.{key}") };
-                compare(&place, value, new.get(key).unwrap_or(&json!("nothing any more")), into);
+                compare(&place, value, new.get(key).unwrap_or(&json!("nothing any more")), differences);
             }
         }
         (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
             for (old, new) in old.iter().zip(new) {
-                compare(&format!("{place}.*"), old, new, into);
+                compare(&format!("{place}.*"), old, new, differences);
             }
         }
         _ if old == new => {}
-        // The signature of a page's link is new in each response.
+        // The signature in an incident link differs in every response.
         (Value::String(old), Value::String(new))
             if page_url(old).is_some() && page_url(old) == page_url(new) => {}
-        _ => into.push((place.to_owned(), old.clone(), new.clone())),
+        _ => differences.push((place.to_owned(), old.clone(), new.clone())),
     }
 }
 
-/// The URL of an incident's page without its signature.
+/// Returns the URL of an incident's page without its signature.
 fn page_url(url: &str) -> Option<&str> {
     Some(url.split_once("?s=")?.0).filter(|url| url.contains("/i/"))
 }
@@ -333,55 +339,58 @@ fn route(path: &str) -> String {
     parts.map(|part| if is_id(part) { "*" } else { part }).collect::<Vec<_>>().join("/")
 }
 
-/// Records the responses of the release's own binary. Only for data that were just made.
+/// Records the responses of the release's own binary. Use this only on freshly generated data.
 fn record_responses(program: &str) {
-    let of = RELEASES.last().unwrap();
-    let mut rig = installation(of);
+    let release = RELEASES.last().unwrap();
+    let mut rig = installation(release);
     rig.set_program(program);
     rig.up();
-    let mut responses = fetch_all(&rig, of);
+    let mut responses = fetch_all(&rig, release);
     let mut export = std::process::Command::new(program);
     export.arg("export").env("PD_URL", rig.url()).env("PD_TOKEN", &rig.context().token);
     let exported = String::from_utf8(export.output().unwrap().stdout).unwrap();
     assert!(exported.contains("[[schedules]]"), "{exported}");
     responses.insert("pd export".to_owned(), exported.into());
     let text = serde_json::to_vec(&responses).unwrap();
-    fs::write(of.golden("answers.json.zst"), zstd::encode_all(&*text, 19).unwrap()).unwrap();
+    fs::write(release.golden("answers.json.zst"), zstd::encode_all(&*text, 19).unwrap()).unwrap();
 }
 
-fn recorded_responses(of: &Release) -> BTreeMap<String, Value> {
-    let packed = fs::read(of.golden("answers.json.zst")).unwrap();
+fn recorded_responses(release: &Release) -> BTreeMap<String, Value> {
+    let packed = fs::read(release.golden("answers.json.zst")).unwrap();
     serde_json::from_slice(&zstd::decode_all(&*packed).unwrap()).unwrap()
 }
 
-/// Compares every response. A difference that is not in [`INTENDED_CHANGES`] fails, and so does an entry without a difference.
-/// Only the wording of the fields in [`REWORDED`] may differ as well.
-fn check_responses(rig: &Rig, of: &Release) {
-    let intended: Vec<_> = INTENDED_CHANGES.iter().filter(|(since, ..)| of.format < *since).collect();
-    let (mut wrong, mut corrected, mut reworded) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
-    let mut responses = recorded_responses(of);
+/// Compares every response with the recorded one. Fails on any difference that is not in [`INTENDED_CHANGES`], and
+/// on any listed change that does not occur. The wording of the fields in [`REWORDED`] may also differ.
+fn check_responses(rig: &Rig, release: &Release) {
+    let intended: Vec<_> = INTENDED_CHANGES.iter().filter(|(since, ..)| release.format < *since).collect();
+    let mut mismatches = Vec::new();
+    let mut corrected = BTreeSet::new();
+    let mut reworded = BTreeSet::new();
+    let mut responses = recorded_responses(release);
     let exported = responses.remove("pd export").unwrap();
     assert!(responses.len() > 300, "{}", responses.len());
     for (path, old) in &responses {
         let mut found = Vec::new();
-        compare("", &old["body"], &fetch(rig, of, path)["body"], &mut found);
+        compare("", &old["body"], &fetch(rig, release, path)["body"], &mut found);
         found.retain(|(_, before, after)| !is_corrected_explanation(&old["body"], before, after));
         let route = route(path);
         for (place, old, new) in found {
-            let is_reworded = of.format <= REWORDED_AFTER
-                && REWORDED.iter().any(|(where_, at)| *where_ == route && *at == place)
+            let is_reworded = release.format <= REWORDED_AFTER
+                && REWORDED.iter().any(|(listed_route, at)| *listed_route == route && *at == place)
                 && keeps_names_and_numbers(&old, &new);
-            match intended.iter().position(|(_, where_, at, _)| *where_ == route && *at == place) {
+            match intended.iter().position(|(_, listed_route, at, _)| *listed_route == route && *at == place)
+            {
                 Some(listed) => _ = corrected.insert(listed),
                 None if is_reworded => _ = reworded.insert((route.clone(), place)),
-                None => wrong.push(format!("{path}: {place}: {old} became {new}")),
+                None => mismatches.push(format!("{path}: {place}: {old} became {new}")),
             }
         }
     }
-    wrong.truncate(30);
-    assert!(wrong.is_empty(), "{wrong:#?}\n{}", rig.output());
+    mismatches.truncate(30);
+    assert!(mismatches.is_empty(), "{mismatches:#?}\n{}", rig.output());
     assert_eq!(corrected.len(), intended.len(), "{corrected:?} of those that are listed are different");
-    if of.format == REWORDED_AFTER {
+    if release.format == REWORDED_AFTER {
         assert_eq!(reworded.len(), REWORDED.len(), "only these are reworded: {reworded:#?}");
     }
 
@@ -408,16 +417,16 @@ fn check_responses(rig: &Rig, of: &Release) {
     assert_eq!((&plan["changes"], &plan["unnamed"]), (&json!([]), &json!([])), "{plan}");
 }
 
-fn as_user(rig: &Rig, of: &Release, token: &str, arguments: &[&str]) -> String {
+fn as_user(rig: &Rig, release: &Release, token: &str, arguments: &[&str]) -> String {
     let mut command = rig.command();
-    command.args(arguments).env("PD_URL", rig.url()).env("PD_TOKEN", of.text(token));
+    command.args(arguments).env("PD_URL", rig.url()).env("PD_TOKEN", release.text(token));
     let output = command.output().unwrap();
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).unwrap()
 }
 
 #[test]
-fn the_data_of_a_release_mean_what_they_meant() {
+fn upgrade_preserves_data_from_earlier_releases() {
     if let Ok(program) = std::env::var("PD_RELEASED") {
         return record_responses(&program);
     }
@@ -426,18 +435,18 @@ fn the_data_of_a_release_mean_what_they_meant() {
     }
 }
 
-fn check_release(of: &Release) {
-    let mut rig = installation(of);
-    upgrade(&mut rig, of);
-    check_responses(&rig, of);
+fn check_release(release: &Release) {
+    let mut rig = installation(release);
+    upgrade(&mut rig, release);
+    check_responses(&rig, release);
 
     // Earlier actions can still be undone: a merge by Ann, an override by Bob.
     let status = |key: &str| {
         let shown: Value = serde_json::from_str(&rig.ok(&["show", key, "-o", "json"])).unwrap();
         (shown["status"].as_str().unwrap().to_owned(), shown["alerts"].as_array().unwrap().len())
     };
-    let said = as_user(&rig, of, "token-ann", &["undo"]);
-    assert!(said.contains("payments time out"), "{said}");
+    let output = as_user(&rig, release, "token-ann", &["undo"]);
+    assert!(output.contains("payments time out"), "{output}");
     assert_eq!(status("11"), ("triggered".to_owned(), 1));
     assert_eq!(status("12"), ("triggered".to_owned(), 1));
     let end = || {
@@ -446,19 +455,19 @@ fn check_release(of: &Release) {
         let listed: Value = serde_json::from_str(&listed).unwrap();
         listed[0]["end"].as_str().unwrap().to_owned()
     };
-    let [made, until] = of.days;
+    let [generated_on, until] = release.days;
     assert!(end().starts_with(until), "{}", end());
-    as_user(&rig, of, "token-bob", &["undo"]);
+    as_user(&rig, release, "token-bob", &["undo"]);
     // The override has begun, so undoing it ends it.
-    assert!(end().starts_with(made), "{}", end());
+    assert!(end().starts_with(generated_on), "{}", end());
 }
 
 #[test]
-fn the_journals_of_a_release_mean_what_they_meant() {
+fn journals_from_earlier_releases_replay_to_same_state() {
     if std::env::var_os("PD_RELEASED").is_some() {
         return;
     }
-    // Without snapshots, the whole state is computed from the first fact on.
+    // Without snapshots, the whole state is rebuilt by replaying the journal from the first fact.
     for release in &RELEASES {
         let mut rig = installation(release);
         let store = rusqlite::Connection::open(rig.data().join("pd.db")).unwrap();

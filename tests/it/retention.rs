@@ -1,4 +1,4 @@
-//! What must survive truncation of journals and archiving of incidents, tested with the real binary.
+//! Checks, with the real binary, that data survives journal truncation and incident archiving.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeSet;
@@ -11,19 +11,19 @@ use pd_kit::rig::http::Connection;
 use pd_kit::rig::rng::{Rng, seed};
 use pd_kit::rig::{Rig, event};
 
-/// The shortest allowed times, so that a test need not wait long.
+/// The shortest allowed retention periods, which keep the tests fast.
 const SHORT_RETENTION: &str = "[retention]\nincidents = \"1s\"\njournal = \"1s\"\n";
 const TIMEOUT: Duration = Duration::from_secs(180);
-/// Slots that are truncated together.
+/// Number of slots that are truncated together.
 const SEGMENT: u64 = 256;
-/// Enough single events for more than two segments of a door's journal.
+/// Enough individual events to fill more than two segments of an intake journal.
 const FILLER: usize = 2 * SEGMENT as usize + 20;
-/// Number of dedup keys of these events. For each, the first and the latest event are kept.
+/// Number of distinct dedup keys among the filler events. The first and latest event are kept for each key.
 const KEYS: usize = 20;
-/// Characters in the details of a large event; each has three or four bytes.
+/// Number of characters in the details of a large event. Each character is three or four bytes long.
 const DETAILS_CHARS: usize = 45_000;
 
-/// Sends one event after the other, so that each gets its own entry.
+/// Sends events sequentially, so that each gets its own journal entry.
 struct EventClient {
     connection: Connection,
     routing_key: String,
@@ -47,12 +47,13 @@ impl EventClient {
     }
 }
 
-/// Incompressible text in scripts of three and four bytes, with characters that JSON must escape.
-fn details(chance: &mut Rng, name: &str) -> Value {
+/// Returns event details with incompressible text of three- and four-byte characters, plus characters that JSON
+/// must escape.
+fn details(rng: &mut Rng, name: &str) -> Value {
     let dump: String = (0..DETAILS_CHARS)
         .map(|at| {
             let (first, count) = if at % 9 == 0 { (0x1F300, 0x250) } else { (0x4E00, 0x5000) };
-            char::from_u32(first + u32::try_from(chance.below(count)).unwrap()).unwrap()
+            char::from_u32(first + u32::try_from(rng.below(count)).unwrap()).unwrap()
         })
         .collect();
     let details = json!({
@@ -69,18 +70,18 @@ fn show(rig: &Rig, name: &str) -> Value {
     serde_json::from_str(&rig.ok(&["show", name, "-o", "json"])).unwrap()
 }
 
-/// Details of the first and the latest event, as `pd show` prints them.
+/// Returns the details of the first and latest event, as `pd show` prints them.
 fn first_and_latest_details(rig: &Rig, name: &str) -> (Value, Value) {
     let shown = show(rig, name);
-    let of = |which: &str| {
+    let details_of = |which: &str| {
         let events = shown["events"].as_array().unwrap_or_else(|| panic!("no events: {shown}"));
         let found = events.iter().find(|event| event["which"] == which).unwrap();
         found["event"]["payload"]["custom_details"].clone()
     };
-    (of("first"), of("latest"))
+    (details_of("first"), details_of("latest"))
 }
 
-/// The output of `pd journal` by line.
+/// Returns the parsed lines of `pd journal`, one per journal.
 fn journals(rig: &Rig) -> Vec<Value> {
     let data = rig.data().to_str().unwrap();
     let lines = rig.ok(&["journal", "--data", data, "-o", "jsonl"]);
@@ -116,11 +117,11 @@ fn ids(entries: &[Value]) -> BTreeSet<String> {
 }
 
 #[test]
-fn what_was_said_outlives_truncation_the_archive_and_restarts() {
-    let mut chance = Rng::new(seed("retention"));
+fn event_details_survive_truncation_archiving_and_restarts() {
+    let mut rng = Rng::new(seed("retention"));
     let mut rig = Rig::start_with(SHORT_RETENTION);
     let [first, between, latest, other] =
-        ["first", "between", "latest", "other"].map(|name| details(&mut chance, name));
+        ["first", "between", "latest", "other"].map(|name| details(&mut rng, name));
     let mut client = EventClient::new(&rig);
     for details in [&first, &between, &latest] {
         client.trigger("gone", Some(details));
@@ -132,7 +133,7 @@ fn what_was_said_outlives_truncation_the_archive_and_restarts() {
     }
     client.trigger("half", Some(&latest));
 
-    // Truncated, and still complete.
+    // The details are still complete after the intake journal is truncated.
     rig.wait_until("the door is truncated", TIMEOUT, || {
         journal(&rig, |log| first_intake == log)["first"].as_u64().is_none_or(|first| first >= 2 * SEGMENT)
     });
@@ -146,7 +147,7 @@ fn what_was_said_outlives_truncation_the_archive_and_restarts() {
     assert_eq!(first_and_latest_details(&rig, "gone"), (first.clone(), latest.clone()));
     assert_eq!(first_and_latest_details(&rig, "half"), (other.clone(), latest.clone()));
 
-    // Resolved, archived, and still complete.
+    // The details are still complete after the incident is resolved and archived.
     rig.ok(&["note", "gone", "bitte warten – 待って"]);
     let incident = incident(&rig, "gone");
     let path = format!("/incidents/{}", incident["id"].as_str().unwrap());
@@ -167,15 +168,15 @@ fn what_was_said_outlives_truncation_the_archive_and_restarts() {
 }
 
 #[test]
-fn a_quiet_server_deletes_its_raw_events_without_a_restart() {
+fn idle_server_purges_raw_events_without_a_restart() {
     let details = details(&mut Rng::new(seed("retention")), "large");
     let rig = Rig::start_with(SHORT_RETENTION);
     let mut client = EventClient::new(&rig);
     for key in ["before", "after"] {
         client.trigger(key, Some(&details));
         rig.wait_until("no journal holds an event", TIMEOUT, || {
-            let is_of_events = |line: &Value| line["log"].as_str().unwrap().ends_with("/events");
-            journals(&rig).into_iter().filter(is_of_events).all(|line| line["first"] == line["next"])
+            let is_event_journal = |line: &Value| line["log"].as_str().unwrap().ends_with("/events");
+            journals(&rig).into_iter().filter(is_event_journal).all(|line| line["first"] == line["next"])
         });
         assert_eq!(show(&rig, key)["events"][0]["event"]["payload"]["custom_details"], details);
     }
@@ -199,24 +200,25 @@ fn check_archived(rig: &Rig, path: &str, before: &[Value], (first, latest): (&Va
     let log = rig.ok(&["log", "gone"]);
     assert!(log.contains("bitte warten – 待って") && log.to_lowercase().contains("resolved"), "{log}");
     let keys = |incidents: &[Value]| -> BTreeSet<String> {
-        incidents.iter().map(|it| it["incident_key"].as_str().unwrap().to_owned()).collect()
+        incidents.iter().map(|incident| incident["incident_key"].as_str().unwrap().to_owned()).collect()
     };
     let all = keys(&all_incidents(rig));
     assert_eq!(all.len(), KEYS + 2);
     assert!(all.contains("gone"));
     assert!(!rig.ok(&["list", "-n", "10000", "-q"]).contains(shown["id"].as_str().unwrap()));
-    // After a restart, port and links are different.
+    // The port changes on restart, so mask the address in links.
     shown.to_string().replace(&rig.context().address, "ADDRESS")
 }
 
 #[test]
-fn a_restart_goes_on_from_a_snapshot() {
+fn restart_resumes_from_snapshot() {
     let mut rig = Rig::start_with(SHORT_RETENTION);
     let mut client = EventClient::new(&rig);
     for number in 0..FILLER {
         client.trigger(&format!("filler-{number}"), None);
     }
-    // A second snapshot needs new facts; the journal is truncated below it.
+    // Keep sending events, because a second snapshot needs new facts and the journal is only truncated once that
+    // snapshot exists.
     let mut ticks = 0;
     rig.wait_until("the journal of incidents is truncated", TIMEOUT, || {
         ticks += 1;
@@ -233,11 +235,18 @@ fn a_restart_goes_on_from_a_snapshot() {
     let journal = journal(&rig, |log| log == "incidents");
     assert!(journal["first"].as_u64() >= Some(SEGMENT), "{journal}");
     assert_eq!(journal["snapshots"].as_array().unwrap().len(), 2, "{journal}");
-    let steady = |incidents: &[Value]| -> Vec<Value> {
-        let of = |it: &Value| json!([it["id"], it["incident_number"], it["incident_key"], it["created_at"]]);
-        incidents.iter().map(of).collect()
+    let stable_fields = |incidents: &[Value]| -> Vec<Value> {
+        let fields = |incident: &Value| {
+            json!([
+                incident["id"],
+                incident["incident_number"],
+                incident["incident_key"],
+                incident["created_at"]
+            ])
+        };
+        incidents.iter().map(fields).collect()
     };
-    assert_eq!(steady(&all_incidents(&rig)), steady(&before));
+    assert_eq!(stable_fields(&all_incidents(&rig)), stable_fields(&before));
     assert_eq!(incident(&rig, "filler-1")["status"], "acknowledged");
     // The dedup keys of old incidents are still known, and numbering continues.
     let mut client = EventClient::new(&rig);

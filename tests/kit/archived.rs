@@ -1,4 +1,4 @@
-//! Small closed incidents that are easy to tell apart.
+//! Builders for small closed incidents that are easy to tell apart.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use pd_domain::user::Urgency;
 use serde_json::json;
 use uuid::Uuid;
 
-/// The properties by which archives filter and sort.
+/// A closed incident, reduced to the properties that archives filter and sort by.
 #[derive(Clone, Debug)]
 pub struct Closed {
     pub number: u64,
@@ -42,7 +42,7 @@ pub fn at(millis: i64) -> Timestamp {
 }
 
 impl Closed {
-    /// The incident with this number, opened at `created_at` and resolved ten milliseconds later.
+    /// Creates an incident with this number, opened at `created_at` and resolved ten milliseconds later.
     pub fn new(number: u64, created_at: i64) -> Self {
         Self {
             number,
@@ -58,7 +58,7 @@ impl Closed {
         }
     }
 
-    /// The complete incident, as an archive stores it.
+    /// Builds the complete incident, as an archive stores it.
     pub fn build(&self) -> Arc<ClosedIncident> {
         let service = service(self.service);
         let resolver =
@@ -101,7 +101,7 @@ impl Closed {
     }
 }
 
-/// An event of this door.
+/// Builds a stored event at the given position in an intake.
 pub fn event(intake: u128, seq: u64, index: u32, accepted_at: i64) -> StoredEvent {
     StoredEvent {
         address: EventAddress { intake: Uuid::from_u128(intake), seq, index },

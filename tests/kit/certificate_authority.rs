@@ -1,4 +1,4 @@
-//! A certificate authority for tests of TLS.
+//! A certificate authority for TLS tests.
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 
@@ -7,13 +7,14 @@ pub struct Authority(CertifiedIssuer<'static, KeyPair>);
 impl Authority {
     pub fn generate() -> Self {
         let mut params = CertificateParams::default();
-        // With the name of what it signs, OpenSSL would take that for self-signed.
+        // The CA needs a distinct name. If it had the same name as the certificates that it signs, OpenSSL would
+        // treat them as self-signed.
         params.distinguished_name.push(rcgen::DnType::CommonName, "authority");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         Self(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
     }
 
-    /// A new certificate and its key, as PEM.
+    /// Issues a certificate for `name`, and returns it and its private key as PEM.
     pub fn sign(&self, name: &str) -> (String, String) {
         let key = KeyPair::generate().unwrap();
         let params = CertificateParams::new(vec![name.to_owned()]).unwrap();

@@ -1,10 +1,11 @@
-//! Compares the generated parts of the manual with what the code produces today.
+//! Checks that the generated parts of the documentation are up to date.
 
 use std::fs;
 
 use crate::in_repository;
 
-/// Compares the part of a page after its marker.
+/// Asserts that the part of a page after its marker equals `generated`. If `PD_UPDATE_REFERENCE` is set, rewrites
+/// the page instead.
 pub fn check_generated(name: &str, generated: &str) {
     const MARKER: &str = "<!-- generated -->\n";
     let path = in_repository(name);

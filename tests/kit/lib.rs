@@ -1,5 +1,5 @@
-//! What tests and benchmarks share: a rig that runs the real binary, mock servers, Cassandra nodes, PostgreSQL, and in-memory
-//! stores. None of it is part of the binary.
+//! Shared code for tests and benchmarks: a rig that runs the real binary, mock servers, Cassandra nodes,
+//! PostgreSQL, and in-memory stores. None of this is part of the binary.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 pub mod archived;
@@ -19,14 +19,14 @@ pub mod rig;
 
 use std::path::{Path, PathBuf};
 
-/// The path of the program under test. Cargo names it to tests and benchmarks; a benchmark that is started by hand
-/// can so be given another release.
+/// Returns the path of the binary under test, which Cargo passes to tests and benchmarks in `CARGO_BIN_EXE_pd`.
+/// When running a benchmark by hand, set that variable to measure another release.
 pub fn program() -> String {
     std::env::var("CARGO_BIN_EXE_pd")
         .expect("Cargo sets CARGO_BIN_EXE_pd; without Cargo, set it to the program")
 }
 
-/// A file or directory of this repository.
+/// Resolves a path relative to the repository root.
 pub fn in_repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("the kit is in tests/kit").join(path)
 }

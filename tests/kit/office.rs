@@ -10,14 +10,14 @@ use crate::rig::browser::Browser;
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::time::Timestamp;
 
-/// A generous limit: the machine may be busy with other tests.
+/// A generous timeout, because the machine may be busy with other tests.
 pub const LIMIT: Duration = Duration::from_secs(90);
 
-/// A server with a relay, whose links work, and whose clock can be put forward.
+/// A server with an email relay, a working public URL for links, and a clock that tests can advance.
 pub struct Office {
     pub rig: Rig,
     pub relay: smtp::Server,
-    /// The places of the mails that [`wait_for_email`](Self::wait_for_email) has returned.
+    /// Indices of the emails that [`wait_for_email`](Self::wait_for_email) has already returned.
     read: RefCell<BTreeSet<usize>>,
     ahead: RefCell<Duration>,
     /// How many emails had arrived when the clock last jumped.
@@ -30,7 +30,8 @@ impl Office {
     }
 
     pub fn open_at(time: Option<&str>, config: &str) -> Self {
-        let (mut rig, relay) = (Rig::prepare(""), smtp::Server::start());
+        let mut rig = Rig::prepare("");
+        let relay = smtp::Server::start();
         rig.control_clock();
         let mut office = Self {
             rig,
@@ -42,11 +43,12 @@ impl Office {
         if let Some(time) = time {
             office.go_to(time);
         }
-        // The first start finds the address.
+        // Start once to get an address, which is needed for `public_url`.
         office.rig.up();
         office.rig.keep_address();
         let local = "[deliver.ntfy]\nallow = '127.0.0.1'\n[deliver.webhook]\nallow = '127.0.0.1'\n[deliver.web_push]\nallow = '127.0.0.1'";
-        let (url, relay) = (office.rig.url(), office.relay.config());
+        let url = office.rig.url();
+        let relay = office.relay.config();
         office.rig.configure(&format!("public_url = '{url}'\n{config}\n{relay}\n{local}"));
         office.rig.restart();
         office
@@ -72,15 +74,15 @@ impl Office {
         self.wait(Duration::from_secs(Timestamp::parse(time).unwrap().since(now).as_secs() + 1));
     }
 
-    /// Runs a script that must end with this code; returns all its output. In it, `as NAME pd …` runs a command in that
-    /// person's own home.
+    /// Runs a script, asserts that it exits with `code`, and returns its combined output. Within the script,
+    /// `as NAME pd …` runs a command with that user's own configuration directory.
     #[track_caller]
     pub fn run_with_exit_code(&self, code: i32, script: &str) -> String {
         let own_home = "as() { XDG_CONFIG_HOME=$HOME/homes/$1 \"${@:2}\"; }";
         let output = self.rig.shell(&format!("exec 2>&1; {own_home}\n{}{script}", self.rig.share_clock()));
-        let said = String::from_utf8_lossy(&output.stdout).into_owned();
-        assert_eq!(output.status.code(), Some(code), "{script}\n{said}\n{}", self.rig.output());
-        said
+        let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+        assert_eq!(output.status.code(), Some(code), "{script}\n{stdout}\n{}", self.rig.output());
+        stdout
     }
 
     #[track_caller]
@@ -94,7 +96,7 @@ impl Office {
         self.rig.wait_until("the incident is open", LIMIT, || self.run("pd list").contains(title));
     }
 
-    /// Creates `NAME@example.org`, whose terminal is signed in.
+    /// Invites `NAME@example.org` and signs in their CLI.
     #[track_caller]
     pub fn add_signed_in_user(&self, name: &str, options: &str) {
         self.run(&format!(
@@ -102,24 +104,25 @@ impl Office {
         ));
     }
 
-    /// Waits for a mail to this person that was not returned before, and has this in its subject; returns all of it.
+    /// Waits for an unread email to this user whose subject contains `subject`. Marks it as read, and returns its
+    /// subject and body.
     #[track_caller]
     pub fn wait_for_email(&self, name: &str, subject: &str) -> String {
-        let is_meant = |email: &smtp::Email| {
+        let is_match = |email: &smtp::Email| {
             email.to == [format!("{name}@example.org")] && email.subject().contains(subject)
         };
         let mut found = None;
         crate::rig::poll(LIMIT, || {
-            found = self.unread().into_iter().find(|(_, email)| is_meant(email));
+            found = self.unread().into_iter().find(|(_, email)| is_match(email));
             found.is_some()
         });
-        let (place, email) =
+        let (index, email) =
             found.unwrap_or_else(|| panic!("{name} was not told {subject:?}: {:#?}", self.unread_subjects()));
-        self.read.borrow_mut().insert(place);
+        self.read.borrow_mut().insert(index);
         format!("{}\n{}", email.subject(), email.text())
     }
 
-    /// The recipient and subject of each other mail.
+    /// Returns the recipient and subject of each unread email, once the server is idle.
     pub fn unread_subjects(&self) -> Vec<String> {
         self.rig.wait_until_idle();
         self.unread().iter().map(|(_, email)| format!("{}: {}", email.to[0], email.subject())).collect()
@@ -130,7 +133,7 @@ impl Office {
             .emails()
             .into_iter()
             .enumerate()
-            .filter(|(place, _)| !self.read.borrow().contains(place))
+            .filter(|(index, _)| !self.read.borrow().contains(index))
             .collect()
     }
 }
@@ -142,14 +145,14 @@ pub fn assert_contains_all(text: &str, parts: &[&str]) {
     }
 }
 
-/// The first link in a text that has this in it.
+/// Returns the first link in `text` that contains `part`.
 #[track_caller]
 pub fn link(text: &str, part: &str) -> String {
     let found = text.split_whitespace().find(|word| word.starts_with("http") && word.contains(part));
     found.unwrap_or_else(|| panic!("no link with {part} in:\n{text}")).to_owned()
 }
 
-/// The screens of the app that need no incident.
+/// The app's screens that can be opened without an incident.
 pub const SCREENS: [&str; 12] = [
     "/app/",
     "/app/incidents",
@@ -165,12 +168,13 @@ pub const SCREENS: [&str; 12] = [
     "/app/me",
 ];
 
-/// Bob is on call for `shop` this week, and Carol the next. Dan is in `backup`.
+/// Creates an office in which Bob is on call for `shop` this week and Carol next week. Dan is on the `backup`
+/// schedule.
 pub fn office() -> Office {
     office_at(None)
 }
 
-/// As [`office`], with the clock set to `time`.
+/// Like [`office`], but with the clock set to `time`.
 pub fn office_at(time: Option<&str>) -> Office {
     let office = Office::open_at(time, "");
     office.run(

@@ -1,9 +1,9 @@
-//! Helpers for tests of a server in production: its certificates, its own incidents and the programs beside it.
+//! Helpers for testing a production setup: certificates, the server's own incidents, and companion processes.
 
 use crate::office::LIMIT;
 use crate::rig::Rig;
 
-/// A program that is killed when the test ends.
+/// A child process that is killed on drop.
 pub struct Running(pub std::process::Child);
 
 impl Drop for Running {
@@ -12,13 +12,16 @@ impl Drop for Running {
     }
 }
 
-/// Waits for an incident of the service `pd` with this status and this in its title; returns the title.
+/// Waits for an incident on the `pd` service that has this status and whose title contains `part`. Returns the
+/// title.
 pub fn own_incident(rig: &Rig, status: &str, part: &str) -> String {
     let mut found = None;
     rig.wait_until(&format!("an incident with {part:?} is {status}"), LIMIT, || {
         let incidents = rig.list(&format!("/incidents?statuses[]={status}&date_range=all"), "incidents");
-        let mut titles =
-            incidents.iter().filter(|it| it["service"]["summary"] == "pd").map(|it| it["title"].to_string());
+        let mut titles = incidents
+            .iter()
+            .filter(|incident| incident["service"]["summary"] == "pd")
+            .map(|incident| incident["title"].to_string());
         found = titles.find(|title| title.contains(part));
         found.is_some()
     });

@@ -1,4 +1,4 @@
-//! An installation whose stages run step by step: the real rules, and stores that a test can inspect.
+//! An installation whose stages are run step by step, using the real rules and stores that a test can inspect.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -49,8 +49,8 @@ impl TestClock {
         })
     }
 
-    pub fn advance(&self, by: Duration) {
-        self.offset_millis.fetch_add(i64::try_from(by.as_millis()).unwrap(), Ordering::Relaxed);
+    pub fn advance(&self, duration: Duration) {
+        self.offset_millis.fetch_add(i64::try_from(duration.as_millis()).unwrap(), Ordering::Relaxed);
     }
 }
 
@@ -93,7 +93,7 @@ struct Publish {
     notify: watch::Sender<Arc<Replica<Notify>>>,
 }
 
-/// The handle of a stage that is not running.
+/// Creates a handle for a stage that is not running, along with the other ends of its channels.
 #[expect(clippy::type_complexity, reason = "taken apart at once")]
 fn handle<S: Stage>()
 -> (watch::Sender<Arc<Replica<S>>>, watch::Sender<Arc<S::State>>, Handle<S>, mpsc::Receiver<S::Input>) {
@@ -101,26 +101,21 @@ fn handle<S: Stage>()
     let (publish_state, state) = watch::channel(Arc::new(S::State::default()));
     let (_, status) = watch::channel(Status::default());
     let (local, inputs) = mpsc::channel(1024);
-    let landmarks = watch::channel(Arc::default()).1;
+    let history = watch::channel(Arc::default()).1;
     let halt = mpsc::channel(1).0;
     let (_, synced_at) = watch::channel(Duration::ZERO);
-    (
-        publish,
-        publish_state,
-        Handle { replica, state, status, synced_at, local, history: landmarks, halt },
-        inputs,
-    )
+    (publish, publish_state, Handle { replica, state, status, synced_at, local, history, halt }, inputs)
 }
 
 impl Fixture {
-    /// A new installation with one door of this process.
+    /// Creates a new installation with one intake, owned by this process.
     pub async fn new(
         intakes: Arc<dyn JournalStore>,
         stages: Arc<dyn JournalStore>,
         key_file: &std::path::Path,
     ) -> Self {
         let clock = TestClock::new();
-        let world = ProcessEnv {
+        let env = ProcessEnv {
             clock: Arc::clone(&clock) as SharedClock,
             ids: Arc::new(SystemIds),
             process: Uuid::from_u128(1),
@@ -129,17 +124,17 @@ impl Fixture {
             notify: stages,
             shutdown: CancellationToken::new(),
         };
-        let (incidents, state, of_incidents, local) = handle();
-        let (notify, _, of_notify, _) = handle();
+        let (incidents, state, incidents_handle, local) = handle();
+        let (notify, _, notify_handle, _) = handle();
         let settings = Settings {
             snapshot_entries: 1,
             part_bytes: 8 << 10,
             every: Duration::from_secs(1),
             ..Settings::default()
         };
-        let mut bench = Self {
+        let mut fixture = Self {
             clock,
-            env: world,
+            env,
             archive: Arc::new(MemoryArchive::new()),
             settings,
             incidents: Replica::default(),
@@ -150,17 +145,17 @@ impl Fixture {
             stage: Incidents::new(Wakeup::default()),
             key: RoutingKey::from_random([7; 16]),
             publish: Publish { incidents, state, notify },
-            handles: (of_incidents, of_notify),
+            handles: (incidents_handle, notify_handle),
         };
-        bench.bootstrap(key_file).await;
-        bench.intake = bench.open_intake(bench.env.process).await;
-        bench
+        fixture.bootstrap(key_file).await;
+        fixture.intake = fixture.open_intake(fixture.env.process).await;
+        fixture
     }
 
     async fn bootstrap(&mut self, key_file: &std::path::Path) {
         let keyring = Keyring::create(key_file, &SystemIds).unwrap();
         let key = keyring.new_user_key(&SystemIds);
-        let founding = Bootstrap {
+        let bootstrap = Bootstrap {
             id_key: IdKey::new([1, 2]),
             console: keyring.seal(&key, "console", &SystemIds).unwrap(),
             user: NewUser {
@@ -181,7 +176,7 @@ impl Fixture {
             actor: Actor { user: None, token: None },
             accepted_at: self.clock.now(),
             idempotency_key: None,
-            operation: Operation::Bootstrap(Box::new(founding)),
+            operation: Operation::Bootstrap(Box::new(bootstrap)),
         };
         self.decide(vec![Input::Command(Box::new(command))], Vec::new()).await;
         assert_eq!(self.incidents.state.services.len(), 1, "founded");
@@ -193,9 +188,10 @@ impl Fixture {
         intake
     }
 
-    /// Registers a door, which the stage does not know until it consumes the list of doors.
+    /// Registers an intake. The stage does not see it until it consumes the intake index.
     pub async fn register_intake(&mut self, process: Uuid) -> Uuid {
-        let (intake, at) = (SystemIds.uuid(self.clock.now()), self.clock.now());
+        let intake = SystemIds.uuid(self.clock.now());
+        let at = self.clock.now();
         let registered = intake_journal::IntakeRegistration {
             intake,
             process,
@@ -215,7 +211,8 @@ impl Fixture {
         intake
     }
 
-    /// Removes a door from the state, and then its cursors, as the stage does once it has read all of it.
+    /// Removes an intake from the state and then drops its cursors, as the stage does once it has read the whole
+    /// intake.
     pub async fn drain(&mut self, intake: Uuid) {
         self.decide(vec![Input::IntakeDrained { intake }], Vec::new()).await;
         let dropped = vec![JournalName::intake_events(intake), JournalName::intake_commands(intake)];
@@ -236,7 +233,7 @@ impl Fixture {
         entry
     }
 
-    /// Appends one entry to the door, with one event for each key.
+    /// Appends one entry to the intake, with one event for each key.
     pub async fn accept(&mut self, action: &str, keys: &[&str]) {
         let log = JournalName::intake_events(self.intake);
         let seq = self.env.intakes.extent(&log).await.unwrap().next.0;
@@ -266,9 +263,10 @@ impl Fixture {
         self.append(&*Arc::clone(&self.env.intakes), &log, intake_journal::FORMAT, batch.into()).await;
     }
 
-    /// Lets the incidents stage decide everything in the doors.
+    /// Runs the incidents stage on all pending input in the intakes.
     pub async fn consume(&mut self) {
-        let (mut inputs, mut cursors) = (Vec::new(), Vec::new());
+        let mut inputs = Vec::new();
+        let mut cursors = Vec::new();
         for log in self.stage.sources(&self.incidents.state) {
             let mut cursor = self.incidents.cursors.get(&log).cloned().unwrap_or_default();
             let store = self.env.store(&log);
@@ -305,7 +303,7 @@ impl Fixture {
         self.publish.state.send_replace(Arc::clone(&self.incidents.state));
     }
 
-    /// Lets the notify stage record that it has read the whole incidents journal.
+    /// Records that the notify stage has read the whole incidents journal.
     pub async fn notify(&mut self) {
         let cursor = Cursor::at(self.incidents.next, self.incidents.previous);
         let body = Body::<()> {
@@ -335,12 +333,13 @@ impl Fixture {
     }
 
     pub fn pacer(&self) -> (Pacer, watch::Receiver<Statuses>) {
-        let (clock, ids) = (Arc::clone(&self.env.clock), Arc::clone(&self.env.ids));
+        let clock = Arc::clone(&self.env.clock);
+        let ids = Arc::clone(&self.env.ids);
         let settings = pacer::Settings { pause: Duration::from_millis(1), ..pacer::Settings::default() };
         Pacer::new(clock, ids, self.env.shutdown.clone(), settings)
     }
 
-    /// Runs every job once, as a process does after its start.
+    /// Runs every job once, as a process does at startup.
     pub async fn run_jobs(&self) {
         let (pacer, _) = self.pacer();
         for mut job in self.jobs() {
@@ -348,21 +347,21 @@ impl Fixture {
         }
     }
 
-    /// Checks that nothing was deleted that is still needed: both states can be loaded and are unchanged; the entry
-    /// before every cursor exists; the first and the latest event of every alert can be read completely.
+    /// Asserts that nothing that is still needed was deleted. Both states must load unchanged, the entry before
+    /// every cursor must exist, and the first and latest event of every alert must be readable in full.
     pub async fn assert_nothing_missing(&self) {
         let loaded =
             Replica::<Incidents>::load(&*self.env.incidents, &JournalName::incidents()).await.unwrap();
         assert!(loaded.lines().eq(self.incidents.lines()), "the loaded incidents state differs");
         let loaded = Replica::<Notify>::load(&*self.env.notify, &JournalName::notify()).await.unwrap();
         assert!(loaded.lines().eq(self.notify.lines()), "the loaded notify state differs");
-        let of_notify = self.notify.cursors.iter();
-        for (log, cursor) in self.incidents.cursors.iter().chain(of_notify) {
-            let known = log.as_str().starts_with("door/") && log.as_str() != "door/index";
+        let notify_cursors = self.notify.cursors.iter();
+        for (log, cursor) in self.incidents.cursors.iter().chain(notify_cursors) {
+            let is_intake_journal = log.as_str().starts_with("door/") && log.as_str() != "door/index";
             let open = self.incidents.state.intakes.keys().any(|intake| {
                 *log == JournalName::intake_events(*intake) || *log == JournalName::intake_commands(*intake)
             });
-            if known && !open {
+            if is_intake_journal && !open {
                 continue;
             }
             let before = self.env.store(log).read(log, Seq(cursor.next.0 - 1), 1).await.unwrap();
@@ -371,11 +370,11 @@ impl Fixture {
             };
             assert_eq!(entries[0].id, cursor.previous, "{log}");
         }
-        let whole =
+        let raw_events =
             RawEvents::new(Arc::clone(&self.env.intakes), Arc::clone(&self.archive) as Arc<dyn Archive>);
         for alert in self.incidents.state.incidents.values().flat_map(|incident| incident.alerts.iter()) {
             for address in [alert.first, alert.latest] {
-                let event = whole.event(address).await.unwrap();
+                let event = raw_events.event(address).await.unwrap();
                 let event = event.unwrap_or_else(|| panic!("the event {address} is missing"));
                 assert_eq!(*event.body, *self.bodies[&address]);
             }

@@ -1,4 +1,4 @@
-//! The mutation tier: the simulation must find each deliberate bug in `pd_base::mutants`.
+//! Mutation tests: the simulation must find each deliberate bug in `pd_base::mutants`.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "tests")]
 
 use std::io::Write as _;
@@ -10,13 +10,14 @@ use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::mutants::{self, Mutant};
 use pd_simulator::{Mode, run};
 
-/// These modes share one installation, so a bug that one of them finds may be found by another.
+/// These modes simulate the same installation, so a bug that one of them finds may also be found by another.
 const MODES: [Mode; 3] = [Mode::Safety, Mode::Liveness, Mode::Overload];
 
-/// How many other seeds are tried if a bug's own seed does not find it.
+/// Number of fallback seeds to try if a bug's recorded seed no longer finds it.
 const FALLBACK_SEEDS: u64 = 12;
 
-/// For each deliberate bug, a seed that finds it; `cargo bench --bench simulation -- --mutants` searches new ones.
+/// For each deliberate bug, a seed and mode that find it. Run `cargo bench --bench simulation -- --mutants` to
+/// search for new ones.
 const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::CursorsInSeparateEntry, 1, Mode::Safety),
     (Mutant::SendBeforeClaim, 1, Mode::Safety),
@@ -78,8 +79,8 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::FailingProviderAwaited, 3, Mode::Providers),
 ];
 
-/// Bugs found by unit tests instead: those below the trait for journals, which the simulation replaces, those that need
-/// more events than it sends, and those that hardly ever have an effect in it.
+/// Bugs that unit tests find instead of the simulation. They are in the journal store implementations, which the
+/// simulation replaces, or need more events than it sends, or almost never have an effect in it.
 const FOUND_BY_UNIT_TESTS: &[Mutant] = &[
     Mutant::CursorCheckSkipped,
     Mutant::NoSealOnTruncation,
@@ -101,10 +102,10 @@ fn is_found(mutant: Mutant, seed: u64, mode: Mode) -> bool {
 
 #[test]
 fn deliberate_bugs_are_found() {
-    let mut with_seed: Vec<_> =
+    let mut listed: Vec<_> =
         FOUND_BY.iter().map(|(mutant, ..)| *mutant).chain(FOUND_BY_UNIT_TESTS.iter().copied()).collect();
-    with_seed.sort();
-    assert_eq!(with_seed, Mutant::ALL, "each is listed once");
+    listed.sort();
+    assert_eq!(listed, Mutant::ALL, "each is listed once");
     let next = AtomicUsize::new(0);
     let missed = Mutex::new(Vec::new());
     let work = || {
@@ -112,11 +113,12 @@ fn deliberate_bugs_are_found() {
             mutants::set(Some(*mutant));
             let finds = |(seed, mode): &(u64, Mode)| is_found(*mutant, *seed, *mode);
             if !finds(&(*seed, *mode)) {
-                // A change of the program can change what a seed does: another seed that finds the bug is printed.
+                // A code change can alter what a seed does, so search for another seed that finds the bug and print
+                // it.
                 let modes = if MODES.contains(mode) { &MODES } else { std::slice::from_ref(mode) };
                 let seeds = 1..FALLBACK_SEEDS * (MODES.len() / modes.len()) as u64;
                 match seeds.flat_map(|seed| modes.iter().map(move |mode| (seed, *mode))).find(finds) {
-                    // Not with `println!`, whose output is shown only if the test fails.
+                    // Avoid `println!`, whose output is shown only if the test fails.
                     Some((seed, mode)) => {
                         writeln!(std::io::stderr(), "{mutant:?}: now found by {seed}, {mode:?}").unwrap()
                     }

@@ -1,5 +1,5 @@
-//! Entries that earlier releases have written stay readable and keep their meaning. Never change a file here; a new
-//! format gets its own directory.
+//! Entries written by earlier releases must stay readable and keep their meaning. Never change a golden file. Add a
+//! new directory for each new format instead.
 //!
 //! The `more` files contain facts and commands that the recorded session did not produce.
 
@@ -29,14 +29,15 @@ fn golden_dir() -> PathBuf {
     pd_kit::in_repository("tests/golden/1")
 }
 
-/// The file is in the directory of the first format, unless its name starts with another directory.
+/// Reads the lines of a golden file. The file is in the directory for format 1, unless its name includes a
+/// directory.
 fn lines(file: &str) -> Vec<String> {
     let path = if file.contains('/') { golden_dir().with_file_name(file) } else { golden_dir().join(file) };
     let text = fs::read_to_string(path).unwrap();
     text.lines().map(str::to_owned).collect()
 }
 
-/// Reads bytes, as the server does. `from_str` would compile a second copy of every deserializer.
+/// Parses from bytes, as the server does. `from_str` would compile a second copy of every deserializer.
 fn parse<T: DeserializeOwned>(line: &str) -> T {
     serde_json::from_slice(line.as_bytes()).unwrap()
 }
@@ -53,19 +54,20 @@ fn entry(body: &str) -> Entry {
 /// Reads a stage's entries, and checks that writing them again gives the same JSON.
 fn read_facts<F: Serialize + DeserializeOwned>(files: &[&str], log: &JournalName) -> Vec<F> {
     let mut facts = Vec::new();
-    for (at, line) in files.iter().flat_map(|file| lines(file)).enumerate() {
-        let body = Body::<F>::decode(log, Seq(at as u64), &entry(&line)).unwrap();
-        let again: Value = serde_json::from_slice(&body.encode()).unwrap();
-        assert_eq!(again, serde_json::from_str::<Value>(&line).unwrap(), "{log} entry {at}");
+    for (index, line) in files.iter().flat_map(|file| lines(file)).enumerate() {
+        let body = Body::<F>::decode(log, Seq(index as u64), &entry(&line)).unwrap();
+        let reencoded: Value = serde_json::from_slice(&body.encode()).unwrap();
+        assert_eq!(reencoded, serde_json::from_str::<Value>(&line).unwrap(), "{log} entry {index}");
         facts.extend(body.facts);
     }
     facts
 }
 
-/// The names of an enum's variants, read from its source, so that a test notices a new one.
-fn variant_names(source: &str, of: &str) -> BTreeSet<String> {
+/// Returns the names of an enum's variants by reading its source file, so that tests notice a new variant.
+fn variant_names(source: &str, enum_name: &str) -> BTreeSet<String> {
     let source = fs::read_to_string(pd_kit::in_repository(source)).unwrap();
-    let body = source.split_once(&format!("pub enum {of} {{\n")).unwrap().1.split_once("\n}\n").unwrap().0;
+    let body =
+        source.split_once(&format!("pub enum {enum_name} {{\n")).unwrap().1.split_once("\n}\n").unwrap().0;
     let name = |line: &str| {
         let name =
             line.strip_prefix("    ").filter(|rest| rest.starts_with(|c: char| c.is_ascii_uppercase()))?;
@@ -87,7 +89,7 @@ fn serialized_names<T: Serialize>(values: &[T]) -> BTreeSet<String> {
 }
 
 #[test]
-fn facts_of_incidents_are_read_and_mean_what_they_meant() {
+fn incident_facts_are_readable_and_keep_their_meaning() {
     let facts: Vec<Fact> = read_facts(
         &[
             "incidents.jsonl",
@@ -147,7 +149,7 @@ fn facts_of_incidents_are_read_and_mean_what_they_meant() {
 }
 
 #[test]
-fn snapshots_of_incidents_are_read() {
+fn incident_snapshots_are_readable() {
     let mut records = lines("snapshot-incidents.jsonl");
     records.extend(lines("schedules-snapshot.jsonl"));
     records.extend(lines("configured-snapshot.jsonl"));
@@ -161,9 +163,9 @@ fn snapshots_of_incidents_are_read() {
     records.extend(lines("7/history-snapshot.jsonl"));
     records.extend(lines("8/format-snapshot.jsonl"));
     let parsed: Vec<snapshot::Record> = records.iter().map(|line| parse(line)).collect();
-    let again: Vec<Value> = parsed.iter().map(stored).collect();
+    let reencoded: Vec<Value> = parsed.iter().map(stored).collect();
     let before: Vec<Value> = records.iter().map(|line| parse(line)).collect();
-    assert_eq!(again, before);
+    assert_eq!(reencoded, before);
     let state = snapshot::restore(parsed.into_iter());
     assert_eq!((state.incidents_total, state.incidents.len(), state.users.len()), (3, 3, 1));
     assert_eq!((state.schedules.len(), state.round_robin.len(), state.feeds.len()), (1, 1, 1));
@@ -175,7 +177,7 @@ fn snapshots_of_incidents_are_read() {
 }
 
 #[test]
-fn facts_of_notifications_are_read() {
+fn notify_facts_are_readable() {
     let files = [
         "notify.jsonl",
         "more-notify.jsonl",
@@ -194,9 +196,9 @@ fn facts_of_notifications_are_read() {
     );
 }
 
-/// The records are in the order in which a state writes them.
+/// The golden file lists its records in the order in which the state writes them.
 #[test]
-fn snapshots_of_notifications_are_read() {
+fn notify_snapshots_are_readable() {
     let read = |lines: &[String]| -> notify::state::State {
         notify::snapshot::restore(lines.iter().map(|line| parse(line)))
     };
@@ -216,7 +218,7 @@ fn snapshots_of_notifications_are_read() {
 }
 
 #[test]
-fn commands_are_read() {
+fn commands_are_readable() {
     let commands: Vec<Command> = [
         "commands.jsonl",
         "more-commands.jsonl",
@@ -248,7 +250,7 @@ fn commands_are_read() {
 }
 
 #[test]
-fn notices_are_read() {
+fn notices_are_readable() {
     let notices: Vec<Notice> = [
         "6/team-notices.jsonl",
         "7/credentials-notices.jsonl",
@@ -266,7 +268,7 @@ fn notices_are_read() {
 }
 
 #[test]
-fn doors_are_read() {
+fn intake_journals_are_readable() {
     let batch = fs::read(golden_dir().join("events.bin")).unwrap();
     let events: Vec<_> = intake_journal::records(&batch).map(Result::unwrap).collect();
     assert_eq!(events.len(), 6);
@@ -274,11 +276,11 @@ fn doors_are_read() {
         assert_eq!(event.head.len, event.body.len());
         events_v2::read(event.body, None, event.head.routing_key.is_some()).unwrap();
     }
-    let mut again = Vec::new();
+    let mut reencoded = Vec::new();
     for event in &events {
-        intake_journal::encode(&event.head, event.body, &mut again);
+        intake_journal::encode(&event.head, event.body, &mut reencoded);
     }
-    assert_eq!(again, batch);
+    assert_eq!(reencoded, batch);
     for line in lines("index.jsonl") {
         serde_json::from_str::<IntakeRegistration>(&line).unwrap();
     }

@@ -1,4 +1,4 @@
-//! Backups of an installation on PostgreSQL, and restores to it, through the real binary.
+//! Backup and restore on PostgreSQL, using the real binary.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -14,9 +14,11 @@ use super::{TIMEOUT, configuration, offline, open_incident, triggered};
 const WEBHOOKS: &str = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n";
 
 #[test]
-fn a_backup_under_load_is_restored_to_postgres_and_to_files() {
+fn backup_taken_under_load_restores_to_postgres_and_sqlite() {
     let server = shared();
-    let (schema, hook, backups) = (server.new_schema(), http::Server::start(), tempfile::tempdir().unwrap());
+    let schema = server.new_schema();
+    let hook = http::Server::start();
+    let backups = tempfile::tempdir().unwrap();
     let url = url(&[server.address], &schema);
     let mut rig =
         Rig::prepare(&format!("{}{WEBHOOKS}[backup]\ndir = {:?}\n", configuration(&url), backups.path()));
@@ -30,24 +32,23 @@ fn a_backup_under_load_is_restored_to_postgres_and_to_files() {
     });
     assert!(offline(&rig, &["journal", "incidents"]).1.contains("disk of before"));
 
-    let (is_over, context) = (AtomicBool::new(false), rig.context().clone());
+    let is_done = AtomicBool::new(false);
+    let context = rig.context().clone();
     let backup = backups.path().join("by-hand");
     let backup = backup.to_str().unwrap();
-    let (code, said) = std::thread::scope(|scope| {
+    let (code, output) = std::thread::scope(|scope| {
         scope.spawn(|| {
-            let (mut connection, body) = (
-                Connection::open(&context.address).unwrap(),
-                event(&context.routing_key, "trigger", "before"),
-            );
-            while !is_over.load(Relaxed) {
+            let mut connection = Connection::open(&context.address).unwrap();
+            let body = event(&context.routing_key, "trigger", "before");
+            while !is_done.load(Relaxed) {
                 connection.request("POST", "/v2/enqueue", "", Some(body.to_string().as_bytes())).unwrap();
             }
         });
-        let made = offline(&rig, &["backup", backup]);
-        is_over.store(true, Relaxed);
-        made
+        let result = offline(&rig, &["backup", backup]);
+        is_done.store(true, Relaxed);
+        result
     });
-    assert_eq!(code, 0, "{said}");
+    assert_eq!(code, 0, "{output}");
     open_incident(&rig, "after");
     hook.wait_for(2, TIMEOUT);
 
@@ -55,9 +56,9 @@ fn a_backup_under_load_is_restored_to_postgres_and_to_files() {
     assert!(offline(&rig, &["restore", backup, "--replace"]).1.contains("within the last minute"));
     server.sql(&format!("UPDATE {schema}.process SET at = at - 60000"));
     assert!(offline(&rig, &["restore", backup]).1.contains("already contains data"));
-    let (code, said) = offline(&rig, &["restore", backup, "--replace"]);
-    assert_eq!(code, 0, "{said}");
-    let aside = rig
+    let (code, output) = offline(&rig, &["restore", backup, "--replace"]);
+    assert_eq!(code, 0, "{output}");
+    let replaced = rig
         .data()
         .read_dir()
         .unwrap()
@@ -70,20 +71,20 @@ fn a_backup_under_load_is_restored_to_postgres_and_to_files() {
             "--limit",
             "100000",
             "--data",
-            aside.unwrap().path().to_str().unwrap()
+            replaced.unwrap().path().to_str().unwrap()
         ])
         .contains("disk of after")
     );
 
-    // The same backup on a new machine with an empty database, and on one with files.
+    // Restore the same backup on two new machines, one with an empty PostgreSQL database and one with SQLite.
     let other_url = server.new_url();
     rig.ok(&["store", "init", &other_url]);
     let mut rigs = vec![rig];
     for settings in [configuration(&other_url) + WEBHOOKS, WEBHOOKS.to_owned()] {
         let mut other = Rig::prepare(&settings);
         std::fs::write(other.home().join("pd.toml"), &settings).unwrap();
-        let (code, said) = offline(&other, &["restore", backup]);
-        assert_eq!(code, 0, "{said}");
+        let (code, output) = offline(&other, &["restore", backup]);
+        assert_eq!(code, 0, "{output}");
         other.use_credentials_of(&context);
         rigs.push(other);
     }
@@ -97,7 +98,7 @@ fn a_backup_under_load_is_restored_to_postgres_and_to_files() {
 }
 
 #[test]
-fn an_interrupted_restore_revokes_only_the_tokens_that_were_revoked() {
+fn interrupted_restore_revokes_only_previously_revoked_tokens() {
     let server = shared();
     let schema = server.new_schema();
     let mut rig = Rig::prepare(&configuration(&url(&[server.address], &schema)));

@@ -36,11 +36,12 @@ impl Setup {
     }
 
     fn configure(&mut self, buffer: &str) {
-        let (store, email) = (configuration(&self.url), self.relay.config());
+        let store = configuration(&self.url);
+        let email = self.relay.config();
         self.rig.configure(&format!("node = 'one'\n{store}{email}\n{buffer}"));
     }
 
-    /// Returns both outputs, whatever the exit code.
+    /// Runs a shell script and returns its combined stdout and stderr, regardless of the exit code.
     fn try_run(&self, script: &str) -> String {
         String::from_utf8_lossy(&self.rig.shell(&format!("exec 2>&1; {script}")).stdout).into_owned()
     }
@@ -75,7 +76,8 @@ impl Setup {
         assert_eq!((response.status, response.header("pd-buffered")), (202, "true"), "{response}");
     }
 
-    /// The copy is written shortly after a change.
+    /// Waits until the buffer's copy of the configuration contains `text`, and asserts that it holds no email
+    /// address in plain text. The copy is written shortly after each change.
     fn wait_until_saved(&self, text: &str) {
         self.rig
             .wait_until("the configuration is saved", TIMEOUT, || is_saved_in_plain_text(&self.rig, text));
@@ -92,7 +94,7 @@ fn is_saved_in_plain_text(rig: &Rig, text: &str) -> bool {
 const BUFFER: &str = "[buffer]\nenabled = true\npage_after = '1s'\n";
 
 #[test]
-fn an_outage_with_a_restart_loses_nothing_and_pages_once() {
+fn outage_with_restart_loses_no_events_and_pages_once() {
     let database = Server::start();
     let mut setup = Setup::new(database.new_url(), BUFFER);
     let heartbeat = setup.run("pd heartbeat create last-change --service default --period 1h --jq .key");
@@ -157,7 +159,7 @@ fn an_outage_with_a_restart_loses_nothing_and_pages_once() {
 }
 
 #[test]
-fn bare_sms_replies_to_an_outage_page_leave_an_earlier_incident_alone() {
+fn bare_sms_reply_to_outage_page_does_not_affect_earlier_incident() {
     let database = Server::start();
     let twilio = twilio::Server::start();
     let token = tempfile::NamedTempFile::new().unwrap();
@@ -187,7 +189,7 @@ fn bare_sms_replies_to_an_outage_page_leave_an_earlier_incident_alone() {
 }
 
 #[test]
-fn an_acknowledged_alert_that_fires_again_through_another_server_pages_again() {
+fn acknowledged_alert_refiring_through_another_server_pages_again() {
     let database = Server::start();
     let mut setup = Setup::new(database.new_url(), BUFFER);
     let mut second = Rig::prepare(&format!(
@@ -203,7 +205,7 @@ fn an_acknowledged_alert_that_fires_again_through_another_server_pages_again() {
     database.crash();
     setup.assert_buffered("resolve", "db1");
     assert_eq!(second.trigger("db1").header("pd-buffered"), "true");
-    // Stopped, so that the later trigger is replayed first.
+    // Kill the first server, so that the later trigger is replayed before the resolve.
     setup.rig.kill9();
     database.up();
     second.wait_until("the replay", TIMEOUT, || second.output().contains("replayed the outage buffer"));
@@ -215,7 +217,7 @@ fn an_acknowledged_alert_that_fires_again_through_another_server_pages_again() {
 }
 
 #[test]
-fn a_frozen_database_is_an_outage_and_a_flood_leaves_room_for_other_keys() {
+fn flood_during_database_freeze_leaves_buffer_space_for_other_keys() {
     let database = Server::start();
     let setup = Setup::new(database.new_url(), &format!("{BUFFER}size = '1MiB'"));
     setup.run("pd service create quiet --policy ops");
@@ -241,7 +243,7 @@ fn a_frozen_database_is_an_outage_and_a_flood_leaves_room_for_other_keys() {
 }
 
 #[test]
-fn an_undrained_buffer_blocks_a_migration_and_is_replayed_even_after_it_is_turned_off() {
+fn undrained_buffer_blocks_migration_and_replays_even_if_disabled() {
     let database = Server::start();
     let mut setup = Setup::new(database.new_url(), BUFFER);
     database.crash();
@@ -262,7 +264,7 @@ fn an_undrained_buffer_blocks_a_migration_and_is_replayed_even_after_it_is_turne
 }
 
 #[test]
-fn the_database_drill_needs_a_buffer_and_sends_an_outage_page_to_nobody() {
+fn database_drill_requires_buffer_and_pages_no_real_user() {
     let mut setup = Setup::new(shared().new_url(), "");
     assert_contains_all(&setup.try_run("pd drill run database"), &["this node has no outage buffer"]);
     setup.configure(BUFFER);

@@ -1,4 +1,4 @@
-//! The checks that every store must pass, on PostgreSQL.
+//! Runs the store conformance tests on PostgreSQL.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,15 +27,16 @@ async fn with_archive(case: impl AsyncFn(&dyn Archive)) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_journal_on_postgres_may_begin_later() {
+async fn postgres_journal_can_start_at_nonzero_slot() {
     let database = database().await;
-    let of = journals(&database).await;
-    let begin = async |log: &JournalName, first| of.begin_at(log, Seq(first)).await;
-    start_later::check(of.clone(), begin, async || journals(&database).await as Arc<dyn JournalStore>).await;
+    let store = journals(&database).await;
+    let begin = async |log: &JournalName, first| store.begin_at(log, Seq(first)).await;
+    start_later::check(store.clone(), begin, async || journals(&database).await as Arc<dyn JournalStore>)
+        .await;
 }
 
 #[test]
-fn postgres_does_what_the_model_does() {
+fn postgres_journal_matches_model() {
     let config = ProptestConfig {
         cases: 6,
         source_file: Some(file!()),
@@ -43,7 +44,7 @@ fn postgres_does_what_the_model_does() {
         ..ProptestConfig::default()
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let done = proptest::test_runner::TestRunner::new(config).run(&journal_model::steps(), |steps| {
+    let result = proptest::test_runner::TestRunner::new(config).run(&journal_model::steps(), |steps| {
         runtime.block_on(async {
             let database = database().await;
             journal_model::compare(
@@ -55,14 +56,14 @@ fn postgres_does_what_the_model_does() {
         });
         Ok(())
     });
-    done.unwrap();
+    result.unwrap();
 }
 
 #[test]
-fn postgres_answers_as_the_model() {
+fn postgres_archive_matches_model() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let config = ProptestConfig { cases: 20, source_file: Some(file!()), ..ProptestConfig::default() };
-    let played =
+    let result =
         proptest::test_runner::TestRunner::new(config).run(&vec(archive_model::step(), 1..25), |steps| {
             runtime.block_on(async {
                 let database = database().await;
@@ -70,21 +71,22 @@ fn postgres_answers_as_the_model() {
                     .await
             })
         });
-    played.unwrap();
+    result.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_installation_moves_to_postgres_and_back() {
+async fn installation_migrates_to_postgres_and_back() {
     let server = pd_kit::postgres::shared();
-    let (data, url) = (tempfile::tempdir().unwrap(), server.new_url());
+    let data = tempfile::tempdir().unwrap();
+    let url = server.new_url();
     let data = data.path();
     create_installation(data).await;
     create(&url).await;
     let before = in_files(data, "pd").await;
-    let there = new_move(&stores("sqlite:pd.db"), &stores(&url), data);
-    assert!(run_until(&there, |progress| progress.done >= 300).await.is_none());
-    run(&there).await.unwrap();
-    assert_eq!(on_cluster(&there.to.incidents).await, before);
-    run(&new_move(&there.to, &stores("sqlite:back.db"), data)).await.unwrap();
+    let to_postgres = new_move(&stores("sqlite:pd.db"), &stores(&url), data);
+    assert!(run_until(&to_postgres, |progress| progress.done >= 300).await.is_none());
+    run(&to_postgres).await.unwrap();
+    assert_eq!(on_cluster(&to_postgres.to.incidents).await, before);
+    run(&new_move(&to_postgres.to, &stores("sqlite:back.db"), data)).await.unwrap();
     assert_eq!(in_files(data, "back").await, before);
 }

@@ -1,4 +1,5 @@
-//! What is around the database, through the real binary: a pooler, TLS and passwords, limits, and unsafe settings.
+//! Runs the real binary against different PostgreSQL setups: a connection pooler, TLS and passwords, resource
+//! limits, and unsafe settings.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -42,8 +43,8 @@ fn a_server_works_through_pgbouncer_in_transaction_mode() {
     );
     rig.up();
     (0..10).for_each(|number| open_incident(&rig, &format!("host-{number}")));
-    let (code, said) = offline(&rig, &["backup", rig.home().join("backup").to_str().unwrap()]);
-    assert_eq!(code, 0, "{said}");
+    let (code, output) = offline(&rig, &["backup", rig.home().join("backup").to_str().unwrap()]);
+    assert_eq!(code, 0, "{output}");
     assert!(!rig.output().contains("disconnecting from the database"), "{}", rig.output());
     pooler.kill();
 }
@@ -51,26 +52,28 @@ fn a_server_works_through_pgbouncer_in_transaction_mode() {
 #[test]
 fn tls_is_verified_and_the_password_comes_from_a_file() {
     let server = Server::start();
-    let (authority, rig) = (Authority::generate(), Rig::prepare(""));
+    let authority = Authority::generate();
+    let rig = Rig::prepare("");
     let install = |name: &str, text: &str| {
         fs::write(server.machine.path("new"), text).unwrap();
         server.machine.run(&format!("install -m 600 new primary/{name}"));
     };
-    let show_certificate = |authority: &Authority, name: &str| {
+    let serve_certificate = |authority: &Authority, name: &str| {
         let (certificate, key) = authority.sign(name);
         install("server.crt", &certificate);
         install("server.key", &key);
         server.crash();
         server.up();
     };
-    let (url, ca) = (server.new_url(), rig.secret_file("ca.pem", &authority.pem()));
+    let url = server.new_url();
+    let ca = rig.secret_file("ca.pem", &authority.pem());
     let settings = |ca: &str, password: &str| {
         let password = rig.secret_file("password", &format!("{password}\n"));
         format!("{}ca = {ca:?}\npassword_file = {password:?}\n", configuration(&url))
     };
     let assert_rejected = |settings: &str, reason: &str| {
-        let (code, said) = with_configuration(&rig, settings, &["store", "init"]);
-        assert!(code == 1 && said.contains(reason), "{reason}: {said}");
+        let (code, message) = with_configuration(&rig, settings, &["store", "init"]);
+        assert!(code == 1 && message.contains(reason), "{reason}: {message}");
     };
     assert_rejected(&settings(&ca, "s3cret"), "does not support TLS");
     server.sql("ALTER ROLE pd PASSWORD 's3cret'");
@@ -81,9 +84,9 @@ fn tls_is_verified_and_the_password_comes_from_a_file() {
         "pg_hba.conf",
         "host all postgres 127.0.0.0/8 trust\nhostssl all pd 127.0.0.0/8 scram-sha-256 clientcert=verify-ca\n",
     );
-    show_certificate(&authority, "other.example");
+    serve_certificate(&authority, "other.example");
     assert_rejected(&settings(&ca, "s3cret"), "not valid for name");
-    show_certificate(&authority, &server.address.to_string());
+    serve_certificate(&authority, &server.address.to_string());
     assert_rejected(
         &settings(&rig.secret_file("other.pem", &Authority::generate().pem()), "s3cret"),
         "invalid peer certificate",
@@ -105,7 +108,7 @@ fn tls_is_verified_and_the_password_comes_from_a_file() {
     open_incident(&serving, "secure");
     assert!(!(serving.output() + &serving.ok(&["status"])).contains("s3cret"));
 
-    // Everything is rotated under the running server.
+    // Rotate the CA, the certificates and the password while the server is running.
     let renewed = Authority::generate();
     let (certificate, key) = renewed.sign("pd");
     for (name, text) in
@@ -115,20 +118,20 @@ fn tls_is_verified_and_the_password_comes_from_a_file() {
     }
     server.sql("ALTER ROLE pd PASSWORD 'new'");
     install("ca.crt", &renewed.pem());
-    show_certificate(&renewed, &server.address.to_string());
+    serve_certificate(&renewed, &server.address.to_string());
     open_incident(&serving, "rotated");
 
-    let connects = |settings: &str| {
+    let assert_connects = |settings: &str| {
         let (code, output) = with_configuration(&rig, settings, &["store", "init"]);
         assert_eq!(code, 0, "{output}");
     };
-    connects(&settings.replace(&url, &format!("{url}&channel_binding=require")));
-    show_certificate(&renewed, "other.example");
+    assert_connects(&settings.replace(&url, &format!("{url}&channel_binding=require")));
+    serve_certificate(&renewed, "other.example");
     assert_rejected(&settings.replace(&url, &format!("{url}&sslmode=verify-ca")), "tls_verify");
-    connects(&format!("{settings}tls_verify = 'ca'"));
-    show_certificate(&authority, "other.example");
+    assert_connects(&format!("{settings}tls_verify = 'ca'"));
+    serve_certificate(&authority, "other.example");
     assert_rejected(&format!("{settings}tls_verify = 'ca'"), "invalid peer certificate");
-    connects(&format!("{settings}tls_verify = 'none'"));
+    assert_connects(&format!("{settings}tls_verify = 'none'"));
 }
 
 #[test]
@@ -158,18 +161,18 @@ fn a_server_connects_through_a_unix_socket_with_libpq_parameters() {
 }
 
 #[test]
-fn what_cannot_be_relied_on_is_refused_with_its_cure() {
+fn unsafe_database_setup_is_rejected_with_suggested_fix() {
     let server = Server::start();
     let no_schema = url(&[server.address], "missing");
     let mut rig = Rig::prepare(&configuration(&no_schema));
     assert!(rig.try_up().unwrap_err().contains("run `pd store init`"));
-    let (code, said) = offline(&rig, &["store", "init"]);
-    assert!(code == 1 && said.contains("CREATE SCHEMA missing AUTHORIZATION \"pd\""), "{said}");
+    let (code, output) = offline(&rig, &["store", "init"]);
+    assert!(code == 1 && output.contains("CREATE SCHEMA missing AUTHORIZATION \"pd\""), "{output}");
     server.sql("ALTER DATABASE pd OWNER TO pd");
     assert!(offline(&rig, &["store", "init"]).1.contains("created 10 tables"));
     assert!(offline(&rig, &["store", "init"]).1.contains("already initialized"));
-    let (code, said) = offline(&rig, &["store", "check"]);
-    assert!(code == 0 && said.contains("but not losing the database host"), "{said}");
+    let (code, check_output) = offline(&rig, &["store", "check"]);
+    assert!(code == 0 && check_output.contains("but not losing the database host"), "{check_output}");
     let undeclared = rig.pd(&["store", "check", &no_schema]);
     assert!(
         !undeclared.status.success()
@@ -185,7 +188,7 @@ fn what_cannot_be_relied_on_is_refused_with_its_cure() {
 }
 
 #[test]
-fn a_server_makes_do_with_the_connections_that_are_free() {
+fn server_works_within_database_connection_limit() {
     let server = Server::start();
     let url = server.new_url();
     let mut rig = Rig::prepare(&configuration(&url));
@@ -194,14 +197,14 @@ fn a_server_makes_do_with_the_connections_that_are_free() {
     rig.up();
     (0..5).for_each(|number| open_incident(&rig, &format!("host-{number}")));
 
-    // The limit must be committed first, or the server reconnects. A connection that is being opened just then
-    // escapes both the limit and the first termination.
+    // The limit must be committed before connections are terminated, or the server reconnects. A connection that is
+    // being opened at that moment escapes both the limit and the first termination.
     server.sql("ALTER ROLE pd CONNECTION LIMIT 0");
-    let says_why = || {
+    let reports_reason = || {
         server.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'pd'");
         String::from_utf8_lossy(&rig.get("/health").body).contains("too many connections")
     };
-    rig.wait_until("the health says why", TIMEOUT, says_why);
+    rig.wait_until("the health says why", TIMEOUT, reports_reason);
     assert_eq!(rig.trigger("refused").status, 503);
     server.sql("ALTER ROLE pd CONNECTION LIMIT -1");
     open_incident(&rig, "later");
@@ -209,7 +212,7 @@ fn a_server_makes_do_with_the_connections_that_are_free() {
 }
 
 #[tokio::test]
-async fn a_full_disk_refuses_appends_and_loses_nothing() {
+async fn a_full_disk_rejects_appends_and_loses_nothing() {
     let disk =
         Disk::mount("a_full_disk_refuses_appends_and_loses_nothing").expect("mounting a tmpfs needs root");
     let server = Server::start();
@@ -222,7 +225,8 @@ async fn a_full_disk_refuses_appends_and_loses_nothing() {
     server.sql("ALTER ROLE pd SET default_tablespace = small");
     let url = server.new_url();
     create(&url).await;
-    let (store, log) = (journals(&open(&url).await).await, journal_name("a"));
+    let store = journals(&open(&url).await).await;
+    let log = journal_name("a");
     assert_eq!(store.append(&log, Seq(0), entry(0, 100_000)).await, Ok(AppendResult::Appended));
     disk.fill();
     let rejected = store.append(&log, Seq(1), entry(1, 100_000)).await;

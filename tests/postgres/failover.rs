@@ -1,4 +1,4 @@
-//! Finding the primary, leaving one that has failed, and noticing what a failover has lost.
+//! Finding the primary, switching away from a failed primary, and detecting data lost in a failover.
 
 use futures_util::future::join_all;
 use pd_kit::postgres::{Server, Wire, url};
@@ -27,14 +27,16 @@ fn halt(database: &Database) -> Option<Halt> {
 }
 
 #[tokio::test]
-async fn a_deposed_primary_that_still_answers_is_left_by_the_busy_and_by_the_idle() {
+async fn busy_and_idle_clients_abandon_deposed_primary_that_still_responds() {
     let (old, new) = Server::pair();
     let schema = old.new_schema();
-    let (old_first, standby_first) =
-        (url(&[old.address, new.address], &schema), url(&[new.address, old.address], &schema));
+    let old_first = url(&[old.address, new.address], &schema);
+    let standby_first = url(&[new.address, old.address], &schema);
     create(&standby_first).await;
-    let (busy, idle) = (journals(&open(&old_first).await).await, open(&standby_first).await);
-    let (follower, log) = (journals(&idle).await, journal_name("a"));
+    let busy = journals(&open(&old_first).await).await;
+    let idle = open(&standby_first).await;
+    let follower = journals(&idle).await;
+    let log = journal_name("a");
     assert_eq!(append(&*busy, "a", 0, 0).await, Ok(AppendResult::Appended));
 
     new.promote();
@@ -49,7 +51,7 @@ async fn a_deposed_primary_that_still_answers_is_left_by_the_busy_and_by_the_idl
             tokio::time::sleep(TIMEOUT / 1000).await;
         }
     };
-    // Up to date as far as the old primary knows, so its reads pass no fence.
+    // Bring the follower up to date with the old primary, so that its later reads do not go through a fence.
     let _ = follower.extent(&log).await;
     tokio::select! {
         () = idle.watch() => {}
@@ -61,7 +63,7 @@ async fn a_deposed_primary_that_still_answers_is_left_by_the_busy_and_by_the_idl
 }
 
 #[tokio::test]
-async fn a_frozen_primary_is_left() {
+async fn client_fails_over_from_frozen_primary() {
     let (old, new) = Server::pair();
     let url = url(&[old.address, new.address], &old.new_schema());
     create(&url).await;
@@ -80,9 +82,10 @@ async fn a_frozen_primary_is_left() {
 }
 
 #[tokio::test]
-async fn a_lost_answer_and_a_late_append_are_settled() {
+async fn retry_settles_lost_response_and_delayed_append() {
     let server = pd_kit::postgres::shared();
-    let (schema, wires) = (server.new_schema(), [(); 3].map(|()| Wire::to(server.address)));
+    let schema = server.new_schema();
+    let wires = [(); 3].map(|()| Wire::to(server.address));
     create(&url(&[server.address], &schema)).await;
     let names = ["lost-answer", "late", "too-late"];
     let mut stores = Vec::new();
@@ -116,7 +119,7 @@ async fn a_lost_answer_and_a_late_append_are_settled() {
 }
 
 #[tokio::test]
-async fn without_a_standby_only_a_few_backends_wait_however_many_give_up() {
+async fn waiting_backends_are_bounded_while_standby_is_down() {
     let (primary, standby) = Server::pair();
     let url = primary.new_url();
     create(&url).await;
@@ -130,7 +133,7 @@ async fn without_a_standby_only_a_few_backends_wait_however_many_give_up() {
         let results = join_all(stores.iter().map(|store| append(&**store, "a", 0, 0))).await;
         assert!(results.iter().all(Result::is_err), "{results:?}");
     }
-    // One for the journal, and one for each row of the fence.
+    // At most one backend waits for the journal, plus one for each row of the `fence` table.
     primary.wait_for("SELECT count(*) BETWEEN 2 AND 9 FROM pg_stat_activity WHERE usename = 'pd'");
     standby.up();
     assert_eq!(
@@ -140,10 +143,11 @@ async fn without_a_standby_only_a_few_backends_wait_however_many_give_up() {
 }
 
 #[tokio::test]
-async fn a_loss_is_noticed_although_the_journal_has_grown_back_and_stops_everybody() {
+async fn data_loss_halts_all_clients_even_after_journal_regrows() {
     let (primary, standby) = Server::asynchronous_pair();
     let urls = [(); 2].map(|()| url(&[primary.address, standby.address], &primary.new_schema()));
-    let (log, mut witnesses) = (journal_name("a"), Vec::new());
+    let log = journal_name("a");
+    let mut witnesses = Vec::new();
     for url in &urls {
         create(url).await;
         let database = open(url).await;
@@ -160,7 +164,8 @@ async fn a_loss_is_noticed_although_the_journal_has_grown_back_and_stops_everybo
     standby.up();
     standby.promote();
 
-    // One has grown back to the same length and is appended to; the other is longer and is read.
+    // The first journal regrows to its old length, and the witness appends to it. The second grows longer, and the
+    // witness reads it.
     for ((url, (database, witness)), end) in urls.iter().zip(&witnesses).zip([4, 6]) {
         let other = open(url).await;
         let unaware: std::sync::Arc<dyn JournalStore> = journals(&other).await;

@@ -1,4 +1,4 @@
-//! A server that cannot page says so, and an outside watcher finds out.
+//! A server that cannot page reports itself as unhealthy, so that external monitoring detects it.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ fn prepare(node: &str, url: &str, watcher: &http::Server) -> Rig {
     rig
 }
 
-/// The exit code and all output of a client command.
+/// Runs a client command and returns its exit code and its combined stdout and stderr.
 fn run(rig: &Rig, command: &str) -> (Option<i32>, String) {
     let output = rig.pd(&[command]);
     (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
@@ -51,7 +51,7 @@ fn assert_unhealthy(rig: &Rig, watcher: &http::Server, reason: &str) {
 }
 
 #[test]
-fn a_wrong_key_and_a_crashed_server_are_reported() {
+fn wrong_key_and_crashed_server_are_reported() {
     let schema = shared().new_schema();
     let url = url(&[shared().address], &schema);
     let watchers = [http::Server::start(), http::Server::start()];
@@ -95,7 +95,7 @@ fn a_wrong_key_and_a_crashed_server_are_reported() {
 }
 
 #[test]
-fn a_running_server_that_misses_a_key_rotation_holds_its_pages() {
+fn server_that_misses_key_rotation_holds_its_pages() {
     let url = shared().new_url();
     let [watcher, contact, pager] = [(); 3].map(|()| http::Server::start());
     let webhooks = "[deliver.webhook]\nallow = '127.0.0.1'\n";
@@ -128,7 +128,7 @@ fn a_running_server_that_misses_a_key_rotation_holds_its_pages() {
     second.restart();
     second.wait_until("the page is sent", TIMEOUT, || mentions(&pager, "disk of held"));
 
-    // An older backup must not bring back the old key, which the other servers no longer match.
+    // Restoring an older backup must not bring back the old key, because the other servers use the rotated one.
     let rotated = std::fs::read(&key).unwrap();
     first.secret_file("pd.toml", &configuration(&shared().new_url()));
     assert_eq!(offline(&first, &["store", "init"]).0, 0);

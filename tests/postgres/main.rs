@@ -1,4 +1,5 @@
-//! The PostgreSQL tier: the store and two servers on real databases, with failovers. `docs/design/testing.md` lists what it needs.
+//! The PostgreSQL test tier, which runs the store and two servers on real databases, including failovers.
+//! `docs/design/testing.md` lists the prerequisites.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -29,7 +30,7 @@ use pd_store::postgres::{Access, Purpose, init};
 use pd_store::shared::archive::SharedArchive;
 use pd_store::shared::{Database, Namespace, SharedJournals};
 
-/// Generous: the machine may be busy with other tests.
+/// Deliberately long, because the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Creates the tables.
@@ -38,7 +39,7 @@ pub(crate) async fn create(url: &str) {
     init(Access { url, settings: Default::default() }, Arc::new(SystemClock::new())).await.unwrap();
 }
 
-/// With connections of its own, as another process has.
+/// Opens the database with its own connections, as a separate process would.
 async fn open(url: &str) -> Database {
     let stores = Stores::from_default(url.parse().unwrap());
     Database::open(
@@ -52,7 +53,7 @@ async fn open(url: &str) -> Database {
     .unwrap()
 }
 
-/// A new store on the shared server.
+/// Creates a new store on the shared PostgreSQL server.
 pub(crate) async fn database() -> Database {
     let url = pd_kit::postgres::shared().new_url();
     create(&url).await;
@@ -67,7 +68,7 @@ pub(crate) async fn archive(database: &Database) -> SharedArchive {
     database.archive(Namespace::ARCHIVE).await.unwrap()
 }
 
-/// Repeats an operation while the store is unavailable.
+/// Retries an operation while the store is unavailable.
 async fn retry_while_unavailable<T>(operation: impl AsyncFn() -> Result<T, Error>) -> T {
     let clock = SystemClock::new();
     loop {
@@ -80,14 +81,16 @@ async fn retry_while_unavailable<T>(operation: impl AsyncFn() -> Result<T, Error
     }
 }
 
-/// The configuration of a server on a database without a standby.
+/// Returns the server configuration for a database that has no standby.
 pub(crate) fn configuration(url: &str) -> String {
     format!("[store]\ndefault = {url:?}\n[store.postgres]\nreplication = \"none\"\n")
 }
 
-/// Runs a command with the server's configuration and data directory; returns its exit code and all that it says.
+/// Runs a command with the server's configuration and data directory. Returns its exit code and its combined stdout
+/// and stderr.
 fn offline(rig: &Rig, arguments: &[&str]) -> (i32, String) {
-    let (config, data) = (rig.home().join("pd.toml"), rig.data());
+    let config = rig.home().join("pd.toml");
+    let data = rig.data();
     let output =
         rig.pd(
             &[arguments, &["--config", config.to_str().unwrap(), "--data", data.to_str().unwrap()]].concat()
@@ -98,7 +101,7 @@ fn offline(rig: &Rig, arguments: &[&str]) -> (i32, String) {
     )
 }
 
-/// The titles of the incidents that nobody has answered, in one text.
+/// Returns the titles of all triggered incidents, one per line.
 fn triggered(rig: &Rig) -> String {
     let response = rig.get("/incidents?statuses[]=triggered&limit=100");
     let incidents = response.json()["incidents"].as_array().cloned().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What heartbeats and `pd report promise` make of outages, restarts and failovers.
+//! How outages, restarts and failovers affect heartbeats and the SLO report.
 
 use std::time::Duration;
 
@@ -32,7 +32,7 @@ fn report(rig: &Rig) -> Value {
     rig.get("/reports/promise").json()["promise"].take()
 }
 
-/// Creates a heartbeat and pings it. Returns the path for pings.
+/// Creates a heartbeat, pings it once, and returns its ping path.
 fn start_job(rig: &Rig, name: &str, period: &str) -> String {
     let options = ["--service", "default", "--period", period, "--grace", "5m", "--jq", ".key"];
     let path =
@@ -47,7 +47,7 @@ fn due_at(rig: &Rig, name: &str) -> Value {
     heartbeats.iter().find(|heartbeat| heartbeat["name"] == name).unwrap()["due_at"].clone()
 }
 
-/// Moves the clock in steps, because a large jump looks like a stalled server.
+/// Advances the clock in small steps, because a large jump looks like a stalled server.
 fn pass_minutes(rig: &Rig, minutes: u32) {
     for _ in 0..4 * minutes {
         rig.advance_clock(Duration::from_secs(15));
@@ -57,7 +57,7 @@ fn pass_minutes(rig: &Rig, minutes: u32) {
 }
 
 #[test]
-fn starting_a_second_server_does_not_delay_the_alert_for_a_dead_job() {
+fn starting_second_server_does_not_delay_missed_heartbeat_alert() {
     let url = shared().new_url();
     let mut first = prepare("one", &url);
     first.control_clock();
@@ -68,7 +68,7 @@ fn starting_a_second_server_does_not_delay_the_alert_for_a_dead_job() {
     let mut second = prepare("two", &url);
     second.control_clock();
     second.advance_clock(Duration::from_mins(60));
-    // The first server's status report must be recent by the new time.
+    // The first server's status report must still count as recent after the clock jump.
     let reported_at = |rig: &Rig| rig.get("/status").json()["status"]["processes"][0]["told_at"].take();
     let before_jump = reported_at(&first);
     first.wait_until("a new status report", TIMEOUT, || reported_at(&first) != before_jump);
@@ -81,7 +81,7 @@ fn starting_a_second_server_does_not_delay_the_alert_for_a_dead_job() {
 }
 
 #[test]
-fn a_database_outage_extends_only_the_heartbeats_that_it_affects() {
+fn database_outage_extends_only_affected_heartbeats() {
     let database = Server::start();
     let mut rig = prepare("one", &database.new_url());
     rig.control_clock();
@@ -96,7 +96,7 @@ fn a_database_outage_extends_only_the_heartbeats_that_it_affects() {
     database.crash();
     rig.wait_until("the outage is noticed", TIMEOUT, || rig.get("/health?check=intake").status == 503);
     assert_eq!(rig.request("POST", &rejected, None).unwrap().status, 503);
-    // The server looks at its own status once per second.
+    // The server checks its own status once per second.
     std::thread::sleep(Duration::from_secs(2));
     rig.advance_clock(Duration::from_mins(1));
     database.up();
@@ -114,7 +114,7 @@ fn a_database_outage_extends_only_the_heartbeats_that_it_affects() {
 }
 
 #[test]
-fn a_deadline_that_passes_during_an_outage_pages_nobody() {
+fn heartbeat_deadline_during_outage_does_not_page() {
     let database = Server::start();
     let mut rig = prepare("one", &database.new_url());
     rig.control_clock();
@@ -174,7 +174,7 @@ fn rejected_events_are_counted_after_a_crash_during_the_outage() {
 }
 
 #[test]
-fn a_page_delayed_by_a_killed_server_is_attributed_to_the_failover() {
+fn page_delayed_by_killed_server_is_attributed_to_failover() {
     let url = shared().new_url();
     let pager = http::Server::start();
     let mut first = prepare("one", &url);
@@ -185,8 +185,8 @@ fn a_page_delayed_by_a_killed_server_is_attributed_to_the_failover() {
     let mut second = prepare("two", &url);
     join(&mut second, &first);
 
-    // The first server is killed while it is sending. A takeover alone is quick enough for the SLO, so part of the
-    // SLO's five seconds must have passed by then.
+    // Kill the first server while it is sending. A takeover alone is fast enough to meet the SLO, so use up part of
+    // the SLO's five seconds first.
     pager.reply_with(http::Reply::Hang);
     let sent = pager.requests().len();
     open_incident(&first, "delayed");

@@ -1,4 +1,4 @@
-//! The purge on PostgreSQL, across restarts and crashes.
+//! Purging expired data on PostgreSQL, across restarts and crashes.
 
 use pd_kit::conformance::restarts::only_retained_data_remains;
 use pd_kit::postgres::{shared, url};
@@ -13,7 +13,7 @@ fn after_twenty_restarts_only_retained_data_remains() {
     let url = url(&[server.address], &schema);
     let rig = Rig::prepare("");
     rig.ok(&["store", "init", &url]);
-    // Live rows only: autovacuum decides when the space of deleted rows is reused.
+    // Count only live rows, because it is up to autovacuum when the space of deleted rows is reused.
     let bytes = |table: &str| -> u64 {
         server
             .sql(&format!("SELECT coalesce(sum(pg_column_size(body)), 0) FROM {schema}.{table}"))

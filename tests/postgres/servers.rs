@@ -1,4 +1,5 @@
-//! Two real servers on a primary and its standby: what senders, responders and operators see of a failover.
+//! Two real servers on a PostgreSQL primary and its standby: how a failover looks to alert sources, responders and
+//! operators.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -31,31 +32,31 @@ fn text(bytes: &[u8]) -> String {
 fn wait_until_rejected(server: &Rig, reason: &str) {
     server.wait_until(reason, TIMEOUT, || text(&server.get("/health").body).contains(reason));
     let rejected = server.trigger("refused");
-    // It is refused before it is tried, so for certain and without a wait.
+    // The event is rejected before any write is attempted, so the rejection is definite and immediate.
     assert!(rejected.status == 503 && text(&rejected.body).contains(reason), "{rejected}");
     assert!(!rejected.header("retry-after").is_empty());
 }
 
 #[test]
-fn nothing_is_lost_or_repeated_in_the_worst_failover_and_the_end_of_replication_is_an_incident() {
+fn worst_case_failover_is_exactly_once_and_missing_standby_opens_incident() {
     let (primary, standby) = Server::pair();
-    let (url, contact) =
-        (url(&[primary.address, standby.address], &primary.new_schema()), http::Server::start());
+    let url = url(&[primary.address, standby.address], &primary.new_schema());
+    let contact = http::Server::start();
     let mut installation = Installation::on_postgres(&url, &watch(&contact, "1s"));
     let first = &installation.servers[0];
-    let (code, said) = offline(first, &["store", "check"]);
+    let (code, output) = offline(first, &["store", "check"]);
     assert!(
-        code == 0 && said.contains("survives losing the primary") && said.contains(": standby, "),
-        "{said}"
+        code == 0 && output.contains("survives losing the primary") && output.contains(": standby, "),
+        "{output}"
     );
     assert!(first.ok(&["status"]).contains(&format!("primary {}", primary.address)));
     assert!(first.ok(&["store", "upgrade"]).contains("already"), "a new installation has the newest format");
     let (report, passed) = drill(&installation, 0, &["slow-store", "--by", "50ms", "--for", "2s"]);
     assert!(passed, "{report}");
 
-    let figures = on_postgres::interrupt_database(&mut installation, "failover", &PACE, || {
+    let measurements = on_postgres::interrupt_database(&mut installation, "failover", &PACE, || {
         standby.crash();
-        // Each way in which commits become visible without the standby.
+        // Exercise every way in which a commit can become visible without reaching the standby.
         for function in ["pg_cancel_backend", "pg_terminate_backend"].repeat(5) {
             primary.sql(&format!("SELECT pg_sleep(0.1); SELECT {function}(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"));
         }
@@ -68,14 +69,14 @@ fn nothing_is_lost_or_repeated_in_the_worst_failover_and_the_end_of_replication_
         standby.up();
         standby.promote();
     });
-    // Not by a macro: the figures are of interest when the test passes, too.
-    let _ = writeln!(std::io::stderr(), "{figures}");
-    assert_eq!(figures.violated_guarantees(), Vec::<String>::new(), "{}", installation.output());
+    // Unlike `eprintln!`, this bypasses output capture, so the measurements are shown even when the test passes.
+    let _ = writeln!(std::io::stderr(), "{measurements}");
+    assert_eq!(measurements.violated_guarantees(), Vec::<String>::new(), "{}", installation.output());
 
     // The new primary has no standby.
     let first = &installation.servers[0];
-    let is_told = || first.ok(&["list", "--service", "pd"]).contains("no synchronous standby");
-    first.wait_until("an incident about the replication", TIMEOUT, is_told);
+    let is_reported = || first.ok(&["list", "--service", "pd"]).contains("no synchronous standby");
+    first.wait_until("an incident about the replication", TIMEOUT, is_reported);
     let doctor = first.pd(&["doctor"]);
     assert!(
         !doctor.status.success() && text(&doctor.stdout).contains("no synchronous standby"),
@@ -87,18 +88,18 @@ fn nothing_is_lost_or_repeated_in_the_worst_failover_and_the_end_of_replication_
 }
 
 #[test]
-fn after_a_loss_all_servers_stop_loudly_until_one_command_recovers() {
+fn data_loss_halts_all_servers_and_alerts_until_recovered() {
     let (primary, standby) = Server::asynchronous_pair();
-    let (url, contact) =
-        (url(&[primary.address, standby.address], &primary.new_schema()), http::Server::start());
-    let more = watch(&contact, "1h") + "[store.postgres]\nreplication = \"none\"\n";
-    let mut installation = Installation::on_postgres(&url, &more);
+    let url = url(&[primary.address, standby.address], &primary.new_schema());
+    let contact = http::Server::start();
+    let extra_config = watch(&contact, "1h") + "[store.postgres]\nreplication = \"none\"\n";
+    let mut installation = Installation::on_postgres(&url, &extra_config);
     let Installation { servers, hook, .. } = &mut installation;
     open_incident(&servers[0], "kept");
     hook.wait_for(1, TIMEOUT);
     primary.wait_for_standby();
     standby.crash();
-    // It never sees what is lost.
+    // The second server never sees the data that is about to be lost.
     servers[1].kill9();
     open_incident(&servers[0], "lost");
     hook.wait_for(2, TIMEOUT);
@@ -111,15 +112,15 @@ fn after_a_loss_all_servers_stop_loudly_until_one_command_recovers() {
     servers[1].spawn();
     contact.wait_for(2, TIMEOUT);
     for command in [&["recover"][..], &["store", "check"]] {
-        let (code, said) = offline(&servers[0], command);
-        assert!(code == 1 && said.contains("journal "), "{said}");
+        let (code, output) = offline(&servers[0], command);
+        assert!(code == 1 && output.contains("journal "), "{output}");
     }
     assert_eq!(hook.requests().len(), 2);
 
-    let (code, said) = offline(&servers[0], &["recover", "--apply"]);
-    assert_eq!(code, 0, "{said}");
+    let (code, apply_output) = offline(&servers[0], &["recover", "--apply"]);
+    assert_eq!(code, 0, "{apply_output}");
     for server in servers.iter_mut() {
-        // As a supervisor would.
+        // Each server exits, and is restarted as a supervisor would restart it.
         assert_eq!(
             server.wait_for_exit(TIMEOUT).and_then(|status| status.code()),
             Some(1),
@@ -137,26 +138,27 @@ fn after_a_loss_all_servers_stop_loudly_until_one_command_recovers() {
     assert!(report.contains("accepted events may have been lost"), "{report}");
 }
 
-/// As the chart and the compose file do it.
+/// The Helm chart and the Compose file start servers this way.
 #[test]
-fn two_servers_begin_at_once_with_a_key_that_was_made_for_them() {
+fn two_servers_start_concurrently_with_pregenerated_key() {
     let server = pd_kit::postgres::shared();
     let settings = super::configuration(&server.new_url());
     let mut rigs = ["one", "two"].map(|node| Rig::prepare(&format!("node = {node:?}\n{settings}")));
     let key = rigs[0].secret_file("key", &format!("{}A=\n", "5a".repeat(21)));
     std::thread::scope(|scope| {
         for rig in &mut rigs {
-            let (settings, key) = (&settings, &key);
+            let settings = &settings;
+            let key = &key;
             scope.spawn(move || {
                 std::fs::write(rig.home().join("pd.toml"), settings).unwrap();
-                let (code, said) = offline(rig, &["store", "init", "--key-file", key]);
-                assert_eq!(code, 0, "{said}");
+                let (code, init_output) = offline(rig, &["store", "init", "--key-file", key]);
+                assert_eq!(code, 0, "{init_output}");
                 rig.spawn();
             });
         }
     });
-    let founders = || rigs.iter().filter(|rig| rig.output().contains("first start")).count();
-    rigs[0].wait_until("one sets the installation up", TIMEOUT, || founders() > 0);
+    let bootstrap_count = || rigs.iter().filter(|rig| rig.output().contains("first start")).count();
+    rigs[0].wait_until("one sets the installation up", TIMEOUT, || bootstrap_count() > 0);
     for rig in &rigs {
         rig.wait_until("it gives out a token", TIMEOUT, || offline(rig, &["admin", "token"]).0 == 0);
         assert!(
@@ -165,7 +167,7 @@ fn two_servers_begin_at_once_with_a_key_that_was_made_for_them() {
             rig.output()
         );
     }
-    assert_eq!(founders(), 1);
+    assert_eq!(bootstrap_count(), 1);
 
     let other = rigs[0].secret_file("other", &"A".repeat(43));
     let (code, output) = offline(&rigs[0], &["store", "init", "--key-file", &other]);

@@ -1,4 +1,5 @@
-//! Commits that are visible and not replicated: nothing may rely on one, since the failover that follows loses it.
+//! Commits that are visible but not yet replicated. Nothing may rely on such a commit, because a failover would
+//! lose it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,28 +22,29 @@ use pd_kit::conformance::stores::{entry, journal_name};
 
 const WAITING: &str = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
 
-/// What ends a commit's wait for the standby.
+/// How a commit's wait for the standby is interrupted.
 #[derive(Clone, Copy)]
 enum Interruption {
     Cancel,
     Terminate,
-    /// The first wait only; later ones are terminated.
+    /// Restarts the primary during the first wait, and terminates later waits.
     Restart,
 }
 
-fn interrupt_waits(primary: &Server, how: Interruption, is_over: &AtomicBool) {
-    if let Interruption::Restart = how {
+fn interrupt_waits(primary: &Server, interruption: Interruption, is_done: &AtomicBool) {
+    if let Interruption::Restart = interruption {
         primary.wait_for(&format!("SELECT count(*) > 0 {WAITING}"));
         primary.crash();
         primary.up();
     }
-    let function = if let Interruption::Cancel = how { "pg_cancel_backend" } else { "pg_terminate_backend" };
-    while !is_over.load(Relaxed) {
+    let function =
+        if let Interruption::Cancel = interruption { "pg_cancel_backend" } else { "pg_terminate_backend" };
+    while !is_done.load(Relaxed) {
         primary.sql(&format!("SELECT {function}(pid) {WAITING}; SELECT pg_sleep(0.02)"));
     }
 }
 
-/// Each is about what the one before has left visible.
+/// The store operations under test. Each acts on the unreplicated data that the previous one left visible.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Operation {
     Append,
@@ -60,7 +62,7 @@ enum Operation {
     PutEvent,
 }
 
-/// A process that has not failed yet, and so asks the primary without looking for it first.
+/// A process that has not seen a failure yet, so it queries the primary directly instead of rediscovering it first.
 struct Process {
     journals: Arc<dyn SharedJournals>,
     archive: SharedArchive,
@@ -74,7 +76,7 @@ impl Process {
         process
     }
 
-    /// Whether the operation has an answer that a caller would rely on.
+    /// Returns whether the operation produces a result that a caller would rely on.
     async fn succeeds(&self, operation: Operation, log: &JournalName) -> bool {
         let Self { journals, archive } = self;
         let snapshot = Snapshot {
@@ -105,8 +107,9 @@ impl Process {
     }
 }
 
-/// Returns the deliberate bugs with which something was answered that the failover has lost.
-fn fail_over(how: Interruption) -> BTreeSet<Mutant> {
+/// Runs the scenario and returns the mutants under which an operation succeeded on data that the failover then
+/// lost.
+fn fail_over(interruption: Interruption) -> BTreeSet<Mutant> {
     use Operation::*;
     let all = [
         Append,
@@ -137,7 +140,7 @@ fn fail_over(how: Interruption) -> BTreeSet<Mutant> {
     primary.sql(HOSTILE_DEFAULTS);
     let schema = primary.new_schema();
     let url = url(&[primary.address, standby.address], &schema);
-    // One thread, since a deliberate bug is that of a thread.
+    // Use a single thread, because the active mutant is thread-local.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let mut steps = Vec::new();
     runtime.block_on(async {
@@ -151,24 +154,26 @@ fn fail_over(how: Interruption) -> BTreeSet<Mutant> {
     });
 
     standby.crash();
-    let (is_over, mut succeeded) = (AtomicBool::new(false), Vec::new());
+    let is_done = AtomicBool::new(false);
+    let mut succeeded = Vec::new();
     std::thread::scope(|scope| {
-        scope.spawn(|| interrupt_waits(&primary, how, &is_over));
+        scope.spawn(|| interrupt_waits(&primary, interruption, &is_done));
         for (mutant, operation, process, log) in &steps {
             mutants::set(*mutant);
             if *operation == PutEvent {
-                // As if another process had failed to: this one finds that it has nothing to write.
+                // Simulate another process's unreplicated write of the same event, so that this process finds
+                // nothing to write.
                 let intake = event(1, 1, 0, 0).address.intake;
                 primary.sql(&format!("SET synchronous_commit = local; INSERT INTO {schema}.archived_event VALUES ('{intake}', 1, 0, 0, '\\x00')"));
             }
             if runtime.block_on(process.succeeds(*operation, log)) {
                 succeeded.push((*mutant, *operation));
             }
-            // After a restart.
+            // Wait for the primary to come back, in case it was restarted.
             primary.wait_for("SELECT true");
         }
         mutants::set(None);
-        is_over.store(true, Relaxed);
+        is_done.store(true, Relaxed);
     });
     let counts = ["entry WHERE seq = 1", "journal WHERE closed", "snapshot", "archived"];
     let count =
@@ -180,7 +185,7 @@ fn fail_over(how: Interruption) -> BTreeSet<Mutant> {
     assert_eq!(count(&standby), ["0"; 4], "and lost");
     assert!(succeeded.iter().all(|(mutant, _)| mutant.is_some()), "{succeeded:?}");
 
-    // Nobody has relied on them, so each process goes on, and none sees a loss.
+    // No process relied on the lost commits, so each one continues without detecting data loss.
     for (_, operation, process, log) in steps.iter().filter(|(mutant, ..)| mutant.is_none()) {
         runtime.block_on(retry_while_unavailable(async || process.journals.extent(log).await));
         // The archive's index may be up to a second behind the writes of other processes.
@@ -191,7 +196,7 @@ fn fail_over(how: Interruption) -> BTreeSet<Mutant> {
 }
 
 #[test]
-fn a_cancelled_commit_is_not_relied_on() {
+fn canceled_commit_is_not_relied_on() {
     let found = fail_over(Interruption::Cancel);
     assert_eq!(found, [Mutant::SettledWithoutFence, Mutant::ReadWithoutFence, Mutant::WarningIgnored].into());
 }

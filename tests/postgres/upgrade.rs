@@ -1,4 +1,5 @@
-//! A shared store in the first storage format, while servers of older releases report to it.
+//! Upgrading a shared store from the first storage format while servers of older releases are still reporting to
+//! it.
 
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_domain::format::{NEWEST, PREVIOUS};
@@ -10,7 +11,8 @@ use serde_json::json;
 
 use crate::{TIMEOUT, configuration, open, triggered};
 
-/// Publishes the status of a server called `old`, dated ahead so that it stays recent however slow the test is.
+/// Publishes the status of a server named `old`. The report is dated in the future, so that it stays recent even if
+/// the test is slow.
 fn report_peer(url: &str, version: &str, newest_format: u16) {
     let text = json!({"node": "old", "version": version, "newest_format": newest_format}).to_string();
     let report = ProcessReport { at: SystemClock::new().now().plus(TIMEOUT), text };
@@ -60,7 +62,7 @@ fn each_format_is_enabled_only_when_every_server_can_read_it() {
         });
     };
     upgrade_peer();
-    // A rollback just before the command, which the server has not noticed yet.
+    // The peer is rolled back just before the command runs, and the server has not noticed yet.
     report_peer(&url, "0.3.0", PREVIOUS);
     assert_contains_all(&output("store upgrade"), &["cannot read storage format 8: old"]);
     assert_eq!(format(), PREVIOUS);

@@ -11,18 +11,18 @@ fn folder() -> std::path::PathBuf {
 }
 
 #[test]
-fn every_mistake_is_named_with_its_place() {
+fn every_config_error_reports_its_location() {
     let mut files: Vec<_> = std::fs::read_dir(folder()).unwrap().map(|file| file.unwrap().path()).collect();
     files.sort();
     assert!(files.len() >= 15);
-    let mut said = String::new();
+    let mut errors = String::new();
     for path in files {
         let name = path.file_name().unwrap().to_str().unwrap();
         let text = std::fs::read_to_string(&path).unwrap();
         let error = Config::parse(name, &text).expect_err(name);
-        said += &format!("{error}\n\n");
+        errors += &format!("{error}\n\n");
     }
-    assert_snapshot!(said, @r#"
+    assert_snapshot!(errors, @r#"
     01-syntax.toml:1:10: string values must be quoted, expected literal string
 
     02-unknown-key.toml:1:1: unknown key `lisen`
@@ -95,7 +95,7 @@ fn every_mistake_is_named_with_its_place() {
 }
 
 #[test]
-fn a_whole_configuration_is_understood() {
+fn full_config_is_parsed() {
     let config = Config::parse(
         "pd.toml",
         r#"
@@ -142,7 +142,7 @@ fn a_whole_configuration_is_understood() {
 }
 
 #[test]
-fn nothing_is_needed() {
+fn default_config_has_expected_values() {
     let config = Config::default();
     assert_eq!(config.listen.to_string(), "127.0.0.1:7433");
     assert_eq!(config.store.intakes.to_string(), "sqlite:pd-doors.db");

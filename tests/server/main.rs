@@ -1,4 +1,5 @@
-//! The server's configuration, and its offline operations: backup, restore, recovery and moves between stores.
+//! Tests of the server's configuration and its offline operations: backup, restore, recovery and migration between
+//! stores.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod config;

@@ -1,4 +1,4 @@
-//! Runs moves between stores through the library. The PostgreSQL and Cassandra tiers include this file too.
+//! Runs store migrations through the library. The PostgreSQL and Cassandra tiers also include this file.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,29 +11,30 @@ pub(crate) fn new_move(from: &Stores, to: &Stores, data: &Path) -> MoveRequest {
     MoveRequest { from: from.clone(), to: to.clone(), data: data.to_owned(), force: false }
 }
 
-pub(crate) async fn run(of: &MoveRequest) -> Result<MoveSummary, Error> {
-    offline::copy(of, &|_| ()).await
+pub(crate) async fn run(request: &MoveRequest) -> Result<MoveSummary, Error> {
+    offline::copy(request, &|_| ()).await
 }
 
-/// Runs a move, and cancels it once its progress satisfies `at`. Returns the result if the move ended before that.
+/// Runs a migration and cancels it once its progress satisfies `should_stop`. Returns the result if the migration
+/// finished first.
 pub(crate) async fn run_until(
-    of: &MoveRequest,
-    at: impl Fn(Progress) -> bool + Send + Sync,
+    request: &MoveRequest,
+    should_stop: impl Fn(Progress) -> bool + Send + Sync,
 ) -> Option<Result<MoveSummary, Error>> {
     let reached = AtomicBool::new(false);
     let report = |progress| {
-        if at(progress) {
+        if should_stop(progress) {
             reached.store(true, Ordering::SeqCst);
         }
     };
-    // Polled whenever the move has waited for something.
-    let until = std::future::poll_fn(|_| match reached.load(Ordering::SeqCst) {
-        true => Poll::Ready(()),
-        false => Poll::Pending,
-    });
+    // This needs no waker, because `select!` polls it whenever the migration is woken.
+    let stopped =
+        std::future::poll_fn(
+            |_| if reached.load(Ordering::SeqCst) { Poll::Ready(()) } else { Poll::Pending },
+        );
     tokio::select! {
         biased;
-        () = until => None,
-        done = offline::copy(of, &report) => Some(done),
+        () = stopped => None,
+        result = offline::copy(request, &report) => Some(result),
     }
 }

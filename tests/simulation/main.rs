@@ -11,8 +11,8 @@ fn seed() -> u64 {
 fn clean_run(seed: u64, mode: Mode, with_trace: bool) -> Report {
     println!("seed {seed}, {mode:?} mode");
     let report = if with_trace { run(seed, mode, true) } else { examine(seed, mode) };
-    let found = report.failures.join("\n");
-    assert!(report.failures.is_empty(), "{}\nseed {seed}, {mode:?} mode:\n{found}", report.trace);
+    let failures = report.failures.join("\n");
+    assert!(report.failures.is_empty(), "{}\nseed {seed}, {mode:?} mode:\n{failures}", report.trace);
     report
 }
 
@@ -27,17 +27,17 @@ fn liveness_mode_is_clean() {
 }
 
 #[test]
-fn overload_mode_is_clean_and_the_same_with_a_trace() {
+fn overload_mode_is_clean_and_unaffected_by_tracing() {
     assert_eq!(clean_run(seed(), Mode::Overload, false).hash, clean_run(seed(), Mode::Overload, true).hash);
 }
 
 #[test]
-fn answers_mode_is_clean_and_repeatable() {
+fn replies_mode_is_clean_and_repeatable() {
     assert_eq!(clean_run(seed(), Mode::Replies, true).trace, clean_run(seed(), Mode::Replies, true).trace);
 }
 
 #[test]
-fn senders_mode_is_clean() {
+fn sources_mode_is_clean() {
     clean_run(seed(), Mode::Sources, false);
 }
 

@@ -1,6 +1,6 @@
-//! An administrator who takes rights away while messages are unanswered, and has messages sent that only inform; or who
-//! replaces the keys that senders use, chooses the last resort, and lets users go away, cover for each other and leave; or who
-//! edits policies and schedules during incidents.
+//! Simulated administrators who change the configuration during a run. Depending on the mode, they revoke
+//! permissions while messages await a reply, send status updates, rotate routing keys, choose the last resort,
+//! arrange time off and cover, offboard users, and edit policies and schedules during incidents.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,30 +27,27 @@ use super::simulation_run::SimulationRun;
 /// Chooses what the administrator does next.
 type Choice = fn(&State, Timestamp, &Rng) -> Option<Vec<Operation>>;
 
-pub(super) async fn run(town: Arc<SimulationRun>, choose: Choice) {
-    let (chance, turn) = (town.rng.fork(), town.wake_order.turn());
-    while town.elapsed() < town.plan.events_until {
-        town.clock.sleep(chance.duration_around(Duration::from_secs(20))).await;
-        let Some((_, intake)) = town.random_intake(&chance) else { continue };
+pub(super) async fn run(simulation: Arc<SimulationRun>, choose: Choice) {
+    let rng = simulation.rng.fork();
+    let turn = simulation.wake_order.turn();
+    while simulation.elapsed() < simulation.plan.events_until {
+        simulation.clock.sleep(rng.duration_around(Duration::from_secs(20))).await;
+        let Some((_, intake)) = simulation.random_intake(&rng) else { continue };
         let state = Arc::clone(&intake.stages.incidents.state.borrow());
         let actor = Actor { user: state.account.as_ref().map(|account| account.fallback_user), token: None };
-        for operation in choose(&state, town.clock.now(), &chance).unwrap_or_default() {
-            town.trace.log("owner", 0, || format!("submits {operation:?}"));
-            // The checks read from the journal whether it was done.
+        for operation in choose(&state, simulation.clock.now(), &rng).unwrap_or_default() {
+            simulation.trace.log("owner", 0, || format!("submits {operation:?}"));
+            // The checks read the outcome from the journal.
             let _result = intake.gate.within(intake.commands.submit(actor, None, operation)).await;
             turn.wait().await;
         }
     }
 }
 
-pub(super) fn change_role_or_post_status(
-    state: &State,
-    _: Timestamp,
-    chance: &Rng,
-) -> Option<Vec<Operation>> {
+pub(super) fn change_role_or_post_status(state: &State, _: Timestamp, rng: &Rng) -> Option<Vec<Operation>> {
     let named = |name: &str| state.users.values().find(|user| *user.name == *name);
-    if chance.permille(500) {
-        let user = named(chance.pick::<&str>(&PAGED))?;
+    if rng.permille(500) {
+        let user = named(rng.pick::<&str>(&PAGED))?;
         let role = Some(if user.role == Role::Observer { Role::User } else { Role::Observer });
         let change = Box::new(UserChange { role, ..UserChange::default() });
         return Some(vec![Operation::UpdateUser { id: user.id, change }]);
@@ -62,28 +59,26 @@ pub(super) fn change_role_or_post_status(
     ])
 }
 
-/// Senders keep their old key, whose overlap outlasts the run: their alerts must go on as if nothing had happened.
-pub(super) fn replace_key_or_last_resort(
-    state: &State,
-    _: Timestamp,
-    chance: &Rng,
-) -> Option<Vec<Operation>> {
-    if chance.permille(500) {
-        let user = state.users.values().nth(chance.index(state.users.len()))?.id;
+/// Rotates a routing key or changes the last resort. Alert sources keep using the old key, whose overlap period
+/// outlasts the run, so their alerts must be unaffected.
+pub(super) fn replace_key_or_last_resort(state: &State, _: Timestamp, rng: &Rng) -> Option<Vec<Operation>> {
+    if rng.permille(500) {
+        let user = state.users.values().nth(rng.index(state.users.len()))?.id;
         return Some(vec![Operation::ChooseLastResort { user }]);
     }
-    let &(service, id) = state.routing_keys.values().nth(chance.index(state.routing_keys.len()))?;
-    let random = std::array::from_fn(|_| chance.next_u64().to_le_bytes()[0]);
-    let (routing_key, overlap) = (RoutingKey::from_random(random), Duration::from_hours(24));
+    let &(service, id) = state.routing_keys.values().nth(rng.index(state.routing_keys.len()))?;
+    let random = std::array::from_fn(|_| rng.next_u64().to_le_bytes()[0]);
+    let routing_key = RoutingKey::from_random(random);
+    let overlap = Duration::from_hours(24);
     Some(vec![Operation::ReplaceRoutingKey { service, id, routing_key, overlap }])
 }
 
 /// Stands in for the server's recorder, which the simulation does not run.
-pub(super) fn report_outage(_: &State, now: Timestamp, chance: &Rng) -> Option<Vec<Operation>> {
-    if !chance.permille(250) {
+pub(super) fn report_outage(_: &State, now: Timestamp, rng: &Rng) -> Option<Vec<Operation>> {
+    if !rng.permille(250) {
         return None;
     }
-    let span = Span { start: now.minus(chance.millis(3000, 30_000)), end: now };
+    let span = Span { start: now.minus(rng.millis(3000, 30_000)), end: now };
     let disruption = Disruption {
         span,
         node: "a".into(),
@@ -93,12 +88,12 @@ pub(super) fn report_outage(_: &State, now: Timestamp, chance: &Rng) -> Option<V
     Some(vec![Operation::RecordActivity(Box::new(activity))])
 }
 
-pub(super) fn change_shifts(state: &State, now: Timestamp, chance: &Rng) -> Option<Vec<Operation>> {
-    let (user, schedule) =
-        (state.users.values().nth(chance.index(state.users.len()))?, state.schedules.values().next()?);
+pub(super) fn change_shifts(state: &State, now: Timestamp, rng: &Rng) -> Option<Vec<Operation>> {
+    let user = state.users.values().nth(rng.index(state.users.len()))?;
+    let schedule = state.schedules.values().next()?;
     let (user, is_owner) = (user.id, user.role == Role::Owner);
-    let span = Span { start: now, end: now.plus(chance.millis(20_000, 200_000)) };
-    Some(match chance.below(12) {
+    let span = Span { start: now, end: now.plus(rng.millis(20_000, 200_000)) };
+    Some(match rng.below(12) {
         0..=5 => vec![Operation::GoAway { user, span }],
         6 => vec![Operation::ComeBack { user, span }],
         7..=8 => {
@@ -116,23 +111,23 @@ pub(super) fn change_shifts(state: &State, now: Timestamp, chance: &Rng) -> Opti
         }
         _ if is_owner || state.users.len() < 5 => Vec::new(),
         _ => {
-            let heir = propose(state, user, None, &std::collections::BTreeSet::new(), now);
+            let successor = propose(state, user, None, &std::collections::BTreeSet::new(), now);
             let successors = duties(state, user, now)
                 .into_iter()
-                .map(|duty| (duty, heir.filter(|_| duty.needs_successor(state, user, now))));
+                .map(|duty| (duty, successor.filter(|_| duty.needs_successor(state, user, now))));
             vec![Operation::Offboard { user, successors: successors.collect() }]
         }
     })
 }
 
-pub(super) fn edit_policy_or_schedule(state: &State, _: Timestamp, chance: &Rng) -> Option<Vec<Operation>> {
-    let user = state.users.values().nth(chance.index(state.users.len()))?.id;
+pub(super) fn edit_policy_or_schedule(state: &State, _: Timestamp, rng: &Rng) -> Option<Vec<Operation>> {
+    let user = state.users.values().nth(rng.index(state.users.len()))?.id;
     let Some(team) = state.teams.values().next() else {
         let join = Some(Member { user, role: TeamRole::Responder });
         let change = TeamChange { name: Some("backup".into()), join, ..TeamChange::default() };
         return Some(vec![Operation::CreateTeam(Box::new(change))]);
     };
-    Some(vec![match chance.below(6) {
+    Some(vec![match rng.below(6) {
         0 => {
             let change = TeamChange {
                 join: Some(Member { user, role: TeamRole::Responder }),
@@ -141,11 +136,11 @@ pub(super) fn edit_policy_or_schedule(state: &State, _: Timestamp, chance: &Rng)
             Operation::UpdateTeam { id: team.id, change: Box::new(change) }
         }
         1 => reverse_rotation(state)?,
-        _ => edit_levels(state, *chance.pick(&[Target::User(user), Target::Team(team.id)]), chance)?,
+        _ => edit_levels(state, *rng.pick(&[Target::User(user), Target::Team(team.id)]), rng)?,
     }])
 }
 
-/// In place, as Terraform does it.
+/// Reverses the order of a rotation by editing the layer in place, as Terraform does.
 fn reverse_rotation(state: &State) -> Option<Operation> {
     let schedule = state.schedules.values().next()?;
     let layer = schedule.layers.last()?;
@@ -166,14 +161,14 @@ fn reverse_rotation(state: &State) -> Option<Operation> {
 }
 
 /// Removes, inserts or moves a level. The levels lose their IDs, as with `pd apply`.
-fn edit_levels(state: &State, target: Target, chance: &Rng) -> Option<Operation> {
-    let service = state.services.values().nth(chance.index(state.services.len()))?;
+fn edit_levels(state: &State, target: Target, rng: &Rng) -> Option<Operation> {
+    let service = state.services.values().nth(rng.index(state.services.len()))?;
     let policy = state.policies.get(&service.escalation_policy)?;
     let mut rules = policy.rules.clone();
-    let index = chance.index(rules.len());
+    let index = rng.index(rules.len());
     if rules.len() > 2 {
         rules.remove(index);
-    } else if chance.permille(500) {
+    } else if rng.permille(500) {
         rules.insert(index, EscalationRule { targets: vec![target], ..rules[index].clone() });
     } else {
         rules.reverse();

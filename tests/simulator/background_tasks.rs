@@ -1,4 +1,5 @@
-//! What a process runs beside its stages: the real polling, intake of answers and forwarding.
+//! The tasks that a process runs alongside its stages: polling, reply handling and event forwarding, all using the
+//! production code.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,58 +26,64 @@ use super::rng::Rng;
 use super::simulation_run::{Intake, Process, SimulationRun, machine_name};
 use super::wake_order::Turn;
 
-/// Starts the tasks. They end when the process stops.
+/// Starts the background tasks, which run until the process stops.
 pub(super) fn start(
-    town: &Arc<SimulationRun>,
+    simulation: &Arc<SimulationRun>,
     machine: usize,
-    life: &Process,
+    current_process: &Process,
     intake: &Intake,
     intakes: Arc<dyn JournalStore>,
 ) {
     for channel in POLLED {
-        let (turn, others) = (town.wake_order.turn(), Arc::clone(town));
-        let is_running =
-            move |process| others.processes().iter().any(|(_, it)| it.id == process && !it.gate.is_frozen());
+        let turn = simulation.wake_order.turn();
+        let others = Arc::clone(simulation);
+        let is_running = move |process_id| {
+            others.processes().iter().any(|(_, peer)| peer.id == process_id && !peer.gate.is_frozen())
+        };
         let polling = Polling {
             intake: intake.intake(turn.clone()),
             confirmations: Arc::new(PlainWording),
-            peers: Some(Peers { process: life.id, is_running: Arc::new(is_running) }),
-            ids: Arc::new(town.rng.fork()),
+            peers: Some(Peers { process: current_process.id, is_running: Arc::new(is_running) }),
+            ids: Arc::new(simulation.rng.fork()),
         };
-        let (clock, chance) = (Arc::clone(&intake.clock), town.rng.fork());
-        let messenger =
-            Messenger { simulation: Arc::clone(town), machine, channel, clock, rng: chance, turn };
-        spawn(life, async move { polling.run(&messenger).await });
+        let clock = Arc::clone(&intake.clock);
+        let rng = simulation.rng.fork();
+        let messenger = Messenger { simulation: Arc::clone(simulation), machine, channel, clock, rng, turn };
+        spawn(current_process, async move { polling.run(&messenger).await });
     }
-    let (clock, chance) = (Arc::clone(&intake.clock), town.rng.fork());
+    let clock = Arc::clone(&intake.clock);
+    let rng = simulation.rng.fork();
     let forwarding = Forwarding {
         state: intake.stages.incidents.state.clone(),
         commands: intake.commands.clone(),
-        events: RawEvents::new(intakes, Arc::clone(&town.archive) as Arc<dyn Archive>),
-        client: Box::new(ForwardReceiver { simulation: Arc::clone(town), machine, clock, rng: chance }),
+        events: RawEvents::new(intakes, Arc::clone(&simulation.archive) as Arc<dyn Archive>),
+        client: Box::new(ForwardReceiver { simulation: Arc::clone(simulation), machine, clock, rng }),
         keyring: keyring(),
         node: machine_name(machine).into(),
         clock: Arc::clone(&intake.clock),
-        ids: Arc::new(town.rng.fork()),
+        ids: Arc::new(simulation.rng.fork()),
     };
-    spawn(life, forwarding.run());
+    spawn(current_process, forwarding.run());
 }
 
-fn spawn(life: &Process, work: impl Future<Output = ()> + Send + 'static) {
-    let (gate, stop) = (life.gate.clone(), life.stop.clone());
+fn spawn(process: &Process, work: impl Future<Output = ()> + Send + 'static) {
+    let gate = process.gate.clone();
+    let stop = process.stop.clone();
     tokio::spawn(async move { gate.within(stop.run_until_cancelled_owned(work)).await });
 }
 
 impl Intake {
-    /// For one task, which has this turn.
+    /// Creates a reply handler for the task that owns `turn`.
     pub(super) fn intake(&self, turn: Turn) -> ReplyIntake {
         let commands = Arc::new(OrderedCommands { commands: self.commands.clone(), turn });
-        let (incidents, notify) = (self.stages.incidents.state.clone(), self.stages.notify.state.clone());
+        let incidents = self.stages.incidents.state.clone();
+        let notify = self.stages.notify.state.clone();
         ReplyIntake::new(incidents, notify, commands, keyring(), Arc::clone(&self.clock))
     }
 }
 
-/// Its caller waits for states both before and during a submission.
+/// Waits for its turn before and after each submission, because the caller waits on state channels both before and
+/// during one.
 struct OrderedCommands {
     commands: CommandIntake,
     turn: Turn,
@@ -101,7 +108,8 @@ impl Commands for OrderedCommands {
     }
 }
 
-/// The receiver of the forward, as one process sees it. It fails together with that of the subscription.
+/// The destination of forwarded events, as seen by one process. It shares its faults with the subscription's
+/// receiver.
 struct ForwardReceiver {
     simulation: Arc<SimulationRun>,
     machine: usize,
@@ -121,18 +129,18 @@ impl Client for ForwardReceiver {
         _: &'a str,
     ) -> BoxFuture<'a, Option<Outcome>> {
         Box::pin(async move {
-            let Self { simulation: town, rng: chance, .. } = self;
-            let faults = town.provider_faults(Channel::Subscription);
+            let Self { simulation, rng, .. } = self;
+            let faults = simulation.provider_faults(Channel::Subscription);
             let unknown = || Outcome::Unknown { reason: "the connection broke".into() };
-            let outcome = if chance.permille(faults.transient_failures) {
+            let outcome = if rng.permille(faults.transient_failures) {
                 Outcome::Retry { reason: "too busy".into(), after: None, todo: None }
-            } else if chance.permille(faults.hangs) {
+            } else if rng.permille(faults.hangs) {
                 unknown()
             } else {
-                town.check(|check, trace| check.check_forwarded(trace, self.machine, event));
-                if chance.permille(faults.drops_response) { unknown() } else { Outcome::sent("202") }
+                simulation.check(|check, trace| check.check_forwarded(trace, self.machine, event));
+                if rng.permille(faults.drops_response) { unknown() } else { Outcome::sent("202") }
             };
-            self.clock.sleep(chance.millis(1, faults.longest_ms)).await;
+            self.clock.sleep(rng.millis(1, faults.longest_ms)).await;
             Some(outcome)
         })
     }

@@ -1,4 +1,4 @@
-//! The clock of one machine: it has an offset, drifts and jumps.
+//! A simulated machine clock, which has an offset and can drift and jump.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -19,9 +19,10 @@ pub(super) struct MachineClock {
 }
 
 impl MachineClock {
-    pub(super) fn new(truth: SharedClock, offset_ms: i64, drift_ppm: i64) -> Arc<Self> {
-        let (offset_ms, drift_ppm) = (AtomicI64::new(offset_ms), AtomicI64::new(drift_ppm));
-        Arc::new(Self { true_clock: truth, offset_ms, drift_ppm })
+    pub(super) fn new(true_clock: SharedClock, offset_ms: i64, drift_ppm: i64) -> Arc<Self> {
+        let offset_ms = AtomicI64::new(offset_ms);
+        let drift_ppm = AtomicI64::new(drift_ppm);
+        Arc::new(Self { true_clock, offset_ms, drift_ppm })
     }
 
     pub(super) fn set_offset(&self, offset_ms: i64) {
@@ -31,12 +32,12 @@ impl MachineClock {
     fn now(&self) -> Timestamp {
         let elapsed = i64::try_from(self.true_clock.monotonic().as_millis()).unwrap_or(i64::MAX / 2);
         let drifted = elapsed * self.drift_ppm.load(Ordering::Relaxed) / 1_000_000;
-        let off = self.offset_ms.load(Ordering::Relaxed) + drifted;
-        Timestamp::from_millis(self.true_clock.now().as_millis() + off)
+        let error_ms = self.offset_ms.load(Ordering::Relaxed) + drifted;
+        Timestamp::from_millis(self.true_clock.now().as_millis() + error_ms)
     }
 }
 
-/// The clock that a process sees. Its sleeps do not end while the process is frozen.
+/// The clock that a process sees. Sleeps do not complete while the process is frozen.
 #[derive(Debug)]
 pub(super) struct ProcessClock {
     pub(super) machine: Arc<MachineClock>,

@@ -1,4 +1,4 @@
-//! Which failures machines, stores and providers have in this run, and when they end.
+//! Schedules the machine, store and provider failures in a run, and ends them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,288 +17,308 @@ use super::{CHECK_INTERVAL, monitoring, process, snapshot_corruption};
 /// How often a supervisor checks that its process is alive.
 const SUPERVISION_INTERVAL: Duration = Duration::from_millis(700);
 
-/// The notify journal stays unavailable until the incidents journal is this far into its next segment, so that two
-/// snapshots may exist, but for no more than `OUTAGE_CHECKS_MAX` checks.
+/// The notify journal stays unavailable until the incidents journal is this many slots into its next segment, so
+/// that two snapshots can exist. The wait is limited to `OUTAGE_CHECKS_MAX` checks.
 const SLOTS_IN_NEXT_SEGMENT: u64 = 100;
 const OUTAGE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const OUTAGE_CHECKS_MAX: u32 = 60;
 
-/// Number of checks for which the next append of a process is awaited, to freeze it there.
+/// Maximum number of checks to wait for a process's next append in order to freeze it there.
 const APPEND_CHECKS_MAX: u32 = 80;
 
-/// Starts missing processes, as a supervisor does.
-pub(super) async fn supervise(town: Arc<SimulationRun>, machine: usize) {
-    let chance = town.rng.fork();
+/// Starts the machine's process whenever it is not running, as a supervisor would.
+pub(super) async fn supervise(simulation: Arc<SimulationRun>, machine: usize) {
+    let rng = simulation.rng.fork();
     loop {
-        if town.machine(machine, |at| at.process.is_none()) {
-            if town.machine(machine, |at| at.process_count) > 0 {
-                let slow = town.elapsed() < town.plan.heals_at && chance.permille(300);
-                town.clock.sleep(chance.millis(100, if slow { 60_000 } else { 3_000 })).await;
+        if simulation.machine(machine, |state| state.process.is_none()) {
+            if simulation.machine(machine, |state| state.process_count) > 0 {
+                let slow = simulation.elapsed() < simulation.plan.heals_at && rng.permille(300);
+                simulation.clock.sleep(rng.millis(100, if slow { 60_000 } else { 3_000 })).await;
             }
-            if town.may_start(machine) {
-                process::start(&town, machine);
+            if simulation.may_start(machine) {
+                process::start(&simulation, machine);
             }
         }
-        town.clock.sleep(SUPERVISION_INTERVAL).await;
+        simulation.clock.sleep(SUPERVISION_INTERVAL).await;
     }
 }
 
-/// Injects faults until the scheduled end, and then heals everything if the mode asks for it.
-pub(super) async fn run(town: Arc<SimulationRun>) {
-    let chance = town.rng.fork();
+/// Injects faults until the scheduled end, and then heals everything if the mode requires it.
+pub(super) async fn run(simulation: Arc<SimulationRun>) {
+    let rng = simulation.rng.fork();
     loop {
-        let peace = chance.duration_around(town.plan.fault_interval);
-        if town.elapsed() + peace >= town.plan.heals_at {
+        let quiet_period = rng.duration_around(simulation.plan.fault_interval);
+        if simulation.elapsed() + quiet_period >= simulation.plan.heals_at {
             break;
         }
-        town.clock.sleep(peace).await;
-        let trouble = *chance.pick(&town.plan.fault_kinds);
-        tokio::spawn(inject(Arc::clone(&town), trouble, chance.fork()));
+        simulation.clock.sleep(quiet_period).await;
+        let kind = *rng.pick(&simulation.plan.fault_kinds);
+        tokio::spawn(inject(Arc::clone(&simulation), kind, rng.fork()));
     }
-    if town.plan.mode != Mode::Safety {
-        town.clock.sleep(town.plan.heals_at.saturating_sub(town.elapsed())).await;
-        heal(&town, &chance);
+    if simulation.plan.mode != Mode::Safety {
+        simulation.clock.sleep(simulation.plan.heals_at.saturating_sub(simulation.elapsed())).await;
+        heal(&simulation, &rng);
     }
 }
 
-/// How long a fault lasts: never beyond the moment when everything heals.
-fn fault_duration(town: &SimulationRun, chance: &Rng, mean: u64) -> Duration {
-    let left = town.plan.heals_at.saturating_sub(town.elapsed());
-    chance.duration_around(Duration::from_secs(mean)).min(left)
+/// Returns a random fault duration that does not extend past the time at which everything heals.
+fn fault_duration(simulation: &SimulationRun, rng: &Rng, mean: u64) -> Duration {
+    let remaining = simulation.plan.heals_at.saturating_sub(simulation.elapsed());
+    rng.duration_around(Duration::from_secs(mean)).min(remaining)
 }
 
-pub(super) async fn inject(town: Arc<SimulationRun>, trouble: FaultKind, chance: Rng) {
-    let machine = chance.index(town.plan.machines);
-    let who = machine_name(machine);
-    match trouble {
-        FaultKind::Crash => process::crash(&town, machine),
+pub(super) async fn inject(simulation: Arc<SimulationRun>, kind: FaultKind, rng: Rng) {
+    let machine = rng.index(simulation.plan.machines);
+    let name = machine_name(machine);
+    match kind {
+        FaultKind::Crash => process::crash(&simulation, machine),
         FaultKind::Stop => {
-            if let Some(life) = town.machine(machine, |at| at.process.clone()) {
-                town.trace.log(who, "stop", || "is told to stop".to_owned());
-                life.stop.cancel();
+            if let Some(process) = simulation.machine(machine, |state| state.process.clone()) {
+                simulation.trace.log(name, "stop", || "is told to stop".to_owned());
+                process.stop.cancel();
             }
         }
-        FaultKind::Freeze => freeze_randomly(&town, &chance, machine, 12).await,
+        FaultKind::Freeze => freeze_randomly(&simulation, &rng, machine, 12).await,
         FaultKind::LongFreeze => {
-            if chance.permille(500) {
-                freeze_at_append(&town, machine).await;
+            if rng.permille(500) {
+                freeze_at_append(&simulation, machine).await;
             }
-            freeze_randomly(&town, &chance, machine, 120).await;
+            freeze_randomly(&simulation, &rng, machine, 120).await;
         }
         FaultKind::Isolation => {
-            let (intakes, stages) = (chance.permille(600), chance.permille(600));
-            isolate(&town, &chance, machine, (intakes, stages)).await;
+            let intakes = rng.permille(600);
+            let stages = rng.permille(600);
+            isolate(&simulation, &rng, machine, (intakes, stages)).await;
         }
         FaultKind::StoreFaults => {
-            let (intakes, stages) = (chance.permille(600), chance.permille(700));
-            let everywhere = chance.permille(300);
-            let climate = random_fault_rates(&chance);
-            let machines = if everywhere { 0..town.plan.machines } else { machine..machine + 1 };
-            let set = |climate| {
+            let intakes = rng.permille(600);
+            let stages = rng.permille(700);
+            let everywhere = rng.permille(300);
+            let rates = random_fault_rates(&rng);
+            let machines = if everywhere { 0..simulation.plan.machines } else { machine..machine + 1 };
+            let set = |rates| {
                 for machine in machines.clone() {
                     if intakes {
-                        town.intake_store_faults.set_rates(machine, climate);
+                        simulation.intake_store_faults.set_rates(machine, rates);
                     }
                     if stages {
-                        town.stage_store_faults.set_rates(machine, climate);
+                        simulation.stage_store_faults.set_rates(machine, rates);
                     }
                 }
             };
-            let what = if everywhere { "everybody" } else { who };
-            town.trace.log("the store", machine, || {
-                format!("(doors: {intakes}, stages: {stages}) starts failing for {what}: {climate:?}")
+            let scope = if everywhere { "everybody" } else { name };
+            simulation.trace.log("the store", machine, || {
+                format!("(doors: {intakes}, stages: {stages}) starts failing for {scope}: {rates:?}")
             });
-            set(climate);
-            town.clock.sleep(fault_duration(&town, &chance, 40)).await;
-            town.trace.log("the store", machine, || format!("works again for {what}"));
+            set(rates);
+            simulation.clock.sleep(fault_duration(&simulation, &rng, 40)).await;
+            simulation.trace.log("the store", machine, || format!("works again for {scope}"));
             set(FaultRates::default());
         }
         FaultKind::Clock => {
-            let off = town.plan.offset(&chance) * if chance.permille(500) { 5 } else { 60 };
-            let time = town.machine(machine, |at| Arc::clone(&at.clock));
-            town.trace.log(who, off, || format!("has a clock that is wrong by {off} ms"));
-            time.set_offset(off);
-            town.clock.sleep(fault_duration(&town, &chance, 40)).await;
-            let off = town.plan.offset(&chance);
-            town.trace.log(who, off, || format!("has a clock that is wrong by only {off} ms"));
-            time.set_offset(off);
+            let offset = simulation.plan.offset(&rng) * if rng.permille(500) { 5 } else { 60 };
+            let clock = simulation.machine(machine, |state| Arc::clone(&state.clock));
+            simulation.trace.log(name, offset, || format!("has a clock that is wrong by {offset} ms"));
+            clock.set_offset(offset);
+            simulation.clock.sleep(fault_duration(&simulation, &rng, 40)).await;
+            let offset = simulation.plan.offset(&rng);
+            simulation.trace.log(name, offset, || format!("has a clock that is wrong by only {offset} ms"));
+            clock.set_offset(offset);
         }
         FaultKind::Provider => {
-            let channel = *chance.pick(town.plan.channels());
-            let mood = ProviderFaults {
-                transient_failures: chance.below(400),
-                // Its subscription would be disabled, and rightly lose events.
-                rejects: if channel == Channel::Subscription { 0 } else { chance.below(100) },
-                hangs: chance.below(250),
-                drops_response: chance.below(250),
-                longest_ms: 100 + chance.below(9000),
+            let channel = *rng.pick(simulation.plan.channels());
+            let faults = ProviderFaults {
+                transient_failures: rng.below(400),
+                // A rejection would disable the subscription, which would then legitimately lose events.
+                rejects: if channel == Channel::Subscription { 0 } else { rng.below(100) },
+                hangs: rng.below(250),
+                drops_response: rng.below(250),
+                longest_ms: 100 + rng.below(9000),
                 ..ProviderFaults::default()
             };
-            town.trace.log("provider", channel as u8, || format!("of {channel:?} becomes {mood:?}"));
-            town.set_provider_faults(channel, mood);
-            town.clock.sleep(fault_duration(&town, &chance, 60)).await;
-            town.trace.log("provider", channel as u8, || format!("of {channel:?} works again"));
-            town.set_provider_faults(channel, ProviderFaults::default());
+            simulation.trace.log("provider", channel as u8, || format!("of {channel:?} becomes {faults:?}"));
+            simulation.set_provider_faults(channel, faults);
+            simulation.clock.sleep(fault_duration(&simulation, &rng, 60)).await;
+            simulation.trace.log("provider", channel as u8, || format!("of {channel:?} works again"));
+            simulation.set_provider_faults(channel, ProviderFaults::default());
         }
-        FaultKind::Journal => journal_outage(&town, &chance).await,
-        FaultKind::SnapshotCorruption => snapshot_corruption::corrupt_snapshot(&town, &chance),
-        FaultKind::UnreadIntake => crash_with_unread_intake(&town, &chance, machine).await,
+        FaultKind::Journal => journal_outage(&simulation, &rng).await,
+        FaultKind::SnapshotCorruption => snapshot_corruption::corrupt_snapshot(&simulation, &rng),
+        FaultKind::UnreadIntake => crash_with_unread_intake(&simulation, &rng, machine).await,
         FaultKind::Archive => {
-            let outcome = if chance.permille(500) { FailureKind::Unknown } else { FailureKind::NotDone };
-            town.trace.log("archive", 1, || format!("does not answer, its outcome is {outcome:?}"));
-            town.archive.fail_with(Some(Error::Unavailable { reason: "away".to_owned(), kind: outcome }));
-            town.clock.sleep(fault_duration(&town, &chance, 30)).await;
-            town.trace.log("archive", 2, || "answers again".to_owned());
-            town.archive.fail_with(None);
+            let outcome = if rng.permille(500) { FailureKind::Unknown } else { FailureKind::NotDone };
+            simulation.trace.log("archive", 1, || format!("does not answer, its outcome is {outcome:?}"));
+            simulation
+                .archive
+                .fail_with(Some(Error::Unavailable { reason: "away".to_owned(), kind: outcome }));
+            simulation.clock.sleep(fault_duration(&simulation, &rng, 30)).await;
+            simulation.trace.log("archive", 2, || "answers again".to_owned());
+            simulation.archive.fail_with(None);
         }
     }
 }
 
-async fn freeze_randomly(town: &SimulationRun, chance: &Rng, machine: usize, mean: u64) {
-    freeze_for(town, machine, fault_duration(town, chance, mean)).await;
+async fn freeze_randomly(simulation: &SimulationRun, rng: &Rng, machine: usize, mean: u64) {
+    freeze_for(simulation, machine, fault_duration(simulation, rng, mean)).await;
 }
 
-/// Freezes the process on this machine for this time.
-pub(super) async fn freeze_for(town: &SimulationRun, machine: usize, time: Duration) {
-    let Some(life) = town.machine(machine, |at| at.process.clone()) else { return };
-    town.trace.log(machine_name(machine), "freeze", || format!("freezes for {} ms", time.as_millis()));
-    life.gate.freeze(true);
-    town.clock.sleep(time).await;
-    if town.is_lost(machine) {
+/// Freezes the process on this machine for the given duration.
+pub(super) async fn freeze_for(simulation: &SimulationRun, machine: usize, duration: Duration) {
+    let Some(process) = simulation.machine(machine, |state| state.process.clone()) else { return };
+    simulation
+        .trace
+        .log(machine_name(machine), "freeze", || format!("freezes for {} ms", duration.as_millis()));
+    process.gate.freeze(true);
+    simulation.clock.sleep(duration).await;
+    if simulation.is_lost(machine) {
         return;
     }
-    town.trace.log(machine_name(machine), "thaw", || "goes on".to_owned());
-    life.gate.freeze(false);
+    simulation.trace.log(machine_name(machine), "thaw", || "goes on".to_owned());
+    process.gate.freeze(false);
 }
 
-async fn isolate(town: &SimulationRun, chance: &Rng, machine: usize, (intakes, stages): (bool, bool)) {
+async fn isolate(simulation: &SimulationRun, rng: &Rng, machine: usize, (intakes, stages): (bool, bool)) {
     let number = u32::try_from(machine).unwrap_or(u32::MAX);
-    town.trace.log(machine_name(machine), (intakes, stages), || {
+    simulation.trace.log(machine_name(machine), (intakes, stages), || {
         format!("is cut off from the stores (doors: {intakes}, stages: {stages})")
     });
     if intakes {
-        town.intakes.cut_off(number, true);
+        simulation.intakes.cut_off(number, true);
     }
     if stages {
-        town.stages.cut_off(number, true);
+        simulation.stages.cut_off(number, true);
     }
-    town.clock.sleep(fault_duration(town, chance, 25)).await;
-    town.trace.log(machine_name(machine), "reaches", || "reaches the stores again".to_owned());
-    town.intakes.cut_off(number, false);
-    town.stages.cut_off(number, false);
+    simulation.clock.sleep(fault_duration(simulation, rng, 25)).await;
+    simulation.trace.log(machine_name(machine), "reaches", || "reaches the stores again".to_owned());
+    simulation.intakes.cut_off(number, false);
+    simulation.stages.cut_off(number, false);
 }
 
-/// Waits for the next append of this process to a stage's journal, lets it fail, and freezes the process there: when it
-/// thaws, it first repeats the append, into a slot that may be truncated.
-async fn freeze_at_append(town: &SimulationRun, machine: usize) {
-    let Some(life) = town.machine(machine, |at| at.process.clone()) else { return };
-    town.stage_store_faults.freeze_at_append(Some((machine, life.gate)));
+/// Waits for this process's next append to a stage's journal, fails it, and freezes the process at that point. When
+/// the process thaws, it first retries the append, into a slot that may have been truncated by then.
+async fn freeze_at_append(simulation: &SimulationRun, machine: usize) {
+    let Some(process) = simulation.machine(machine, |state| state.process.clone()) else { return };
+    simulation.stage_store_faults.freeze_at_append(Some((machine, process.gate)));
     for _ in 0..APPEND_CHECKS_MAX {
-        if !town.stage_store_faults.awaits_append() || town.elapsed() + CHECK_INTERVAL >= town.plan.heals_at {
+        if !simulation.stage_store_faults.awaits_append()
+            || simulation.elapsed() + CHECK_INTERVAL >= simulation.plan.heals_at
+        {
             break;
         }
-        town.clock.sleep(CHECK_INTERVAL).await;
+        simulation.clock.sleep(CHECK_INTERVAL).await;
     }
-    town.stage_store_faults.freeze_at_append(None);
+    simulation.stage_store_faults.freeze_at_append(None);
 }
 
-/// A process dies after accepting events that could not be read. Others see that it is dead and close its door, but can
-/// read only the end of the journal until long after that.
-async fn crash_with_unread_intake(town: &SimulationRun, chance: &Rng, machine: usize) {
-    let lives: Vec<_> = town.processes().into_iter().filter(|(at, _)| *at == machine).collect();
-    let Some(log) = town.check(|check, _| check.event_journals(&lives)).into_iter().next() else { return };
-    town.trace.log("the store", (log.as_str(), 1), || format!("cannot read {log}"));
-    town.intake_store_faults.start_outage(&log, JournalOutage::Reads, None);
-    town.clock.sleep(chance.millis(5_000, 40_000)).await;
-    process::crash(town, machine);
-    let next = ready_result(town.intakes.handle(CHECKER).extent(&log)).map_or(0, |extent| extent.next.0);
-    town.intake_store_faults.end_outage(&log);
-    town.intake_store_faults.start_outage(&log, JournalOutage::ReadsBelow(Seq(next.saturating_sub(1))), None);
-    let given_up = town.plan.purge.silence + chance.millis(10_000, 60_000);
-    town.clock.sleep(given_up.min(town.plan.heals_at.saturating_sub(town.elapsed()))).await;
-    town.trace.log("the store", (log.as_str(), 2), || format!("can read {log} again"));
-    town.intake_store_faults.end_outage(&log);
-}
-
-/// One machine, or all of them, cannot use the journal of a stage, or cannot read the events of a door.
-async fn journal_outage(town: &Arc<SimulationRun>, chance: &Rng) {
-    let lives = town.processes();
-    let of_events = town.check(|check, _| check.event_journals(&lives));
-    let (weather, log, outage) = match chance.below(4) {
-        0 => (&town.stage_store_faults, JournalName::incidents(), JournalOutage::Complete),
-        1 => (&town.stage_store_faults, JournalName::notify(), JournalOutage::Complete),
-        _ if of_events.is_empty() => return,
-        _ => (&town.intake_store_faults, chance.pick(&of_events).clone(), JournalOutage::Reads),
+/// Crashes a process after it has accepted events that could not be read. The other processes notice that it is
+/// dead and close its intake, but for a long time they can read only the end of its journal.
+async fn crash_with_unread_intake(simulation: &SimulationRun, rng: &Rng, machine: usize) {
+    let processes: Vec<_> =
+        simulation.processes().into_iter().filter(|(index, _)| *index == machine).collect();
+    let Some(log) = simulation.check(|check, _| check.event_journals(&processes)).into_iter().next() else {
+        return;
     };
-    let machine = chance.index(town.plan.machines);
-    let from = chance.permille(400).then(|| u32::try_from(machine).unwrap_or(0));
-    town.trace.log("the store", (log.as_str(), from), || match from {
+    simulation.trace.log("the store", (log.as_str(), 1), || format!("cannot read {log}"));
+    simulation.intake_store_faults.start_outage(&log, JournalOutage::Reads, None);
+    simulation.clock.sleep(rng.millis(5_000, 40_000)).await;
+    process::crash(simulation, machine);
+    let next =
+        ready_result(simulation.intakes.handle(CHECKER).extent(&log)).map_or(0, |extent| extent.next.0);
+    simulation.intake_store_faults.end_outage(&log);
+    simulation.intake_store_faults.start_outage(
+        &log,
+        JournalOutage::ReadsBelow(Seq(next.saturating_sub(1))),
+        None,
+    );
+    let outage_duration = simulation.plan.purge.silence + rng.millis(10_000, 60_000);
+    simulation
+        .clock
+        .sleep(outage_duration.min(simulation.plan.heals_at.saturating_sub(simulation.elapsed())))
+        .await;
+    simulation.trace.log("the store", (log.as_str(), 2), || format!("can read {log} again"));
+    simulation.intake_store_faults.end_outage(&log);
+}
+
+/// Makes a stage's journal unavailable, or an intake's event journal unreadable, for one machine or for all of
+/// them.
+async fn journal_outage(simulation: &Arc<SimulationRun>, rng: &Rng) {
+    let processes = simulation.processes();
+    let event_journals = simulation.check(|check, _| check.event_journals(&processes));
+    let (faults, log, outage) = match rng.below(4) {
+        0 => (&simulation.stage_store_faults, JournalName::incidents(), JournalOutage::Complete),
+        1 => (&simulation.stage_store_faults, JournalName::notify(), JournalOutage::Complete),
+        _ if event_journals.is_empty() => return,
+        _ => (&simulation.intake_store_faults, rng.pick(&event_journals).clone(), JournalOutage::Reads),
+    };
+    let machine = rng.index(simulation.plan.machines);
+    let from = rng.permille(400).then(|| u32::try_from(machine).unwrap_or(0));
+    simulation.trace.log("the store", (log.as_str(), from), || match from {
         Some(_) => format!("does not serve {log} to {}: {outage:?}", machine_name(machine)),
         None => format!("does not serve {log} to anybody: {outage:?}"),
     });
-    weather.start_outage(&log, outage, from);
+    faults.start_outage(&log, outage, from);
     if outage == JournalOutage::Reads {
-        tokio::spawn(monitoring::flap(Arc::clone(town), chance.fork()));
+        tokio::spawn(monitoring::flap(Arc::clone(simulation), rng.fork()));
     }
     if log == JournalName::notify() && from.is_none() {
-        wait_for_next_segment(town).await;
+        wait_for_next_segment(simulation).await;
     } else {
         let mean = if outage == JournalOutage::Reads { 30 } else { 90 };
-        town.clock.sleep(fault_duration(town, chance, mean)).await;
+        simulation.clock.sleep(fault_duration(simulation, rng, mean)).await;
     }
-    town.trace.log("the store", log.as_str(), || format!("has {log} again"));
-    weather.end_outage(&log);
+    simulation.trace.log("the store", log.as_str(), || format!("has {log} again"));
+    faults.end_outage(&log);
 }
 
-/// Waits until a segment of the incidents journal could be truncated if nobody had to read it.
-async fn wait_for_next_segment(town: &SimulationRun) {
-    let next = || town.check(|check, _| check.incidents_next());
-    let enough = next().0 + town.plan.segment + SLOTS_IN_NEXT_SEGMENT;
+/// Waits until a segment of the incidents journal could be truncated, if it had no remaining readers.
+async fn wait_for_next_segment(simulation: &SimulationRun) {
+    let next = || simulation.check(|check, _| check.incidents_next());
+    let enough = next().0 + simulation.plan.segment + SLOTS_IN_NEXT_SEGMENT;
     for _ in 0..OUTAGE_CHECKS_MAX {
-        if next().0 >= enough || town.elapsed() + OUTAGE_CHECK_INTERVAL >= town.plan.heals_at {
+        if next().0 >= enough || simulation.elapsed() + OUTAGE_CHECK_INTERVAL >= simulation.plan.heals_at {
             break;
         }
-        town.clock.sleep(OUTAGE_CHECK_INTERVAL).await;
+        simulation.clock.sleep(OUTAGE_CHECK_INTERVAL).await;
     }
 }
 
-fn random_fault_rates(chance: &Rng) -> FaultRates {
-    let some = |limit| if chance.permille(500) { chance.below(limit) } else { 0 };
+fn random_fault_rates(rng: &Rng) -> FaultRates {
+    let random_rate = |limit| if rng.permille(500) { rng.below(limit) } else { 0 };
     FaultRates {
-        late: some(80),
-        lost_reply: some(150),
-        doubled: some(150),
-        unavailable: some(300),
-        no_space: some(60),
-        slow: some(300),
-        gap: some(400),
-        delay_max_ms: *chance.pick(&[50, 1_000, 8_000, 30_000]),
+        late: random_rate(80),
+        lost_reply: random_rate(150),
+        doubled: random_rate(150),
+        unavailable: random_rate(300),
+        no_space: random_rate(60),
+        slow: random_rate(300),
+        gap: random_rate(400),
+        delay_max_ms: *rng.pick(&[50, 1_000, 8_000, 30_000]),
     }
 }
 
 /// Ends all faults.
-pub(super) fn heal(town: &SimulationRun, chance: &Rng) {
-    town.trace.log("everything", 0, || "works from now on".to_owned());
-    for machine in 0..town.plan.machines {
+pub(super) fn heal(simulation: &SimulationRun, rng: &Rng) {
+    simulation.trace.log("everything", 0, || "works from now on".to_owned());
+    for machine in 0..simulation.plan.machines {
         let number = u32::try_from(machine).unwrap_or(u32::MAX);
-        town.intakes.cut_off(number, false);
-        town.stages.cut_off(number, false);
-        town.intake_store_faults.set_rates(machine, FaultRates::default());
-        town.stage_store_faults.set_rates(machine, FaultRates::default());
-        let offset = town.plan.offset(chance);
-        town.machine(machine, |at| at.clock.set_offset(offset));
+        simulation.intakes.cut_off(number, false);
+        simulation.stages.cut_off(number, false);
+        simulation.intake_store_faults.set_rates(machine, FaultRates::default());
+        simulation.stage_store_faults.set_rates(machine, FaultRates::default());
+        let offset = simulation.plan.offset(rng);
+        simulation.machine(machine, |state| state.clock.set_offset(offset));
     }
-    town.intake_store_faults.end_all_outages();
-    town.stage_store_faults.end_all_outages();
-    for (machine, life) in town.processes() {
-        match town.plan.lost_machine.filter(|lost| lost.machine == machine) {
-            Some(lost) if lost.frozen => life.gate.freeze(true),
-            Some(_) => process::crash(town, machine),
-            None => life.gate.freeze(false),
+    simulation.intake_store_faults.end_all_outages();
+    simulation.stage_store_faults.end_all_outages();
+    for (machine, process) in simulation.processes() {
+        match simulation.plan.lost_machine.filter(|lost| lost.machine == machine) {
+            Some(lost) if lost.frozen => process.gate.freeze(true),
+            Some(_) => process::crash(simulation, machine),
+            None => process.gate.freeze(false),
         }
     }
-    for channel in town.plan.channels() {
-        town.set_provider_faults(*channel, ProviderFaults::default());
+    for channel in simulation.plan.channels() {
+        simulation.set_provider_faults(*channel, ProviderFaults::default());
     }
-    town.archive.fail_with(None);
+    simulation.archive.fail_with(None);
 }

@@ -1,5 +1,5 @@
-//! A gate that a process passes wherever it could be stopped: while frozen it does nothing, and after its death never
-//! anything again.
+//! A gate that a process passes through at every point where it could be stopped. A frozen process waits at the
+//! gate, and a dead one never passes it again.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -9,14 +9,14 @@ use std::task::{Context, Poll};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-/// One for each process.
+/// The gate of one process.
 #[derive(Clone, Debug)]
 pub(super) struct Gate(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
     frozen: AtomicBool,
-    /// Wakes in the order of waiting, which a watch channel does not: the run would not be repeatable.
+    /// Wakes waiters in FIFO order. A watch channel does not, which would make runs nondeterministic.
     thawed: Notify,
     dead: CancellationToken,
 }
@@ -48,7 +48,8 @@ impl Gate {
         }
     }
 
-    /// Runs `work` as a part of the process: not while it is frozen. `None` if it dies first.
+    /// Runs `work` as part of the process, pausing while the process is frozen. Returns `None` if the process dies
+    /// first.
     pub(super) async fn within<F: Future + Send>(&self, work: F) -> Option<F::Output> {
         tokio::select! {
             biased;
@@ -57,7 +58,7 @@ impl Gate {
         }
     }
 
-    /// Runs `work`, but not while the process is frozen.
+    /// Runs `work`, pausing while the process is frozen.
     pub(super) fn gated<F: Future + Send>(&self, work: F) -> Gated<F> {
         Gated { gate: self.clone(), work: Box::pin(work), thawed: None }
     }

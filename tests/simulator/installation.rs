@@ -1,4 +1,5 @@
-//! The installation with which every run starts: users, policies and services, created once by the real rules.
+//! The initial installation for every run. Its users, policies and services are created once, using the real domain
+//! rules.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -42,7 +43,7 @@ use super::plan::Mode;
 use super::provider_outages::SERVICES;
 use super::rng::Rng;
 
-/// When every run starts: 2026-01-01T00:00:00Z.
+/// The start time of every run, 2026-01-01T00:00:00Z.
 pub(super) const START: Timestamp = Timestamp::from_millis(1_767_225_600_000);
 
 pub(super) struct Installation {
@@ -52,7 +53,8 @@ pub(super) struct Installation {
     pub(super) keys: Vec<RoutingKey>,
 }
 
-/// In the mode with answers: users who are paged and answer by text, and one who gets only status updates.
+/// In the mode that simulates replies, `PAGED` are the users who are paged and reply by text, and `BYSTANDER` gets
+/// only status updates.
 pub(super) const PAGED: [&str; 3] = ["ann", "bob", "cyd"];
 pub(super) const BYSTANDER: &str = "eve";
 
@@ -61,7 +63,7 @@ pub(super) fn keyring() -> Arc<Keyring> {
     Arc::clone(KEYRING.get_or_init(|| Arc::new(Keyring::new([7; 32]))))
 }
 
-/// Created once per process.
+/// Returns the installation for a mode. It is built on first use and then cached.
 pub(super) fn installation(mode: Mode) -> &'static Installation {
     static BASIC: OnceLock<Installation> = OnceLock::new();
     static WITH_REPLIES: OnceLock<Installation> = OnceLock::new();
@@ -112,18 +114,18 @@ impl InstallationBuilder {
         }
     }
 
-    /// Returns the first user.
+    /// Bootstraps the installation and returns its first user.
     fn bootstrap(&mut self) -> UserId {
         let key = self.keyring.new_user_key(&self.rng);
         let user = self.new_user(&key, "owner");
-        let founding = Bootstrap {
+        let bootstrap = Bootstrap {
             id_key: IdKey::new([1, 2]),
             console: self.keyring.seal(&key, "console", &self.rng).expect("the key is our own"),
             user,
             routing_key: self.next_key(),
             token_sha256: "0".repeat(64).into(),
         };
-        UserId::from(self.create(Operation::Bootstrap(Box::new(founding))))
+        UserId::from(self.create(Operation::Bootstrap(Box::new(bootstrap))))
     }
 
     fn with_services(mut self) -> Self {
@@ -144,7 +146,8 @@ impl InstallationBuilder {
         self
     }
 
-    /// The users of the policy `long` take turns on its first level. The first handoff is two minutes after the start.
+    /// Puts the users of the `long` policy into a rotation on its first level. The first handoff is two minutes
+    /// after the start.
     fn add_schedule(&mut self) {
         let policy = self.state.policies.values().find(|policy| &*policy.name == "long").unwrap().clone();
         let named = |name: &str| self.state.users.values().find(|user| *user.name == *name).unwrap().id;
@@ -160,7 +163,8 @@ impl InstallationBuilder {
             working_days: None,
             time_zone: None,
         };
-        let (name, time_zone) = (Some("turns".into()), Some("UTC".into()));
+        let name = Some("turns".into());
+        let time_zone = Some("UTC".into());
         let new = ScheduleChange { name, time_zone, layers: Some(vec![layer]), ..ScheduleChange::default() };
         let schedule = self.create(Operation::CreateSchedule(Box::new(new)));
         let mut rules =
@@ -170,7 +174,8 @@ impl InstallationBuilder {
         self.execute(Operation::UpdatePolicy { id: policy.id, change });
     }
 
-    /// Every simulated event matches its rule. Should evaluation ever fall through to the catch-all, pages go missing.
+    /// Adds an orchestration with a rule that matches every simulated event. The catch-all suppresses, so pages go
+    /// missing if evaluation ever falls through to it.
     fn add_orchestration(&mut self) {
         let id =
             self.state.services.values().find(|service| &*service.name == "shop").expect("it was added").id;
@@ -186,7 +191,7 @@ impl InstallationBuilder {
         self.execute(Operation::UpdateService { id, change: Box::new(change) });
     }
 
-    /// Heartbeats whose last ping was at the start, with deadlines spread over the run.
+    /// Adds heartbeats that were last pinged at the start, with deadlines spread over the run.
     fn add_missed_heartbeats(&mut self) {
         let service =
             self.state.services.values().find(|service| &*service.name == "mail").expect("it was added").id;
@@ -207,7 +212,8 @@ impl InstallationBuilder {
         }
     }
 
-    /// Each user has one channel. The policies have long delays and no repeats, so only failures move a page on.
+    /// Builds an installation in which each user has one channel. The policies have long delays and no repeats, so
+    /// only delivery failures cause escalation.
     fn with_single_channels(mut self) -> Installation {
         self.bootstrap();
         let users = [("ann", Channel::Email), ("bob", Channel::Webhook), ("cyd", Channel::Sms)]
@@ -236,10 +242,12 @@ impl InstallationBuilder {
         self.service("mail", short, None, Some(seconds(200)));
         let long = self.policy("long", 1, &[(60, &[ann]), (45, &[bob, cyd])]);
         let service = self.service("shop", long, Some(seconds(100)), None);
-        // The first service pages only the console. Its events go to the one that forwards them instead.
+        // The first service pages only the console, so send its events to the service that forwards them instead.
         self.keys[0] = self.keys[self.keys.len() - 1];
-        let (id, created_at) = (ObjectId::FIRST, START);
-        // Only one: the rounds of several would be woken in an order that no seed decides.
+        let id = ObjectId::FIRST;
+        let created_at = START;
+        // Add only one forward, because the rounds of several would be woken in an order that the seed does not
+        // control.
         let endpoint = self.endpoint("https://old.example.org/events");
         let forward = Forward { id, name: "old".into(), service, to: Receiver::Url, endpoint, created_at };
         self.execute(Operation::Save { id: None, object: forward.stored() });
@@ -247,7 +255,7 @@ impl InstallationBuilder {
             id,
             description: "all".into(),
             events: [EventType::Triggered, EventType::Acknowledged, EventType::Resolved]
-                .map(|it| it.name().into())
+                .map(|event_type| event_type.name().into())
                 .into(),
             scope: Scope::Account,
             endpoint: self.endpoint("https://hooks.example.org/all"),
@@ -269,18 +277,18 @@ impl InstallationBuilder {
         Installation { entry, keys: self.keys }
     }
 
-    fn create(&mut self, ask: Operation) -> ObjectId {
-        match self.execute(ask) {
+    fn create(&mut self, operation: Operation) -> ObjectId {
+        match self.execute(operation) {
             CommandOutput::Object(object) => object,
             other => panic!("nothing was created: {other:?}"),
         }
     }
 
-    fn execute(&mut self, ask: Operation) -> CommandOutput {
+    fn execute(&mut self, operation: Operation) -> CommandOutput {
         self.commands += 1;
         let id = Uuid::from_u128(self.commands);
         let actor = Actor { user: None, token: None };
-        let command = Command { id, actor, accepted_at: START, idempotency_key: None, operation: ask };
+        let command = Command { id, actor, accepted_at: START, idempotency_key: None, operation };
         let decision = decide(&self.state, &[Input::Command(Box::new(command))], START);
         self.state = decision.state;
         self.facts.extend(decision.facts);
@@ -306,7 +314,7 @@ impl InstallationBuilder {
         }
     }
 
-    /// A user with one contact method per notification rule, each used after so many seconds.
+    /// Creates a user with one contact method per notification rule. Each rule is a channel and a delay in seconds.
     fn user(&mut self, name: &str, rules: &[(Channel, u64)]) -> UserId {
         let key = self.keyring.new_user_key(&self.rng);
         let new = self.new_user(&key, name);
@@ -326,7 +334,7 @@ impl InstallationBuilder {
         user
     }
 
-    /// A user who has only the contact methods of these rules.
+    /// Creates a user who has only the contact methods for these rules, without the default email address.
     fn user_without_email(&mut self, name: &str, rules: &[(Channel, u64)]) -> UserId {
         let user = self.user(name, rules);
         let id = self.state.users[&user].contact_methods[0].id;
@@ -387,15 +395,15 @@ impl InstallationBuilder {
         &mut self,
         name: &str,
         policy: PolicyId,
-        ack: Option<Duration>,
-        auto: Option<Duration>,
+        ack_timeout: Option<Duration>,
+        auto_resolve_timeout: Option<Duration>,
     ) -> ServiceId {
         let service = ServiceId::from(self.create(Operation::CreateService(Box::new(ServiceChange {
             name: Some(name.into()),
             escalation_policy: Some(policy),
             urgency_rule: Some(UrgencyRule::Constant(Urgency::High)),
-            acknowledgement_timeout: Some(ack),
-            auto_resolve_timeout: Some(auto),
+            acknowledgement_timeout: Some(ack_timeout),
+            auto_resolve_timeout: Some(auto_resolve_timeout),
             ..ServiceChange::default()
         }))));
         let integration = NewIntegration {

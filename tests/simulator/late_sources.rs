@@ -1,4 +1,5 @@
-//! Senders that give their events an order and deliver them in another: late, twice, and at once by several doors.
+//! Alert sources that attach ordering information to their events but deliver them out of order: late, duplicated,
+//! or concurrently through several intakes.
 
 use std::sync::Arc;
 
@@ -14,35 +15,38 @@ use super::monitoring::{ATTEMPTS_MAX, Attempt, RESPONSE_TIMEOUT, event_body};
 use super::rng::Rng;
 use super::simulation_run::SimulationRun;
 
-/// A change of what a sender watches.
+/// A change in the condition that an alert source monitors.
 #[derive(Clone)]
 pub(super) struct StateChange {
     pub(super) routing_key: RoutingKey,
     pub(super) dedup_key: String,
-    /// Counts the changes of this key.
+    /// The sequence number of this change for its dedup key.
     pub(super) number: u64,
     pub(super) action: EventAction,
     order: SourceOrder,
 }
 
 impl StateChange {
-    /// Whether it is a trigger that its sender would repeat unchanged if the problem came back after its resolve.
+    /// Whether this is a trigger that its source would resend unchanged if the problem recurred after being
+    /// resolved.
     pub(super) fn starts_period(&self) -> bool {
         self.action == EventAction::Trigger && matches!(self.order, SourceOrder::Period { .. })
     }
 }
 
-/// Each sender has one dedup key, and one kind of order.
-pub(super) async fn send_events(town: Arc<SimulationRun>, source: usize) {
-    let chance = town.rng.fork();
-    let (routing_key, kind) = (*chance.pick(&installation(town.plan.mode).keys), chance.below(3));
+/// Sends the events of one alert source, which uses a single dedup key and a single kind of ordering.
+pub(super) async fn send_events(simulation: Arc<SimulationRun>, source: usize) {
+    let rng = simulation.rng.fork();
+    let routing_key = *rng.pick(&installation(simulation.plan.mode).keys);
+    let kind = rng.below(3);
     let mut start = START;
     for number in 0.. {
-        town.clock.sleep(chance.millis(10, 20) + chance.duration_around(town.plan.event_pause)).await;
-        if town.elapsed() >= town.plan.events_until || town.has_failed() {
+        simulation.clock.sleep(rng.millis(10, 20) + rng.duration_around(simulation.plan.event_pause)).await;
+        if simulation.elapsed() >= simulation.plan.events_until || simulation.has_failed() {
             return;
         }
-        let (now, is_over) = (START.plus(town.elapsed()), number % 2 == 1);
+        let now = START.plus(simulation.elapsed());
+        let is_over = number % 2 == 1;
         start = if is_over { start } else { now };
         let order = match kind {
             0 => SourceOrder::Period { start, end: is_over.then_some(now) },
@@ -51,21 +55,21 @@ pub(super) async fn send_events(town: Arc<SimulationRun>, source: usize) {
         };
         let action = if is_over { EventAction::Resolve } else { EventAction::Trigger };
         let change = StateChange { routing_key, dedup_key: format!("s{source}"), number, action, order };
-        for copy in 0..=chance.below(2) {
-            tokio::spawn(deliver(Arc::clone(&town), chance.fork(), change.clone(), copy));
+        for copy in 0..=rng.below(2) {
+            tokio::spawn(deliver(Arc::clone(&simulation), rng.fork(), change.clone(), copy));
         }
     }
 }
 
-async fn deliver(town: Arc<SimulationRun>, chance: Rng, change: StateChange, copy: u64) {
-    let mut pause = chance.millis(1, if chance.permille(400) { 40_000 } else { 100 });
+async fn deliver(simulation: Arc<SimulationRun>, rng: Rng, change: StateChange, copy: u64) {
+    let mut pause = rng.millis(1, if rng.permille(400) { 40_000 } else { 100 });
     for attempt in 0..ATTEMPTS_MAX {
-        town.clock.sleep(std::mem::replace(&mut pause, chance.millis(200, 4000))).await;
-        let Some((_, intake)) = town.random_intake(&chance) else { continue };
+        simulation.clock.sleep(std::mem::replace(&mut pause, rng.millis(200, 4000))).await;
+        let Some((_, intake)) = simulation.random_intake(&rng) else { continue };
         let StateChange { routing_key, ref dedup_key, number, action, order } = change;
         let marker = format!("{dedup_key}.{number}.{copy}.{attempt}");
-        town.trace.log(dedup_key, &marker, || format!("sends {action:?} {order:?} ({marker})"));
-        town.check(|check, _| check.record_change(&marker, change.clone()));
+        simulation.trace.log(dedup_key, &marker, || format!("sends {action:?} {order:?} ({marker})"));
+        simulation.check(|check, _| check.record_change(&marker, change.clone()));
         let body = event_body(routing_key, action.as_str(), dedup_key, &marker).into_bytes();
         let event_options = Arc::new(EventOptions { order: Some(order), ..EventOptions::default() });
         let event = Translated {
@@ -73,14 +77,15 @@ async fn deliver(town: Arc<SimulationRun>, chance: Rng, change: StateChange, cop
             sent_as: None,
             content: Content::Event(body, Some(event_options)),
         };
-        let started_at = town.elapsed();
+        let started_at = simulation.elapsed();
         let response = timeout(
             RESPONSE_TIMEOUT,
             intake.gate.within(intake.translated.accept_all("webhook", vec![event])),
         );
         let accepted = matches!(response.await, Ok(Some(Ok(_))));
-        let (dedup_key, ended_at) = (dedup_key.clone(), town.elapsed());
-        let tried = Attempt {
+        let dedup_key = dedup_key.clone();
+        let ended_at = simulation.elapsed();
+        let record = Attempt {
             buffered_on: None,
             routing_key,
             dedup_key,
@@ -90,7 +95,7 @@ async fn deliver(town: Arc<SimulationRun>, chance: Rng, change: StateChange, cop
             ended_at,
             accepted,
         };
-        town.check(|check, trace| check.check_attempt(trace, tried));
+        simulation.check(|check, trace| check.check_attempt(trace, record));
         if accepted {
             return;
         }

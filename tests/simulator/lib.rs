@@ -1,10 +1,15 @@
-//! Deterministic simulation of the complete pipeline: several processes made of the real components, on virtual time
-//! and one seed, while everything around them fails in the ways it can, and checks that read the journals themselves.
+//! Deterministic simulation of the complete pipeline. Several processes built from the real components run on
+//! virtual time from a single seed, while faults are injected into everything around them. The checks read the
+//! journals directly.
 //!
-//! Reading order: `plan`, what a seed decides; `simulation_run`, the parts of a run; `process`, a process from
-//! start to end, and `background_tasks`, what it runs beside its stages; `fault_schedule`, `snapshot_corruption`, `restoring`, `upgrade`, `outages`,
-//! `provider_outages` and `overload`, the failures; `monitoring`, `late_sources`, `responders`, `people`, `administrator`, `providers` and `reply_providers`, the
-//! outside world; `check`, what must hold; `trace`, who did what.
+//! Start with `plan`, which derives a run's parameters from the seed, and `simulation_run`, which holds the parts
+//! of a run. `process` covers the lifecycle of a process, and `background_tasks` covers what a process runs
+//! alongside its stages.
+//!
+//! Failures are injected by `fault_schedule`, `snapshot_corruption`, `restoring`, `upgrade`, `outages`,
+//! `provider_outages` and `overload`. The outside world is simulated by `monitoring`, `late_sources`, `responders`,
+//! `people`, `administrator`, `providers` and `reply_providers`. Finally, `check` verifies the invariants and
+//! `trace` records who did what.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod administrator;
@@ -50,16 +55,16 @@ const BUSY_LOOP_CHECK_EVERY: u64 = 8;
 
 #[derive(Debug)]
 pub struct Report {
-    /// Broken promises; empty if none was found.
+    /// The invariant violations that were found, if any.
     pub failures: Vec<String>,
-    /// Equal for equal runs: a seed must always give the same.
+    /// A fingerprint of the run. The same seed must always produce the same hash.
     pub hash: u64,
-    /// Who did what, one line each, if requested.
+    /// A log with one line per action, if a trace was requested.
     pub trace: String,
     pub tally: Tally,
 }
 
-/// Totals of a run.
+/// Totals for a run.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct Tally {
     /// Accepted events.
@@ -71,11 +76,11 @@ pub struct Tally {
     pub buffered: u64,
     /// Outage pages that providers accepted.
     pub outage_pages: u64,
-    /// Answers that were decided.
+    /// Replies that were decided.
     pub replies: u64,
-    /// Events that the receiver of the forward took.
+    /// Events that the forwarding receiver accepted.
     pub forwarded: u64,
-    /// Journal entries of both stages.
+    /// Journal entries written by both stages.
     pub entries: u64,
     /// Processes that were started.
     pub processes: u64,
@@ -98,85 +103,86 @@ pub fn restores(seed: u64, mode: Mode) -> bool {
     Plan::new(seed, mode, &Rng::new(seed)).restore.is_some()
 }
 
-/// Runs one seed, and again with a trace if it fails.
+/// Runs one seed. If the run fails, repeats it with tracing enabled.
 pub fn examine(seed: u64, mode: Mode) -> Report {
     let report = run(seed, mode, false);
     if report.failures.is_empty() {
         return report;
     }
-    let mut again = run(seed, mode, true);
-    if again.hash != report.hash {
-        again.failures.push("the same seed gave another run".to_owned());
+    let mut traced = run(seed, mode, true);
+    if traced.hash != report.hash {
+        traced.failures.push("the same seed gave another run".to_owned());
     }
-    again
+    traced
 }
 
 async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
-    let chance = Rng::new(seed);
-    let plan = Plan::new(seed, mode, &chance);
-    let town = SimulationRun::new(plan, chance, with_trace);
-    town.trace.log("seed", seed, || format!("{seed} {:?}", town.plan));
-    town.check(|check, _| check.write_installation());
-    tokio::spawn(town.wake_order.clone().run());
-    for machine in 0..town.plan.machines {
-        tokio::spawn(fault_schedule::supervise(Arc::clone(&town), machine));
+    let rng = Rng::new(seed);
+    let plan = Plan::new(seed, mode, &rng);
+    let simulation = SimulationRun::new(plan, rng, with_trace);
+    simulation.trace.log("seed", seed, || format!("{seed} {:?}", simulation.plan));
+    simulation.check(|check, _| check.write_installation());
+    tokio::spawn(simulation.wake_order.clone().run());
+    for machine in 0..simulation.plan.machines {
+        tokio::spawn(fault_schedule::supervise(Arc::clone(&simulation), machine));
     }
-    for monitor in 0..town.plan.monitors {
+    for monitor in 0..simulation.plan.monitors {
         if mode == Mode::Sources {
-            tokio::spawn(late_sources::send_events(Arc::clone(&town), monitor));
+            tokio::spawn(late_sources::send_events(Arc::clone(&simulation), monitor));
         } else {
-            tokio::spawn(monitoring::send_events(Arc::clone(&town), monitor));
+            tokio::spawn(monitoring::send_events(Arc::clone(&simulation), monitor));
         }
     }
     if mode == Mode::Overload {
-        tokio::spawn(overload::run(Arc::clone(&town)));
+        tokio::spawn(overload::run(Arc::clone(&simulation)));
     } else if mode == Mode::Providers {
-        provider_outages::start(&town);
+        provider_outages::start(&simulation);
     } else {
-        tokio::spawn(fault_schedule::run(Arc::clone(&town)));
+        tokio::spawn(fault_schedule::run(Arc::clone(&simulation)));
     }
     if mode == Mode::Replies {
-        tokio::spawn(administrator::run(Arc::clone(&town), administrator::change_role_or_post_status));
+        tokio::spawn(administrator::run(Arc::clone(&simulation), administrator::change_role_or_post_status));
     }
     if mode == Mode::Sources {
-        tokio::spawn(administrator::run(Arc::clone(&town), administrator::replace_key_or_last_resort));
-        tokio::spawn(administrator::run(Arc::clone(&town), administrator::change_shifts));
-        tokio::spawn(administrator::run(Arc::clone(&town), administrator::edit_policy_or_schedule));
-        tokio::spawn(administrator::run(Arc::clone(&town), administrator::report_outage));
+        tokio::spawn(administrator::run(Arc::clone(&simulation), administrator::replace_key_or_last_resort));
+        tokio::spawn(administrator::run(Arc::clone(&simulation), administrator::change_shifts));
+        tokio::spawn(administrator::run(Arc::clone(&simulation), administrator::edit_policy_or_schedule));
+        tokio::spawn(administrator::run(Arc::clone(&simulation), administrator::report_outage));
     }
     if mode == Mode::Outage {
-        tokio::spawn(outages::run(Arc::clone(&town)));
+        tokio::spawn(outages::run(Arc::clone(&simulation)));
     }
     if mode == Mode::Upgrade {
-        tokio::spawn(upgrade::run(Arc::clone(&town)));
+        tokio::spawn(upgrade::run(Arc::clone(&simulation)));
     }
-    tokio::spawn(restoring::run(Arc::clone(&town)));
-    let mut looks = 0u64;
-    while town.elapsed() < town.plan.ends_at && !town.has_failed() {
-        town.clock.sleep(CHECK_INTERVAL).await;
-        looks += 1;
-        let lives = town.processes();
-        town.check(|check, trace| check.check_processes(trace, &lives, looks));
-        if looks.is_multiple_of(BUSY_LOOP_CHECK_EVERY) {
-            let mut busy_loops = town.stage_store_faults.take_busy_loops();
-            busy_loops.extend(town.intake_store_faults.take_busy_loops());
-            town.check(|check, trace| check.fail_all(trace, busy_loops));
+    tokio::spawn(restoring::run(Arc::clone(&simulation)));
+    let mut check_count = 0u64;
+    while simulation.elapsed() < simulation.plan.ends_at && !simulation.has_failed() {
+        simulation.clock.sleep(CHECK_INTERVAL).await;
+        check_count += 1;
+        let processes = simulation.processes();
+        simulation.check(|check, trace| check.check_processes(trace, &processes, check_count));
+        if check_count.is_multiple_of(BUSY_LOOP_CHECK_EVERY) {
+            let mut busy_loops = simulation.stage_store_faults.take_busy_loops();
+            busy_loops.extend(simulation.intake_store_faults.take_busy_loops());
+            simulation.check(|check, trace| check.fail_all(trace, busy_loops));
         }
     }
-    let lives = town.processes();
-    let tally = town.check(|check, trace| {
-        check.finish(trace, &lives);
+    let processes = simulation.processes();
+    let tally = simulation.check(|check, trace| {
+        check.finish(trace, &processes);
         check.tally()
     });
-    let lives: u32 =
-        (0..town.plan.machines).map(|machine| town.machine(machine, |at| at.process_count)).sum();
-    for machine in 0..town.plan.machines {
-        process::crash(&town, machine);
+    let process_count: u32 = (0..simulation.plan.machines)
+        .map(|machine| simulation.machine(machine, |state| state.process_count))
+        .sum();
+    for machine in 0..simulation.plan.machines {
+        process::crash(&simulation, machine);
     }
     Report {
-        failures: town.check(|check, _| check.failures()),
-        hash: town.trace.hash(),
-        trace: town.trace.text(),
-        tally: Tally { processes: lives.into(), steps: town.trace.steps(), ..tally },
+        failures: simulation.check(|check, _| check.failures()),
+        hash: simulation.trace.hash(),
+        trace: simulation.trace.text(),
+        tally: Tally { processes: process_count.into(), steps: simulation.trace.steps(), ..tally },
     }
 }

@@ -1,4 +1,5 @@
-//! Monitoring systems that send events: without an answer they retry with the same key, at any process.
+//! Simulated monitoring systems that send events. If an event is not accepted, they retry it with the same key
+//! against any process.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,53 +18,54 @@ use super::installation::installation;
 use super::rng::Rng;
 use super::simulation_run::{Intake, SimulationRun, machine_name};
 
-/// How long a sender waits for a response.
+/// How long an alert source waits for a response.
 pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(12);
 pub(super) const ATTEMPTS_MAX: u32 = 8;
 
-/// An attempt to send an event, as its sender sees it. Times are true.
+/// An attempt to send an event, from the alert source's point of view. Times are measured by the true clock.
 #[derive(Clone, Debug)]
 pub(super) struct Attempt {
     pub(super) routing_key: RoutingKey,
     pub(super) dedup_key: String,
     pub(super) action: EventAction,
-    /// Unique to this attempt.
+    /// An identifier that is unique to this attempt.
     pub(super) marker: String,
     pub(super) started_at: Duration,
     pub(super) ended_at: Duration,
     pub(super) accepted: bool,
-    /// The machine whose outage buffer has it.
+    /// The machine whose outage buffer holds the event, if it was buffered.
     pub(super) buffered_on: Option<usize>,
 }
 
-/// A check of a monitoring system, and its present result.
+/// A check in a monitoring system, and its current state.
 struct MonitoredCheck {
     name: String,
     failing: bool,
 }
 
-/// Sends events until the plan ends them.
-pub(super) async fn send_events(town: Arc<SimulationRun>, number: usize) {
-    let chance = town.rng.fork();
-    let routing_key = *chance.pick(&installation(town.plan.mode).keys);
-    let mut keys: Vec<_> = (0..1 + chance.below(4))
+/// Sends events until the time that the plan specifies.
+pub(super) async fn send_events(simulation: Arc<SimulationRun>, number: usize) {
+    let rng = simulation.rng.fork();
+    let routing_key = *rng.pick(&installation(simulation.plan.mode).keys);
+    let mut keys: Vec<_> = (0..1 + rng.below(4))
         .map(|n| MonitoredCheck { name: format!("m{number}-{n}"), failing: false })
         .collect();
-    // Some send in bursts, some flap.
-    let (flaps, bursts) = (chance.permille(400), chance.permille(200));
+    // Some monitors send in bursts, and some flap.
+    let flaps = rng.permille(400);
+    let bursts = rng.permille(200);
     let mut count = 0;
-    while town.elapsed() < town.plan.events_until && !town.has_failed() {
-        let pause =
-            town.plan.event_pause * if bursts { 8 } else { 1 } / town.plan.load_factor(town.elapsed());
-        town.clock.sleep(chance.duration_around(pause)).await;
-        if town.elapsed() >= town.plan.events_until {
+    while simulation.elapsed() < simulation.plan.events_until && !simulation.has_failed() {
+        let pause = simulation.plan.event_pause * if bursts { 8 } else { 1 }
+            / simulation.plan.load_factor(simulation.elapsed());
+        simulation.clock.sleep(rng.duration_around(pause)).await;
+        if simulation.elapsed() >= simulation.plan.events_until {
             return;
         }
-        for _ in 0..if bursts { 1 + chance.below(14) } else { 1 } {
-            let key = chance.index(keys.len());
+        for _ in 0..if bursts { 1 + rng.below(14) } else { 1 } {
+            let key = rng.index(keys.len());
             let key = &mut keys[key];
             let action = if key.failing {
-                match chance.below(10) {
+                match rng.below(10) {
                     0..5 => EventAction::Resolve,
                     5..6 => EventAction::Acknowledge,
                     _ => EventAction::Trigger,
@@ -72,52 +74,53 @@ pub(super) async fn send_events(town: Arc<SimulationRun>, number: usize) {
                 EventAction::Trigger
             };
             count += 1;
-            send(&town, &chance, routing_key, key, action, (number, count)).await;
-            if flaps && action == EventAction::Resolve && chance.permille(700) {
-                town.clock.sleep(chance.millis(1, 3000)).await;
+            send(&simulation, &rng, routing_key, key, action, (number, count)).await;
+            if flaps && action == EventAction::Resolve && rng.permille(700) {
+                simulation.clock.sleep(rng.millis(1, 3000)).await;
                 count += 1;
-                send(&town, &chance, routing_key, key, EventAction::Trigger, (number, count)).await;
+                send(&simulation, &rng, routing_key, key, EventAction::Trigger, (number, count)).await;
             }
         }
     }
 }
 
 /// Triggers a new alert, which stays open.
-pub(super) async fn trigger(town: &SimulationRun, chance: &Rng, routing_key: RoutingKey, alert: u32) {
+pub(super) async fn trigger(simulation: &SimulationRun, rng: &Rng, routing_key: RoutingKey, alert: u32) {
     let mut check = MonitoredCheck { name: format!("alert-{alert}"), failing: false };
-    send(town, chance, routing_key, &mut check, EventAction::Trigger, (0, alert)).await;
+    send(simulation, rng, routing_key, &mut check, EventAction::Trigger, (0, alert)).await;
 }
 
-/// Resolves and triggers a new alert a few times. While a door cannot be read, its resolves fall behind later triggers.
-pub(super) async fn flap(town: Arc<SimulationRun>, chance: Rng) {
-    let routing_key = *chance.pick(&installation(town.plan.mode).keys);
-    let monitor = town.plan.monitors + chance.index(1 << 20);
+/// Triggers and resolves a new alert a few times. While an intake cannot be read, its resolves fall behind later
+/// triggers.
+pub(super) async fn flap(simulation: Arc<SimulationRun>, rng: Rng) {
+    let routing_key = *rng.pick(&installation(simulation.plan.mode).keys);
+    let monitor = simulation.plan.monitors + rng.index(1 << 20);
     let mut check = MonitoredCheck { name: format!("flapping-{monitor}"), failing: false };
     let actions = [EventAction::Trigger, EventAction::Resolve].into_iter().cycle();
     for (count, action) in (1..=7).zip(actions) {
-        if town.elapsed() >= town.plan.events_until {
+        if simulation.elapsed() >= simulation.plan.events_until {
             return;
         }
-        send(&town, &chance, routing_key, &mut check, action, (monitor, count)).await;
-        // Only then is the order of two doors' events certain.
-        town.clock.sleep(CLOCK_SKEW_MAX + chance.millis(100, 500)).await;
+        send(&simulation, &rng, routing_key, &mut check, action, (monitor, count)).await;
+        // Events from two intakes have a definite order only if they are further apart than the maximum clock skew.
+        simulation.clock.sleep(CLOCK_SKEW_MAX + rng.millis(100, 500)).await;
     }
 }
 
 async fn send(
-    town: &SimulationRun,
-    chance: &Rng,
+    simulation: &SimulationRun,
+    rng: &Rng,
     routing_key: RoutingKey,
     key: &mut MonitoredCheck,
     action: EventAction,
     (monitor, count): (usize, u32),
 ) {
     for attempt in 0..ATTEMPTS_MAX {
-        if town.elapsed() > town.plan.ends_at {
+        if simulation.elapsed() > simulation.plan.ends_at {
             return;
         }
-        let Some((machine, intake)) = town.random_intake(chance) else {
-            town.clock.sleep(chance.millis(200, 3000)).await;
+        let Some((machine, intake)) = simulation.random_intake(rng) else {
+            simulation.clock.sleep(rng.millis(200, 3000)).await;
             continue;
         };
         let marker = format!("{monitor}.{count}.{attempt}");
@@ -126,19 +129,20 @@ async fn send(
             EventAction::Acknowledge => "acknowledge",
             EventAction::Resolve => "resolve",
         };
-        let who = format!("monitor {monitor}");
-        town.trace
-            .log(&who, &marker, || format!("sends {} {verb} {} ({marker})", machine_name(machine), key.name));
-        let began = town.elapsed();
+        let name = format!("monitor {monitor}");
+        simulation.trace.log(&name, &marker, || {
+            format!("sends {} {verb} {} ({marker})", machine_name(machine), key.name)
+        });
+        let began = simulation.elapsed();
         let response = post(intake, event_body(routing_key, verb, &key.name, &marker)).await;
         let status = response.as_ref().map(Response::status);
-        let ended = town.elapsed();
-        town.trace.log(&who, status.map(|status| status.as_u16()), || match status {
+        let ended = simulation.elapsed();
+        simulation.trace.log(&name, status.map(|status| status.as_u16()), || match status {
             Some(status) => format!("gets {} from {} ({marker})", status.as_u16(), machine_name(machine)),
             None => format!("gets no answer from {} ({marker})", machine_name(machine)),
         });
         let accepted = status == Some(StatusCode::ACCEPTED);
-        let tried = Attempt {
+        let record = Attempt {
             routing_key,
             dedup_key: key.name.clone(),
             action,
@@ -150,7 +154,7 @@ async fn send(
                 .filter(|response| response.headers().contains_key(BUFFERED_HEADER))
                 .map(|_| machine),
         };
-        town.check(|check, trace| check.check_attempt(trace, tried));
+        simulation.check(|check, trace| check.check_attempt(trace, record));
         if accepted {
             key.failing = match action {
                 EventAction::Trigger => true,
@@ -159,7 +163,7 @@ async fn send(
             };
             return;
         }
-        town.clock.sleep(chance.millis(200, 4000)).await;
+        simulation.clock.sleep(rng.millis(200, 4000)).await;
     }
 }
 
@@ -175,7 +179,7 @@ pub(super) fn event_marker(body: &[u8]) -> Option<String> {
     Some(after.split_once('"')?.0.to_owned())
 }
 
-/// The door's response; `None` if there was none in time.
+/// Posts an event to an intake. Returns the response, or `None` if none arrived in time.
 async fn post(intake: Intake, body: String) -> Option<Response> {
     let request = Request::post("/v2/enqueue").body(Body::from(body)).expect("a fixed path");
     let response = async { intake.events.oneshot(request).await.unwrap_or_else(|never| match never {}) };

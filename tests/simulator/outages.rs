@@ -23,10 +23,11 @@ use super::rng::Rng;
 use super::simulation_run::{SimulationRun, machine_name};
 use super::store_faults::FaultRates;
 
-/// The longest that one outage can take, with its canary.
+/// Maximum duration of one outage, including its canary.
 const OUTAGE_MAX: Duration = Duration::from_secs(150);
 
-/// When a canary must have been paged: if nothing holds the page back, and after the pause between two messages.
+/// The deadlines for paging a canary. The first applies if nothing holds the page back, and the second allows for
+/// the pause between two messages.
 const CANARY_DEADLINES: [Duration; 2] = [Duration::from_secs(20), Duration::from_secs(45)];
 
 pub(super) async fn open_buffer(
@@ -58,34 +59,34 @@ pub(super) fn messenger(
 }
 
 pub(super) async fn run(run: Arc<SimulationRun>) {
-    let chance = run.rng.fork();
+    let rng = run.rng.fork();
     for number in 0.. {
-        let machine = chance.index(run.plan.machines);
+        let machine = rng.index(run.plan.machines);
         let loaded = loaded_process(&run, machine);
-        run.clock.sleep(chance.millis(3_000, 20_000)).await;
+        run.clock.sleep(rng.millis(3_000, 20_000)).await;
         let has_saved_configuration = loaded.is_some() && loaded == loaded_process(&run, machine);
-        let machines = if chance.permille(600) { 0..run.plan.machines } else { machine..machine + 1 };
+        let machines = if rng.permille(600) { 0..run.plan.machines } else { machine..machine + 1 };
         if run.elapsed() >= run.plan.heals_at {
             return;
         }
-        if chance.permille(600) {
-            lose_replies(&run, &chance, machines.clone()).await;
+        if rng.permille(600) {
+            lose_replies(&run, &rng, machines.clone()).await;
         }
         set_cut_off(&run, machines.clone(), true);
         if has_saved_configuration && run.elapsed() + OUTAGE_MAX < run.plan.heals_at {
-            page_canary(&run, &chance, machine, number).await;
+            page_canary(&run, &rng, machine, number).await;
         } else {
-            run.clock.sleep(chance.millis(1_000, 30_000)).await;
+            run.clock.sleep(rng.millis(1_000, 30_000)).await;
         }
         set_cut_off(&run, machines.clone(), false);
-        if chance.permille(600) {
-            lose_replies(&run, &chance, machines).await;
+        if rng.permille(600) {
+            lose_replies(&run, &rng, machines).await;
         }
     }
 }
 
-/// A store that is failing or recovering leaves the results of appends unknown.
-async fn lose_replies(run: &SimulationRun, chance: &Rng, machines: std::ops::Range<usize>) {
+/// Injects the faults of a store that is failing or recovering, which leave the outcome of appends unknown.
+async fn lose_replies(run: &SimulationRun, rng: &Rng, machines: std::ops::Range<usize>) {
     let rates = FaultRates {
         late: 200,
         lost_reply: 200,
@@ -93,9 +94,9 @@ async fn lose_replies(run: &SimulationRun, chance: &Rng, machines: std::ops::Ran
         delay_max_ms: 8_000,
         ..FaultRates::default()
     };
-    let left = run.plan.heals_at.saturating_sub(run.elapsed());
+    let remaining = run.plan.heals_at.saturating_sub(run.elapsed());
     machines.clone().for_each(|machine| run.intake_store_faults.set_rates(machine, rates));
-    run.clock.sleep(chance.millis(1_000, 12_000).min(left)).await;
+    run.clock.sleep(rng.millis(1_000, 12_000).min(remaining)).await;
     machines.for_each(|machine| run.intake_store_faults.set_rates(machine, FaultRates::default()));
 }
 
@@ -109,7 +110,7 @@ fn set_cut_off(run: &SimulationRun, machines: std::ops::Range<usize>, is_cut_off
     }
 }
 
-/// The machine's process, if it is serving and has its state.
+/// Returns the ID of the machine's process, if it is serving and has loaded its state.
 fn loaded_process(run: &SimulationRun, machine: usize) -> Option<Uuid> {
     run.machine(machine, |machine| {
         let process = machine.process.as_ref()?;
@@ -123,12 +124,13 @@ fn serving_process(run: &SimulationRun, machine: usize) -> Option<Uuid> {
     })
 }
 
-/// Sends a new alert to a machine that is cut off, which may restart before that, or after it has paged.
-async fn page_canary(run: &SimulationRun, chance: &Rng, machine: usize, number: u32) {
-    if chance.permille(400) {
+/// Sends a new alert to a machine that is cut off, and checks that it pages. The machine may restart before the
+/// alert or after paging.
+async fn page_canary(run: &SimulationRun, rng: &Rng, machine: usize, number: u32) {
+    if rng.permille(400) {
         process::crash(run, machine);
     }
-    run.clock.sleep(chance.millis(1_000, 15_000)).await;
+    run.clock.sleep(rng.millis(1_000, 15_000)).await;
     let Some(process) = serving_process(run, machine) else { return };
     let key = format!("canary-{number}");
     if !send_canary(run, machine, &key).await {
@@ -143,14 +145,14 @@ async fn page_canary(run: &SimulationRun, chance: &Rng, machine: usize, number: 
                 check.check_canary_paged(trace, machine, &key, accepted_at, may_be_held_back)
             });
         }
-        if chance.permille(400) {
+        if rng.permille(400) {
             process::crash(run, machine);
         }
     }
-    run.clock.sleep(chance.millis(1_000, 40_000)).await;
+    run.clock.sleep(rng.millis(1_000, 40_000)).await;
 }
 
-/// Returns whether it was accepted.
+/// Sends a canary alert and returns whether it was accepted.
 async fn send_canary(run: &SimulationRun, machine: usize, key: &str) -> bool {
     let Some(intake) = run.machine(machine, |machine| machine.process.as_ref()?.intake.clone()) else {
         return false;

@@ -1,4 +1,5 @@
-//! People who answer what they get, by text and by token: late, twice, and whether or not they may.
+//! Simulated users who reply to their messages by text or with a token. Replies may be late, duplicated or
+//! unauthorized.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,26 +16,26 @@ use super::reply_providers;
 use super::rng::Rng;
 use super::simulation_run::SimulationRun;
 
-/// An answer, as its writer knows it.
+/// A reply, from its author's point of view.
 #[derive(Clone, Debug)]
 pub(super) struct WrittenReply {
-    /// The provider's.
+    /// The ID that the provider assigned to the reply.
     pub(super) id: String,
     pub(super) user: UserId,
-    /// True time.
+    /// When the reply was written, by the true clock.
     pub(super) at: Timestamp,
     pub(super) subject: ReplySubject,
 }
 
-/// What an answer says that it is about.
+/// What a reply explicitly refers to.
 #[derive(Clone, Debug)]
 pub(super) enum ReplySubject {
-    /// A message, by its token.
+    /// A message, identified by its token.
     Token {
         epoch: u32,
         asks: Vec<IncidentIdentity>,
     },
-    /// A message, by replying to it.
+    /// A message, identified by replying to it directly.
     Message {
         asks: Vec<IncidentIdentity>,
     },
@@ -42,31 +43,31 @@ pub(super) enum ReplySubject {
     Nothing,
 }
 
-/// An incident with the time at which it was opened: after a restore, its number may be that of another one.
+/// An incident's number and creation time. The number alone is ambiguous, because it may be reused after a restore.
 pub(super) type IncidentIdentity = (IncidentNumber, Timestamp);
 
-/// A provider has accepted a message. Returns its receipt.
+/// Handles a message that a provider has accepted, and returns its receipt.
 pub(super) fn on_message(
-    town: &Arc<SimulationRun>,
-    chance: &Rng,
+    simulation: &Arc<SimulationRun>,
+    rng: &Rng,
     channel: Channel,
     message: &Message,
 ) -> String {
-    let receipt = format!("{:x}", chance.next_u64());
+    let receipt = format!("{:x}", rng.next_u64());
     let Some(user) = message.to.recipient.user().filter(|_| channel != Channel::Console) else {
         return receipt;
     };
-    if channel == Channel::Sms && chance.permille(250) {
+    if channel == Channel::Sms && rng.permille(250) {
         tokio::spawn(reply_providers::fail_delivery(
-            Arc::clone(town),
-            chance.fork(),
+            Arc::clone(simulation),
+            rng.fork(),
             message.token.clone(),
             receipt.clone(),
         ));
-    } else if chance.permille(600) {
+    } else if rng.permille(600) {
         let reader = Reader {
-            simulation: Arc::clone(town),
-            rng: chance.fork(),
+            simulation: Arc::clone(simulation),
+            rng: rng.fork(),
             user,
             channel,
             message: message.clone(),
@@ -77,7 +78,7 @@ pub(super) fn on_message(
     receipt
 }
 
-/// Somebody who has got a message.
+/// A user who has received a message.
 struct Reader {
     simulation: Arc<SimulationRun>,
     rng: Rng,
@@ -89,63 +90,68 @@ struct Reader {
 
 impl Reader {
     async fn run(self) {
-        let Self { simulation: town, rng: chance, channel, .. } = &self;
+        let Self { simulation, rng, channel, .. } = &self;
         // A notice has no incident to reply about.
         if self.message.about().is_empty() {
             return;
         }
-        for _ in 0..if chance.permille(250) { 2 } else { 1 } {
-            town.clock.sleep(self.delay()).await;
-            let (id, at) = (format!("{:x}", chance.next_u64()), town.clock.now());
-            let presses =
-                *channel == Channel::Email || (*channel == Channel::Telegram && chance.permille(400));
-            let reply = if presses { self.press(id.clone()) } else { Some(self.write(id.clone(), at)) };
-            let Some((received, names)) = reply else { return };
-            town.trace.log(&self.message.to.name, &id, || {
+        for _ in 0..if rng.permille(250) { 2 } else { 1 } {
+            simulation.clock.sleep(self.delay()).await;
+            let id = format!("{:x}", rng.next_u64());
+            let at = simulation.clock.now();
+            let uses_button =
+                *channel == Channel::Email || (*channel == Channel::Telegram && rng.permille(400));
+            let reply = if uses_button { self.press(id.clone()) } else { Some(self.write(id.clone(), at)) };
+            let Some((received, subject)) = reply else { return };
+            simulation.trace.log(&self.message.to.name, &id, || {
                 format!("answers message {} by {channel:?}: {received:?}", id_of(&self.message))
             });
-            town.check(|check, _| {
-                check.record_written(WrittenReply { id, user: self.user, at, subject: names })
-            });
-            tokio::spawn(reply_providers::deliver_reply(Arc::clone(town), chance.fork(), *channel, received));
+            simulation
+                .check(|check, _| check.record_written(WrittenReply { id, user: self.user, at, subject }));
+            tokio::spawn(reply_providers::deliver_reply(
+                Arc::clone(simulation),
+                rng.fork(),
+                *channel,
+                received,
+            ));
         }
     }
 
-    /// Some answers wait for the restore, which must have ended their tokens.
+    /// Returns how long the user takes to reply. Some replies wait until after the restore, which must have
+    /// invalidated their tokens.
     fn delay(&self) -> Duration {
-        let Self { simulation: town, rng: chance, .. } = self;
-        let mean = if chance.permille(250) { 80 } else { 15 };
-        let awaited = town.plan.restore.filter(|_| chance.permille(400));
-        let until_restored = awaited.map(|restore| restore.ends_at().saturating_sub(town.elapsed()));
-        until_restored.unwrap_or_default() + chance.duration_around(Duration::from_secs(mean))
+        let Self { simulation, rng, .. } = self;
+        let mean = if rng.permille(250) { 80 } else { 15 };
+        let awaited = simulation.plan.restore.filter(|_| rng.permille(400));
+        let until_restored = awaited.map(|restore| restore.ends_at().saturating_sub(simulation.elapsed()));
+        until_restored.unwrap_or_default() + rng.duration_around(Duration::from_secs(mean))
     }
 
     fn asks(&self) -> Vec<IncidentIdentity> {
-        let seen = |about: &AboutIncident| (about.incident.number, about.incident.created_at);
-        self.message.about().iter().filter(|about| about.purpose.asks()).map(seen).collect()
+        let identity = |about: &AboutIncident| (about.incident.number, about.incident.created_at);
+        self.message.about().iter().filter(|about| about.purpose.asks()).map(identity).collect()
     }
 
-    /// `None`: the message has no buttons.
+    /// Presses a random button, or returns `None` if the message has no buttons.
     fn press(&self, id: String) -> Option<(Received, ReplySubject)> {
         let choices = [Choice::Acknowledge, Choice::Acknowledge, Choice::Resolve, Choice::Escalate];
-        let (token, choice) = (self.message.token.clone()?, self.rng.pick(&choices).clone());
-        let names = ReplySubject::Token { epoch: id_of(&self.message).page().epoch(), asks: self.asks() };
-        Some((Received::Choice { id, token, choice }, names))
+        let token = self.message.token.clone()?;
+        let choice = self.rng.pick(&choices).clone();
+        let subject = ReplySubject::Token { epoch: id_of(&self.message).page().epoch(), asks: self.asks() };
+        Some((Received::Choice { id, token, choice }, subject))
     }
 
     fn write(&self, id: String, at: Timestamp) -> (Received, ReplySubject) {
-        let chance = &self.rng;
-        let number = chance.pick(self.message.about()).incident.number;
-        let replies = self.channel == Channel::Telegram && chance.permille(600);
-        let (text, names) = match chance.below(10) {
-            _ if replies => {
-                (chance.pick(&["ack", "resolve"]).to_string(), ReplySubject::Message { asks: self.asks() })
+        let rng = &self.rng;
+        let number = rng.pick(self.message.about()).incident.number;
+        let is_direct_reply = self.channel == Channel::Telegram && rng.permille(600);
+        let (text, subject) = match rng.below(10) {
+            _ if is_direct_reply => {
+                (rng.pick(&["ack", "resolve"]).to_string(), ReplySubject::Message { asks: self.asks() })
             }
             0 => (format!("#{number} note seen {id}"), ReplySubject::Incident(number)),
-            1 | 2 => {
-                (format!("{} #{number}", chance.pick(&["ack", "resolve"])), ReplySubject::Incident(number))
-            }
-            _ => (chance.pick(&["4", "4", "6", "8", "ack all", "what?"]).to_string(), ReplySubject::Nothing),
+            1 | 2 => (format!("{} #{number}", rng.pick(&["ack", "resolve"])), ReplySubject::Incident(number)),
+            _ => (rng.pick(&["4", "4", "6", "8", "ack all", "what?"]).to_string(), ReplySubject::Nothing),
         };
         let received = Received::Text {
             id,
@@ -153,8 +159,8 @@ impl Reader {
             from: self.message.to.address.clone(),
             text,
             written_at: Some(at.whole_second()),
-            reply_to: replies.then(|| self.receipt.clone()),
+            reply_to: is_direct_reply.then(|| self.receipt.clone()),
         };
-        (received, names)
+        (received, subject)
     }
 }

@@ -1,4 +1,4 @@
-//! One `pd` process from start to end: the real components, connected as the server does it.
+//! The lifecycle of one `pd` process, with the real components wired together as they are in the server.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -43,14 +43,14 @@ use super::providers::Provider;
 use super::simulation_run::{Intake, Process, SimulationRun, StageHandles, machine_name};
 use super::{background_tasks, outages};
 
-/// As in the server.
+/// This and `STAGE_DRAIN` are the server's shutdown timeouts.
 const SEND_DRAIN: Duration = Duration::from_secs(45);
 const STAGE_DRAIN: Duration = Duration::from_secs(10);
 
-/// How long messages that this process could not send are left to others.
+/// How long a process leaves messages that it could not send to other processes.
 const DEFER_FOR: Duration = Duration::from_secs(10);
 
-/// The kinds of a process's tasks.
+/// The kinds of tasks that a process runs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum TaskKind {
     Intakes,
@@ -59,7 +59,7 @@ enum TaskKind {
     Work,
 }
 
-/// The tasks of a process that have not ended.
+/// A process's tasks that are still running.
 struct ProcessTasks {
     running: FuturesUnordered<BoxFuture<'static, (TaskKind, Result<(), stage::Error>)>>,
     remaining: Vec<TaskKind>,
@@ -70,20 +70,20 @@ struct ProcessTasks {
 impl ProcessTasks {
     fn push(
         &mut self,
-        part: TaskKind,
+        kind: TaskKind,
         work: impl Future<Output = Result<(), stage::Error>> + Send + 'static,
     ) {
-        self.remaining.push(part);
-        self.running.push(Box::pin(async move { (part, work.await) }));
+        self.remaining.push(kind);
+        self.running.push(Box::pin(async move { (kind, work.await) }));
     }
 
-    /// Runs all tasks until one of them ends.
+    /// Runs all tasks until one of them finishes.
     async fn step(&mut self) {
-        let Some((part, ended)) = self.running.next().await else { return std::future::pending().await };
-        if let Some(at) = self.remaining.iter().position(|left| *left == part) {
-            self.remaining.swap_remove(at);
+        let Some((kind, result)) = self.running.next().await else { return std::future::pending().await };
+        if let Some(index) = self.remaining.iter().position(|remaining| *remaining == kind) {
+            self.remaining.swap_remove(index);
         }
-        if let Err(error) = ended {
+        if let Err(error) = result {
             self.simulation.check(|check, trace| check.stage_stopped(trace, self.machine, &error));
         }
     }
@@ -101,9 +101,9 @@ impl ProcessTasks {
     }
 
     /// Runs all tasks until none of this kind is left, or the time is up.
-    async fn drain(&mut self, part: TaskKind, clock: &SharedClock, limit: Duration) {
+    async fn drain(&mut self, kind: TaskKind, clock: &SharedClock, limit: Duration) {
         let done = async {
-            while self.remaining.contains(&part) {
+            while self.remaining.contains(&kind) {
                 self.step().await;
             }
         };
@@ -111,196 +111,206 @@ impl ProcessTasks {
     }
 }
 
-/// Starts a process on this machine, which must have none.
-pub(super) fn start(town: &Arc<SimulationRun>, machine: usize) {
-    let chance = town.rng.fork();
-    let half = chance.next_u64().to_le_bytes();
+/// Starts a process on this machine, which must not already be running one.
+pub(super) fn start(simulation: &Arc<SimulationRun>, machine: usize) {
+    let rng = simulation.rng.fork();
+    let half = rng.next_u64().to_le_bytes();
     let mut random = [0; 16];
     random[..8].copy_from_slice(&half);
     random[8..].copy_from_slice(&half);
-    let process = uuid::Builder::from_random_bytes(random);
-    let life = Process {
-        id: process.into_uuid(),
+    let id_builder = uuid::Builder::from_random_bytes(random);
+    let process = Process {
+        id: id_builder.into_uuid(),
         gate: Gate::new(),
         stop: CancellationToken::new(),
         task: None,
         intake: None,
         stages: None,
     };
-    let lives = town.machine(machine, |at| {
-        at.process_count += 1;
-        at.process = Some(life.clone());
-        at.process_count
+    let generation = simulation.machine(machine, |state| {
+        state.process_count += 1;
+        state.process = Some(process.clone());
+        state.process_count
     });
-    town.trace.log(machine_name(machine), lives, || format!("starts as process {}", short_id(life.id)));
-    let (gate, town_again) = (life.gate.clone(), Arc::clone(town));
-    let living = run_process(Arc::clone(town), machine, life, Arc::new(chance));
+    simulation
+        .trace
+        .log(machine_name(machine), generation, || format!("starts as process {}", short_id(process.id)));
+    let gate = process.gate.clone();
+    let task_simulation = Arc::clone(simulation);
+    let running = run_process(Arc::clone(simulation), machine, process, Arc::new(rng));
     let task = tokio::spawn(gate.clone().gated(async move {
-        living.await;
-        // It stopped gracefully.
-        town_again.trace.log(machine_name(machine), lives, || "has ended".to_owned());
+        running.await;
+        // The process stopped gracefully.
+        task_simulation.trace.log(machine_name(machine), generation, || "has ended".to_owned());
         gate.kill();
-        town_again.machine(machine, |at| at.process = None);
+        task_simulation.machine(machine, |state| state.process = None);
     }));
-    town.machine(machine, |at| {
-        if let Some(life) = &mut at.process {
-            life.task = Some(task.abort_handle());
+    simulation.machine(machine, |state| {
+        if let Some(process) = &mut state.process {
+            process.task = Some(task.abort_handle());
         }
     });
 }
 
 /// Kills the process on this machine, whatever it is doing.
-pub(super) fn crash(town: &SimulationRun, machine: usize) {
-    if let Some(life) = town.machine(machine, |at| at.process.take()) {
-        town.trace.log(machine_name(machine), "crash", || "crashes".to_owned());
-        life.gate.kill();
-        if let Some(task) = life.task {
+pub(super) fn crash(simulation: &SimulationRun, machine: usize) {
+    if let Some(process) = simulation.machine(machine, |state| state.process.take()) {
+        simulation.trace.log(machine_name(machine), "crash", || "crashes".to_owned());
+        process.gate.kill();
+        if let Some(task) = process.task {
             task.abort();
         }
     }
 }
 
-/// The first digits of a process's id.
+/// Returns the first six hex digits of a process ID.
 pub(super) fn short_id(process: Uuid) -> String {
     process.simple().to_string()[..6].to_owned()
 }
 
-async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, ids: SharedIds) {
-    let time = town.machine(machine, |at| Arc::clone(&at.clock));
-    let clock: SharedClock = Arc::new(ProcessClock { machine: time, gate: life.gate.clone() });
+async fn run_process(simulation: Arc<SimulationRun>, machine: usize, process: Process, ids: SharedIds) {
+    let machine_clock = simulation.machine(machine, |host| Arc::clone(&host.clock));
+    let clock: SharedClock = Arc::new(ProcessClock { machine: machine_clock, gate: process.gate.clone() });
     let number = u32::try_from(machine).unwrap_or(u32::MAX);
-    let intakes: Arc<dyn JournalStore> = Arc::new(town.intakes.handle(number));
-    let stages: Arc<dyn JournalStore> = Arc::new(town.stages.handle(number));
-    let world = ProcessEnv {
+    let intakes: Arc<dyn JournalStore> = Arc::new(simulation.intakes.handle(number));
+    let stages: Arc<dyn JournalStore> = Arc::new(simulation.stages.handle(number));
+    let env = ProcessEnv {
         clock,
         ids,
-        process: life.id,
+        process: process.id,
         intakes,
         incidents: Arc::clone(&stages),
         notify: stages,
         shutdown: CancellationToken::new(),
     };
-    let has_buffer = town.plan.mode == Mode::Outage;
-    // A server with a buffer starts during an outage, and loads its state later.
-    let (mut incidents_state, mut notify_state) = (None, None);
+    let has_buffer = simulation.plan.mode == Mode::Outage;
+    // A server with an outage buffer can start during an outage, and loads its state later.
+    let mut incidents_state = None;
+    let mut notify_state = None;
     if !has_buffer {
         let Some(incidents) =
-            load_replica::<Incidents>(&town, machine, &world, JournalName::incidents()).await
+            load_replica::<Incidents>(&simulation, machine, &env, JournalName::incidents()).await
         else {
             return;
         };
-        let Some(notify) = load_replica::<Notify>(&town, machine, &world, JournalName::notify()).await else {
+        let Some(notify) = load_replica::<Notify>(&simulation, machine, &env, JournalName::notify()).await
+        else {
             return;
         };
-        (incidents_state, notify_state) = (Some(incidents), Some(notify));
+        incidents_state = Some(incidents);
+        notify_state = Some(notify);
     }
-    let mut parts = ProcessTasks {
+    let mut tasks = ProcessTasks {
         running: FuturesUnordered::new(),
         remaining: Vec::new(),
-        simulation: Arc::clone(&town),
+        simulation: Arc::clone(&simulation),
         machine,
     };
-    let (incidents_bell, notify_bell) = (Wakeup::default(), Wakeup::default());
-    let company = Sharing::Shared(PeerSettings::default());
-    let overload = town.plan.mode == Mode::Overload;
-    // Slower than the doors during an overload.
+    let incidents_wakeup = Wakeup::default();
+    let notify_wakeup = Wakeup::default();
+    let sharing = Sharing::Shared(PeerSettings::default());
+    let overload = simulation.plan.mode == Mode::Overload;
+    // Small batches make the stage slower than the intakes during an overload.
     let batch_max = if overload { 2 } else { Settings::default().batch_max };
     let limits = Settings {
-        entry_bytes_max: town.plan.entry_bytes_max,
-        budget: Budget { bundle_max: town.plan.bundle_max, ..Budget::FULL },
+        entry_bytes_max: simulation.plan.entry_bytes_max,
+        budget: Budget { bundle_max: simulation.plan.bundle_max, ..Budget::FULL },
         ..Settings::default()
     };
     let (incidents_loop, incidents) = stage_loop(
-        Incidents::new(notify_bell.clone()),
-        world.clone(),
-        Settings { sharing: company.clone(), batch_max, ..limits.clone() },
-        incidents_bell.clone(),
+        Incidents::new(notify_wakeup.clone()),
+        env.clone(),
+        Settings { sharing: sharing.clone(), batch_max, ..limits.clone() },
+        incidents_wakeup.clone(),
         incidents_state,
     );
-    parts.push(TaskKind::Stages, incidents_loop.run());
-    let restored = town.machine(machine, |at| at.restored);
-    let Some(epoch) = parts.run_until(begin_epoch(&world, &incidents, restored)).await else { return };
-    town.machine(machine, |at| at.restored = false);
+    tasks.push(TaskKind::Stages, incidents_loop.run());
+    let restored = simulation.machine(machine, |host| host.restored);
+    let Some(epoch) = tasks.run_until(begin_epoch(&env, &incidents, restored)).await else { return };
+    simulation.machine(machine, |host| host.restored = false);
     let state = incidents.state.clone();
-    let channels = town.plan.channels().iter();
-    let transports: BTreeMap<_, _> =
-        channels.map(|channel| (*channel, provider(&town, machine, &life, &world, *channel))).collect();
+    let channels = simulation.plan.channels().iter();
+    let transports: BTreeMap<_, _> = channels
+        .map(|channel| (*channel, provider(&simulation, machine, &process, &env, *channel)))
+        .collect();
     let (dispatcher, sends) = dispatcher(Deps {
-        process: world.process,
-        clock: Arc::clone(&world.clock),
-        ids: Arc::clone(&world.ids),
+        process: env.process,
+        clock: Arc::clone(&env.clock),
+        ids: Arc::clone(&env.ids),
         keyring: keyring(),
         links: Links::new("https://pd.example.org"),
         incidents: Arc::new(move || Arc::clone(&state.borrow())),
         transports: transports.clone(),
     });
     let (mut notify_loop, notify) = stage_loop(
-        Notify::new(dispatcher, incidents_bell.clone(), epoch).with_peers(DEFER_FOR),
-        world.clone(),
-        Settings { append_interval: Duration::from_millis(1), sharing: company, ..limits },
-        notify_bell,
+        Notify::new(dispatcher, incidents_wakeup.clone(), epoch).with_peers(DEFER_FOR),
+        env.clone(),
+        Settings { append_interval: Duration::from_millis(1), sharing, ..limits },
+        notify_wakeup,
         notify_state,
     );
     notify_loop.migrate_after(&incidents);
     let view = StageHandles { incidents: incidents.clone(), notify: notify.clone() };
-    town.machine(machine, |at| {
-        if let Some(life) = &mut at.process {
-            life.stages = Some(view.clone());
+    simulation.machine(machine, |host| {
+        if let Some(process) = &mut host.process {
+            process.stages = Some(view.clone());
         }
     });
     let (_publish_closed, closed) = watch::channel(None);
     let mut buffer = None;
     if has_buffer {
-        buffer = Some(outages::open_buffer(&town, machine, &world, incidents.state.clone()).await);
+        buffer = Some(outages::open_buffer(&simulation, machine, &env, incidents.state.clone()).await);
     }
     let intake_deps = ingest::Deps {
-        store: Arc::clone(&world.intakes),
-        clock: Arc::clone(&world.clock),
-        ids: Arc::clone(&world.ids),
-        process: world.process,
+        store: Arc::clone(&env.intakes),
+        clock: Arc::clone(&env.clock),
+        ids: Arc::clone(&env.ids),
+        process: env.process,
         node: machine_name(machine).to_owned(),
-        wakeup: incidents_bell.clone(),
+        wakeup: incidents_wakeup.clone(),
         state: incidents.state.clone(),
         latest: Arc::new(LatestReplica {
-            barrier: ReadBarrier::new(incidents.synced_at.clone(), incidents_bell, Arc::clone(&world.clock)),
+            barrier: ReadBarrier::new(incidents.synced_at.clone(), incidents_wakeup, Arc::clone(&env.clock)),
             incidents: incidents.clone(),
             notify: notify.clone(),
         }),
         closed,
         buffer: buffer.clone(),
     };
-    let intake = parts
+    let intake = tasks
         .run_until(ingest::register(&intake_deps))
         .await
         .map(ingest::FirstIntake::from)
         .unwrap_or_default();
     let limits = if overload { Limits { waiting_events: 8, ..Limits::default() } } else { Limits::default() };
-    let admission = || Admission::new(&limits, Arc::clone(&world.clock));
-    let of_events = admission().with_stages(Arc::clone(&intake_deps.latest), &limits);
-    let of_commands = admission();
-    let (events, events_task) = Writer::events(intake_deps.clone(), intake.clone(), of_events.clone());
-    let (commands, commands_task) = Writer::commands(intake_deps.clone(), intake, of_commands.clone());
+    let admission = || Admission::new(&limits, Arc::clone(&env.clock));
+    let event_admission = admission().with_stages(Arc::clone(&intake_deps.latest), &limits);
+    let command_admission = admission();
+    let (events, events_task) = Writer::events(intake_deps.clone(), intake.clone(), event_admission.clone());
+    let (commands, commands_task) = Writer::commands(intake_deps.clone(), intake, command_admission.clone());
     for task in [Box::pin(events_task) as BoxFuture<'static, ()>, Box::pin(commands_task)] {
-        parts.push(TaskKind::Intakes, async {
+        tasks.push(TaskKind::Intakes, async {
             task.await;
             Ok(())
         });
     }
-    parts.push(TaskKind::Stages, notify_loop.run());
+    tasks.push(TaskKind::Stages, notify_loop.run());
     let jobs = purge::jobs(&purge::Deps {
-        env: world.clone(),
-        archive: Arc::clone(&town.archive) as Arc<dyn Archive>,
+        env: env.clone(),
+        archive: Arc::clone(&simulation.archive) as Arc<dyn Archive>,
         incidents,
         notify: notify.clone(),
-        settings: town.plan.purge,
+        settings: simulation.plan.purge,
     });
-    let (clock, ids) = (Arc::clone(&world.clock), Arc::clone(&world.ids));
-    let (pacer, _statuses) = Pacer::new(clock, ids, world.shutdown.clone(), pacer::Settings::default());
-    let watch = |job| {
-        Box::new(ObservedJob { job, simulation: Arc::clone(&town), process: world.process }) as Box<dyn Job>
+    let clock = Arc::clone(&env.clock);
+    let ids = Arc::clone(&env.ids);
+    let (pacer, _statuses) = Pacer::new(clock, ids, env.shutdown.clone(), pacer::Settings::default());
+    let observe = |job| {
+        Box::new(ObservedJob { job, simulation: Arc::clone(&simulation), process: env.process })
+            as Box<dyn Job>
     };
-    let jobs = match town.plan.mode {
-        Mode::Overload => jobs.into_iter().map(watch).collect(),
+    let jobs = match simulation.plan.mode {
+        Mode::Overload => jobs.into_iter().map(observe).collect(),
         Mode::Safety
         | Mode::Liveness
         | Mode::Replies
@@ -309,126 +319,129 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         | Mode::Outage
         | Mode::Providers => jobs,
     };
-    parts.push(TaskKind::Work, async {
+    tasks.push(TaskKind::Work, async {
         pacer.run(jobs).await;
         Ok(())
     });
     let sending = CancellationToken::new();
     let sends = sends.run(notify.local.clone(), sending.clone());
-    parts.push(TaskKind::Sends, async {
+    tasks.push(TaskKind::Sends, async {
         sends.await;
         Ok(())
     });
-    let asking = CommandIntake::new(intake_deps.clone(), commands, of_commands);
-    let (migrating, stop) = (asking.clone(), life.stop.clone());
-    parts.push(TaskKind::Work, async move {
+    let command_intake = CommandIntake::new(intake_deps.clone(), commands, command_admission);
+    let migrating = command_intake.clone();
+    let stop = process.stop.clone();
+    tasks.push(TaskKind::Work, async move {
         stop.run_until_cancelled(migrating.migrate_legacy_data()).await;
         Ok(())
     });
     if let Some(buffer) = buffer {
-        let messenger = outages::messenger(machine, &world, transports);
-        let running = pd_pipeline::outage::run(buffer, intake_deps.clone(), asking.clone(), messenger);
-        let stop = life.stop.clone();
-        parts.push(TaskKind::Work, async move {
+        let messenger = outages::messenger(machine, &env, transports);
+        let running =
+            pd_pipeline::outage::run(buffer, intake_deps.clone(), command_intake.clone(), messenger);
+        let stop = process.stop.clone();
+        tasks.push(TaskKind::Work, async move {
             stop.run_until_cancelled(running).await;
             Ok(())
         });
     }
-    let translated = EventIntake::new(intake_deps, events, of_events, limits);
+    let translated = EventIntake::new(intake_deps, events, event_admission, limits);
     let intake = Intake {
         events: ingest::router(translated.clone()),
         translated,
-        commands: asking,
+        commands: command_intake,
         stages: view,
-        clock: Arc::clone(&world.clock),
-        gate: life.gate.clone(),
+        clock: Arc::clone(&env.clock),
+        gate: process.gate.clone(),
     };
-    if matches!(town.plan.mode, Mode::Replies | Mode::Providers) {
-        background_tasks::start(&town, machine, &life, &intake, Arc::clone(&world.intakes));
+    if matches!(simulation.plan.mode, Mode::Replies | Mode::Providers) {
+        background_tasks::start(&simulation, machine, &process, &intake, Arc::clone(&env.intakes));
     }
-    town.trace.log(machine_name(machine), "serves", || "serves".to_owned());
-    let put = |intake: Option<Intake>| {
-        town.machine(machine, |at| {
-            if let Some(life) = &mut at.process {
-                life.intake = intake;
+    simulation.trace.log(machine_name(machine), "serves", || "serves".to_owned());
+    let set_intake = |intake: Option<Intake>| {
+        simulation.machine(machine, |host| {
+            if let Some(process) = &mut host.process {
+                process.intake = intake;
             }
         });
     };
-    put(Some(intake));
-    parts.run_until(life.stop.cancelled()).await;
-    // Stops as the server does: in the order of the pipeline.
-    put(None);
-    parts.drain(TaskKind::Intakes, &world.clock, STAGE_DRAIN).await;
+    set_intake(Some(intake));
+    tasks.run_until(process.stop.cancelled()).await;
+    // Shut down in pipeline order, as the server does.
+    set_intake(None);
+    tasks.drain(TaskKind::Intakes, &env.clock, STAGE_DRAIN).await;
     sending.cancel();
-    parts.drain(TaskKind::Sends, &world.clock, SEND_DRAIN).await;
-    world.shutdown.cancel();
-    parts.drain(TaskKind::Stages, &world.clock, STAGE_DRAIN).await;
+    tasks.drain(TaskKind::Sends, &env.clock, SEND_DRAIN).await;
+    env.shutdown.cancel();
+    tasks.drain(TaskKind::Stages, &env.clock, STAGE_DRAIN).await;
 }
 
-/// Without a replica, the stage loads its state when it runs.
+/// Creates the loop for a stage. If no replica is given, the loop loads the state when it runs.
 fn stage_loop<S: Stage>(
     stage: S,
-    world: ProcessEnv,
+    env: ProcessEnv,
     settings: Settings,
     wakeup: Wakeup,
     replica: Option<Replica<S>>,
 ) -> (Loop<S>, Handle<S>) {
     match replica {
-        Some(replica) => Loop::with_replica(stage, world, settings, wakeup, Box::new(NoCrashMarker), replica),
-        None => Loop::load_on_run(stage, world, settings, wakeup, Box::new(NoCrashMarker)),
+        Some(replica) => Loop::with_replica(stage, env, settings, wakeup, Box::new(NoCrashMarker), replica),
+        None => Loop::load_on_run(stage, env, settings, wakeup, Box::new(NoCrashMarker)),
     }
 }
 
-/// The state of a stage. Retries while the store is unavailable, as a supervisor would by restarting the process.
+/// Loads a stage's state. Retries while the store is unavailable, as a supervisor would by restarting the process.
 async fn load_replica<S: Stage>(
-    town: &SimulationRun,
+    simulation: &SimulationRun,
     machine: usize,
-    world: &ProcessEnv,
+    env: &ProcessEnv,
     log: JournalName,
 ) -> Option<Replica<S>> {
     loop {
-        match Replica::load(&*world.store(&log), &log).await {
+        match Replica::load(&*env.store(&log), &log).await {
             Ok(replica) => return Some(replica),
             Err(stage::Error::Store(_)) => {
-                let pause = world.ids.jitter(Duration::from_secs(2));
-                world.clock.sleep(pause).await;
+                let pause = env.ids.jitter(Duration::from_secs(2));
+                env.clock.sleep(pause).await;
             }
             Err(error) => {
-                town.check(|check, trace| check.stage_stopped(trace, machine, &error));
+                simulation.check(|check, trace| check.stage_stopped(trace, machine, &error));
                 return None;
             }
         }
     }
 }
 
-/// Begins an epoch after a restore, as the server does; `None` if it is not durable in time, and the process stops.
-async fn begin_epoch(world: &ProcessEnv, incidents: &Handle<Incidents>, restored: bool) -> Option<u32> {
-    let of = |state: &State| state.account.as_ref().map_or(0, |account| account.epoch);
-    let epoch = of(&incidents.state.borrow());
+/// Returns the current epoch, first starting a new one if the stores were restored, as the server does. Returns
+/// `None` if the new epoch does not become durable in time, in which case the process exits.
+async fn begin_epoch(env: &ProcessEnv, incidents: &Handle<Incidents>, restored: bool) -> Option<u32> {
+    let epoch_of = |state: &State| state.account.as_ref().map_or(0, |account| account.epoch);
+    let epoch = epoch_of(&incidents.state.borrow());
     if !restored {
         return Some(epoch);
     }
     let mut state = incidents.state.clone();
     let begun = async {
         incidents.local.send(Input::Restored).await.ok()?;
-        state.wait_for(|state| of(state) > epoch).await.ok().map(|state| of(&state))
+        state.wait_for(|state| epoch_of(state) > epoch).await.ok().map(|state| epoch_of(&state))
     };
-    within(&*world.clock, Duration::from_secs(10), begun).await.flatten()
+    within(&*env.clock, Duration::from_secs(10), begun).await.flatten()
 }
 
 fn provider(
-    town: &Arc<SimulationRun>,
+    simulation: &Arc<SimulationRun>,
     machine: usize,
-    life: &Process,
-    world: &ProcessEnv,
+    process: &Process,
+    env: &ProcessEnv,
     channel: Channel,
 ) -> Arc<dyn Transport> {
     Arc::new(Provider {
-        simulation: Arc::clone(town),
+        simulation: Arc::clone(simulation),
         machine,
-        process: life.id,
-        gate: life.gate.clone(),
-        clock: Arc::clone(&world.clock),
+        process: process.id,
+        gate: process.gate.clone(),
+        clock: Arc::clone(&env.clock),
         channel,
     })
 }
@@ -451,16 +464,17 @@ impl Job for ObservedJob {
 
     fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), pacer::Error>> {
         Box::pin(async move {
-            let (name, every) = (self.name(), self.every());
+            let name = self.name();
+            let every = self.every();
             self.simulation.check(|check, trace| check.check_round_start(trace, self.process, name));
-            let done = self.job.round(pace).await;
+            let result = self.job.round(pace).await;
             self.simulation.check(|check, _| check.record_round_end(self.process, name, every));
-            done
+            result
         })
     }
 }
 
-/// Waits until the replica is as new as the journal, as the server does.
+/// Waits until the replica has caught up with the journal, as the server does.
 struct LatestReplica {
     barrier: ReadBarrier,
     incidents: Handle<Incidents>,

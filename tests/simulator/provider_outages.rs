@@ -1,5 +1,5 @@
-//! The scenario of [`Mode::Providers`](super::Mode::Providers): providers fail completely, in every way, for seconds to
-//! hours, while incidents open that nobody acknowledges.
+//! The scenario for [`Mode::Providers`](super::Mode::Providers). Providers fail completely, in every possible way,
+//! for seconds to hours, while incidents open and no one acknowledges them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::rng::Rng;
 use super::simulation_run::SimulationRun;
 use super::{monitoring, process};
 
-/// Each service, and the only channel of the user at each of its levels.
+/// The name of each service and, for each of its escalation levels, the only channel of the user at that level.
 pub(super) const SERVICES: [(&str, &[Channel]); 4] = [
     ("shop", &[Channel::Email]),
     ("wiki", &[Channel::Webhook]),
@@ -20,51 +20,57 @@ pub(super) const SERVICES: [(&str, &[Channel]); 4] = [
     ("billing", &[Channel::Email, Channel::Webhook, Channel::Sms]),
 ];
 
-/// Few enough that no SMS waits for the hourly limit.
+/// Number of individual alerts. It is low enough that no SMS is delayed by the hourly limit.
 const SINGLE_ALERTS: u32 = 12;
-/// The servers are back at least this long before the providers, so that their lost claims have expired by then.
+/// The servers recover at least this long before the providers do, so that the claims lost in the crash have
+/// expired by then.
 const CRASH_MARGIN: Duration = Duration::from_secs(120);
 
-/// How long the providers fail. Long runs are rare because they are slow.
-pub(super) fn outage_duration(chance: &Rng) -> Duration {
-    let seconds_max = match chance.below(100) {
+/// Returns how long the providers fail. Long outages are rare because they are slow to simulate.
+pub(super) fn outage_duration(rng: &Rng) -> Duration {
+    let seconds_max = match rng.below(100) {
         0..30 => 30,
         30..94 => 300,
         94..99 => 1_800,
         _ => 4 * 3_600,
     };
-    Duration::from_secs(10 + chance.below(seconds_max))
+    Duration::from_secs(10 + rng.below(seconds_max))
 }
 
-pub(super) fn start(town: &Arc<SimulationRun>) {
-    for channel in town.plan.channels() {
-        tokio::spawn(fail_provider(Arc::clone(town), town.rng.fork(), *channel));
+pub(super) fn start(simulation: &Arc<SimulationRun>) {
+    for channel in simulation.plan.channels() {
+        tokio::spawn(fail_provider(Arc::clone(simulation), simulation.rng.fork(), *channel));
     }
     for number in 0..SINGLE_ALERTS {
         tokio::spawn(send_alerts(
-            Arc::clone(town),
-            town.rng.fork(),
-            town.rng.index(SERVICES.len()),
+            Arc::clone(simulation),
+            simulation.rng.fork(),
+            simulation.rng.index(SERVICES.len()),
             number..number + 1,
         ));
     }
-    if town.rng.permille(400) {
+    if simulation.rng.permille(400) {
         let storm = SINGLE_ALERTS..SINGLE_ALERTS + 60;
-        tokio::spawn(send_alerts(Arc::clone(town), town.rng.fork(), town.rng.index(2), storm));
+        tokio::spawn(send_alerts(
+            Arc::clone(simulation),
+            simulation.rng.fork(),
+            simulation.rng.index(2),
+            storm,
+        ));
     }
-    if town.plan.heals_at > CRASH_MARGIN && town.rng.permille(400) {
-        tokio::spawn(crash_all(Arc::clone(town), town.rng.fork()));
+    if simulation.plan.heals_at > CRASH_MARGIN && simulation.rng.permille(400) {
+        tokio::spawn(crash_all(Arc::clone(simulation), simulation.rng.fork()));
     }
 }
 
-async fn fail_provider(town: Arc<SimulationRun>, chance: Rng, channel: Channel) {
+async fn fail_provider(simulation: Arc<SimulationRun>, rng: Rng, channel: Channel) {
     // The last resort has only the console. If that worked, every incident would reach someone.
     let is_console = channel == Channel::Console;
-    if !is_console && chance.permille(200) {
+    if !is_console && rng.permille(200) {
         return;
     }
     let healthy = ProviderFaults::default();
-    let faults = match chance.below(if channel == Channel::Sms { 6 } else { 5 }) {
+    let faults = match rng.below(if channel == Channel::Sms { 6 } else { 5 }) {
         0 => ProviderFaults { transient_failures: 1000, ..healthy },
         1 => {
             ProviderFaults { transient_failures: 1000, retry_after: Some(Duration::from_secs(30)), ..healthy }
@@ -77,38 +83,41 @@ async fn fail_provider(town: Arc<SimulationRun>, chance: Rng, channel: Channel) 
         _ => ProviderFaults { loses_messages: true, ..healthy },
     };
     if !is_console {
-        town.clock.sleep(chance.millis(0, 10_000)).await;
+        simulation.clock.sleep(rng.millis(0, 10_000)).await;
     }
-    town.trace.log("provider", channel as u8, || format!("of {channel:?} becomes {faults:?}"));
-    town.set_provider_faults(channel, faults);
-    town.check(|check, _| check.deliveries.provider_fails(channel));
-    let left = town.plan.heals_at.saturating_sub(town.elapsed());
-    town.clock.sleep(if is_console || chance.permille(700) { left } else { left / 2 }).await;
-    town.trace.log("provider", channel as u8, || format!("of {channel:?} works again"));
-    town.set_provider_faults(channel, healthy);
-    let now = town.elapsed();
-    town.check(|check, _| check.deliveries.provider_recovers(channel, now));
+    simulation.trace.log("provider", channel as u8, || format!("of {channel:?} becomes {faults:?}"));
+    simulation.set_provider_faults(channel, faults);
+    simulation.check(|check, _| check.deliveries.provider_fails(channel));
+    let remaining = simulation.plan.heals_at.saturating_sub(simulation.elapsed());
+    simulation.clock.sleep(if is_console || rng.permille(700) { remaining } else { remaining / 2 }).await;
+    simulation.trace.log("provider", channel as u8, || format!("of {channel:?} works again"));
+    simulation.set_provider_faults(channel, healthy);
+    let now = simulation.elapsed();
+    simulation.check(|check, _| check.deliveries.provider_recovers(channel, now));
 }
 
-/// Triggers these alerts in a row, at a random time.
-async fn send_alerts(town: Arc<SimulationRun>, chance: Rng, service: usize, alerts: std::ops::Range<u32>) {
+/// Triggers these alerts back to back, starting at a random time.
+async fn send_alerts(simulation: Arc<SimulationRun>, rng: Rng, service: usize, alerts: std::ops::Range<u32>) {
     // The first key belongs to the default service.
-    let routing_key = installation(town.plan.mode).keys[service + 1];
-    town.clock.sleep(random_time_before(&chance, town.plan.events_until)).await;
+    let routing_key = installation(simulation.plan.mode).keys[service + 1];
+    simulation.clock.sleep(random_time_before(&rng, simulation.plan.events_until)).await;
     for alert in alerts {
-        monitoring::trigger(&town, &chance, routing_key, alert).await;
+        monitoring::trigger(&simulation, &rng, routing_key, alert).await;
     }
 }
 
-async fn crash_all(town: Arc<SimulationRun>, chance: Rng) {
-    town.clock.sleep(random_time_before(&chance, town.plan.heals_at.saturating_sub(CRASH_MARGIN))).await;
-    for machine in 0..town.plan.machines {
-        process::crash(&town, machine);
+async fn crash_all(simulation: Arc<SimulationRun>, rng: Rng) {
+    simulation
+        .clock
+        .sleep(random_time_before(&rng, simulation.plan.heals_at.saturating_sub(CRASH_MARGIN)))
+        .await;
+    for machine in 0..simulation.plan.machines {
+        process::crash(&simulation, machine);
     }
-    let back_at = town.elapsed() + CRASH_MARGIN;
-    town.check(|check, _| check.deliveries.servers_return_by(back_at));
+    let back_at = simulation.elapsed() + CRASH_MARGIN;
+    simulation.check(|check, _| check.deliveries.servers_return_by(back_at));
 }
 
-fn random_time_before(chance: &Rng, end: Duration) -> Duration {
-    chance.millis(0, end.as_secs() * 1000)
+fn random_time_before(rng: &Rng, end: Duration) -> Duration {
+    rng.millis(0, end.as_secs() * 1000)
 }

@@ -1,4 +1,4 @@
-//! Fake providers: they fail, hang, refuse, and accept messages without confirming it.
+//! Fake providers that can fail, hang, reject messages, or accept them without confirming.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,32 +18,32 @@ use super::{people, reply_providers, responders};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Providers get only messages that were claimed.
+/// Returns a message's ID. It always has one, because providers get only messages that were claimed.
 pub(super) fn id_of(message: &Message) -> NotificationId {
     message.id.expect("a claim names its message")
 }
 
-/// Outage pages and all-clears have no claim, and an epoch of their own.
+/// Whether this is an outage page or an all-clear. These have no claim and use a reserved epoch.
 fn is_from_buffer(message: &Message) -> bool {
     id_of(message).page().epoch() == u32::MAX
 }
 
-/// How a provider fails: of 1,000 messages, how many in each way.
+/// How a provider fails. The counts are per 1,000 messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct ProviderFaults {
-    /// Certainly not accepted; a retry may succeed.
+    /// Messages that are definitely not accepted, but may succeed on a retry.
     pub(super) transient_failures: u64,
-    /// The pause that it asks for when it refuses.
+    /// The retry delay that the provider requests after a transient failure.
     pub(super) retry_after: Option<Duration>,
-    /// It accepts messages, and reports later that they did not arrive.
+    /// Whether the provider accepts messages and later reports them as undelivered.
     pub(super) loses_messages: bool,
-    /// Certainly not accepted, and never will be.
+    /// Messages that are permanently rejected.
     pub(super) rejects: u64,
-    /// No answer, and not accepted.
+    /// Messages that are not accepted and get no response.
     pub(super) hangs: u64,
-    /// Accepted, but the answer is lost.
+    /// Messages that are accepted, but whose response is lost.
     pub(super) drops_response: u64,
-    /// The slowest answer.
+    /// Maximum latency in each direction, in milliseconds.
     pub(super) longest_ms: u64,
 }
 
@@ -61,7 +61,7 @@ impl Default for ProviderFaults {
     }
 }
 
-/// A provider as one process sees it.
+/// A provider, as seen by one process.
 pub(super) struct Provider {
     pub(super) simulation: Arc<SimulationRun>,
     pub(super) machine: usize,
@@ -78,34 +78,35 @@ impl Transport for Provider {
 
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
-            let (now, who) = (self.clock.now(), self.process);
-            let known = self.simulation.machine(self.machine, |at| {
-                let life = at.process.as_ref().filter(|life| life.id == who)?;
-                life.stages.as_ref().map(|view| view.incidents.state.borrow().clone())
+            let now = self.clock.now();
+            let process_id = self.process;
+            let known = self.simulation.machine(self.machine, |state| {
+                let process = state.process.as_ref().filter(|process| process.id == process_id)?;
+                process.stages.as_ref().map(|view| view.incidents.state.borrow().clone())
             });
             self.simulation.check(|check, trace| {
                 if is_from_buffer(message) {
-                    check.check_outage_send(trace, (self.machine, who), self.channel, message);
+                    check.check_outage_send(trace, (self.machine, process_id), self.channel, message);
                 } else {
-                    check.check_send(trace, who, (self.channel, message), now, known.as_deref());
+                    check.check_send(trace, process_id, (self.channel, message), now, known.as_deref());
                 }
             });
             self.gate.wait_while_frozen().await;
             let (reply, response) = oneshot::channel();
-            // What was sent arrives, even if its sender dies.
+            // Spawned separately, because a message that has been sent arrives even if the sending process dies.
             let network = deliver(
                 Arc::clone(&self.simulation),
                 self.machine,
-                who,
+                process_id,
                 self.channel,
                 message.clone(),
                 reply,
             );
             tokio::spawn(network);
-            let mut heard = OutcomeReport { provider: self, succeeded: false };
+            let mut report = OutcomeReport { provider: self, succeeded: false };
             match response.await {
                 Ok(outcome) => {
-                    heard.succeeded = matches!(outcome, Outcome::Sent { .. } | Outcome::Permanent { .. });
+                    report.succeeded = matches!(outcome, Outcome::Sent { .. } | Outcome::Permanent { .. });
                     outcome
                 }
                 Err(_hangs) => std::future::pending().await,
@@ -114,7 +115,8 @@ impl Transport for Provider {
     }
 }
 
-/// Reports to the checks what the sender knows about a message, also when it has stopped waiting.
+/// Reports to the checks what the dispatcher knows about a message, even if it has stopped waiting for the
+/// response.
 struct OutcomeReport<'a> {
     provider: &'a Provider,
     succeeded: bool,
@@ -122,75 +124,75 @@ struct OutcomeReport<'a> {
 
 impl Drop for OutcomeReport<'_> {
     fn drop(&mut self) {
-        let Provider { simulation: town, process, channel, .. } = self.provider;
-        if town.plan.mode == Mode::Overload {
-            town.check(|check, _| check.record_outcome(*process, *channel, self.succeeded));
+        let Provider { simulation, process, channel, .. } = self.provider;
+        if simulation.plan.mode == Mode::Overload {
+            simulation.check(|check, _| check.record_outcome(*process, *channel, self.succeeded));
         }
     }
 }
 
 async fn deliver(
-    town: Arc<SimulationRun>,
+    simulation: Arc<SimulationRun>,
     machine: usize,
     process: Uuid,
     channel: Channel,
     message: Message,
     reply: oneshot::Sender<Outcome>,
 ) {
-    let chance = town.rng.fork();
-    let mood = town.provider_faults(channel);
-    town.clock.sleep(chance.millis(1, mood.longest_ms)).await;
-    let drawn = chance.below(1000);
-    let bounds = [mood.transient_failures, mood.rejects, mood.hangs, mood.drops_response];
+    let rng = simulation.rng.fork();
+    let faults = simulation.provider_faults(channel);
+    simulation.clock.sleep(rng.millis(1, faults.longest_ms)).await;
+    let drawn = rng.below(1000);
+    let bounds = [faults.transient_failures, faults.rejects, faults.hangs, faults.drops_response];
     let kind = bounds.iter().scan(0, |sum, bound| {
         *sum += bound;
         Some(*sum)
     });
     let kind = kind.take_while(|bound| drawn >= *bound).count();
-    let back = chance.millis(1, mood.longest_ms);
-    let say = |what: &str| {
-        town.trace.log(&format!("{channel:?}"), (id_of(&message), kind), || {
+    let response_delay = rng.millis(1, faults.longest_ms);
+    let log = |what: &str| {
+        simulation.trace.log(&format!("{channel:?}"), (id_of(&message), kind), || {
             format!("{what} message {} of {}", id_of(&message), machine_name(machine))
         });
     };
     let outcome = match kind {
         0 => {
-            say("refuses for now");
-            Outcome::Retry { after: mood.retry_after, reason: "too busy".into(), todo: None }
+            log("refuses for now");
+            Outcome::Retry { after: faults.retry_after, reason: "too busy".into(), todo: None }
         }
         1 => {
-            say("rejects");
+            log("rejects");
             Outcome::Permanent { reason: "no such address".into() }
         }
         2 => {
-            say("leaves unanswered");
-            // The sender gets no answer, but the connection stays open.
-            town.clock.sleep(Duration::from_secs(60)).await;
+            log("leaves unanswered");
+            // The dispatcher gets no response, but the connection stays open.
+            simulation.clock.sleep(Duration::from_secs(60)).await;
             return;
         }
         _ => {
             if is_from_buffer(&message) {
-                town.check(|check, trace| check.check_outage_accepted(trace, &message));
+                simulation.check(|check, trace| check.check_outage_accepted(trace, &message));
             } else {
-                town.check(|check, trace| check.check_accepted(trace, process, channel, &message));
-                if town.plan.mode != Mode::Providers {
-                    responders::on_message(&town, &chance, channel, &message);
+                simulation.check(|check, trace| check.check_accepted(trace, process, channel, &message));
+                if simulation.plan.mode != Mode::Providers {
+                    responders::on_message(&simulation, &rng, channel, &message);
                 }
             }
-            let receipt = match town.plan.mode {
-                Mode::Replies => people::on_message(&town, &chance, channel, &message),
+            let receipt = match simulation.plan.mode {
+                Mode::Replies => people::on_message(&simulation, &rng, channel, &message),
                 Mode::Providers => {
-                    let receipt = format!("{:x}", chance.next_u64());
-                    if mood.loses_messages {
+                    let receipt = format!("{:x}", rng.next_u64());
+                    if faults.loses_messages {
                         let token = message.token.clone();
                         tokio::spawn(reply_providers::fail_delivery(
-                            Arc::clone(&town),
-                            chance.fork(),
+                            Arc::clone(&simulation),
+                            rng.fork(),
                             token,
                             receipt.clone(),
                         ));
                     } else {
-                        town.check(|check, _| check.deliveries.record_delivery(&message));
+                        simulation.check(|check, _| check.deliveries.record_delivery(&message));
                     }
                     receipt
                 }
@@ -202,11 +204,11 @@ async fn deliver(
                 | Mode::Outage => "taken".to_owned(),
             };
             if kind == 3 {
-                say("took, but its answer is lost:");
-                if chance.permille(500) {
+                log("took, but its answer is lost:");
+                if rng.permille(500) {
                     Outcome::Unknown { reason: "the connection broke".into() }
                 } else {
-                    town.clock.sleep(Duration::from_secs(60)).await;
+                    simulation.clock.sleep(Duration::from_secs(60)).await;
                     return;
                 }
             } else {
@@ -215,7 +217,7 @@ async fn deliver(
             }
         }
     };
-    town.clock.sleep(back).await;
-    // The sender may have stopped waiting.
+    simulation.clock.sleep(response_delay).await;
+    // The dispatcher may have stopped waiting.
     let _ = reply.send(outcome);
 }

@@ -1,4 +1,5 @@
-//! Providers that bring answers and reports back: late, twice and out of order, when they are polled and by callbacks.
+//! Simulated providers that return replies and delivery reports through polling and callbacks. These may arrive
+//! late, twice or out of order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,53 +18,53 @@ use super::wake_order::Turn;
 /// The channels whose providers are polled.
 pub(super) const POLLED: [Channel; 2] = [Channel::Sms, Channel::Telegram];
 
-/// So many text messages before the position are returned again.
+/// Number of SMS messages before the poll position that are returned again.
 const SMS_OVERLAP: usize = 2;
 
-/// How often a callback is made that is not answered.
+/// Maximum number of attempts for a callback that gets no successful response.
 const CALLS_MAX: u32 = 4;
 
-/// What the providers keep. A position is an index into a list.
+/// The providers' state. A poll position is an index into a channel's list.
 #[derive(Default)]
 pub(super) struct Messengers {
     lists: BTreeMap<Channel, Vec<Received>>,
-    /// The receipts of the text messages that did not arrive.
+    /// The receipts of SMS messages that were not delivered.
     undelivered: BTreeSet<String>,
 }
 
-/// Takes an answer on its way.
+/// Delivers a user's reply after a random delay, sometimes twice.
 pub(super) async fn deliver_reply(
-    town: Arc<SimulationRun>,
-    chance: Rng,
+    simulation: Arc<SimulationRun>,
+    rng: Rng,
     channel: Channel,
     received: Received,
 ) {
-    for _ in 0..if chance.permille(150) { 2 } else { 1 } {
-        town.clock.sleep(chance.millis(1, if chance.permille(300) { 40_000 } else { 1_000 })).await;
+    for _ in 0..if rng.permille(150) { 2 } else { 1 } {
+        simulation.clock.sleep(rng.millis(1, if rng.permille(300) { 40_000 } else { 1_000 })).await;
         if let Some(id) = reply_id(&received).filter(|_| POLLED.contains(&channel)) {
-            town.trace.log(channel.name(), id, || format!("lists answer {id}"));
-            town.check(|check, _| check.record_listed(channel.name(), id));
-            town.messengers().lists.entry(channel).or_default().push(received.clone());
+            simulation.trace.log(channel.name(), id, || format!("lists answer {id}"));
+            simulation.check(|check, _| check.record_listed(channel.name(), id));
+            simulation.messengers().lists.entry(channel).or_default().push(received.clone());
         }
-        if channel == Channel::Email || (channel == Channel::Sms && chance.permille(300)) {
-            call_back(&town, &chance, &received).await;
+        if channel == Channel::Email || (channel == Channel::Sms && rng.permille(300)) {
+            call_back(&simulation, &rng, &received).await;
         }
     }
 }
 
-/// A text message does not arrive, and its provider learns of that.
+/// Simulates an SMS that is not delivered, which its provider finds out later.
 pub(super) async fn fail_delivery(
-    town: Arc<SimulationRun>,
-    chance: Rng,
+    simulation: Arc<SimulationRun>,
+    rng: Rng,
     token: Option<String>,
     receipt: String,
 ) {
-    town.clock.sleep(chance.millis(1, 20_000)).await;
-    town.trace.log("sms", &receipt, || format!("could not deliver {receipt}"));
-    town.messengers().undelivered.insert(receipt.clone());
-    town.check(|check, _| check.record_undelivered(&receipt));
-    if let Some(token) = token.filter(|_| chance.permille(300)) {
-        call_back(&town, &chance, &report(token, receipt)).await;
+    simulation.clock.sleep(rng.millis(1, 20_000)).await;
+    simulation.trace.log("sms", &receipt, || format!("could not deliver {receipt}"));
+    simulation.messengers().undelivered.insert(receipt.clone());
+    simulation.check(|check, _| check.record_undelivered(&receipt));
+    if let Some(token) = token.filter(|_| rng.permille(300)) {
+        call_back(&simulation, &rng, &report(token, receipt)).await;
     }
 }
 
@@ -79,30 +80,31 @@ fn reply_id(received: &Received) -> Option<&str> {
     }
 }
 
-async fn call_back(town: &SimulationRun, chance: &Rng, received: &Received) {
+async fn call_back(simulation: &SimulationRun, rng: &Rng, received: &Received) {
     for _ in 0..CALLS_MAX {
-        if let Some((machine, intake)) = town.random_intake(chance) {
-            let (turn, asked_at) = (town.wake_order.turn(), town.elapsed());
+        if let Some((machine, intake)) = simulation.random_intake(rng) {
+            let turn = simulation.wake_order.turn();
+            let requested_at = simulation.elapsed();
             let handled = intake.gate.within(intake.intake(turn.clone()).receive(received)).await;
             turn.wait().await;
-            town.trace.log(machine_name(machine), matches!(handled, Some(Ok(_))), || {
+            simulation.trace.log(machine_name(machine), matches!(handled, Some(Ok(_))), || {
                 format!("is called back with {received:?}: {handled:?}")
             });
             if let Some(Ok(_)) = handled {
-                return confirm(town, asked_at, received);
+                return confirm(simulation, requested_at, received);
             }
         }
-        town.clock.sleep(chance.millis(500, 5_000)).await;
+        simulation.clock.sleep(rng.millis(500, 5_000)).await;
     }
 }
 
-fn confirm(town: &SimulationRun, asked_at: Duration, received: &Received) {
+fn confirm(simulation: &SimulationRun, requested_at: Duration, received: &Received) {
     if let Some(id) = reply_id(received) {
-        town.check(|check, trace| check.check_reply_confirmed(trace, asked_at, id));
+        simulation.check(|check, trace| check.check_reply_confirmed(trace, requested_at, id));
     }
 }
 
-/// A provider as one process polls it.
+/// A provider, as polled by one process.
 pub(super) struct Messenger {
     pub(super) simulation: Arc<SimulationRun>,
     pub(super) machine: usize,
@@ -117,7 +119,7 @@ impl Messenger {
         let messengers = self.simulation.messengers();
         let list = messengers.lists.get(&self.channel).map(Vec::as_slice).unwrap_or_default();
         let position: usize =
-            awaited.position.map_or(0, |it| it.parse().expect("a position of this provider"));
+            awaited.position.map_or(0, |position| position.parse().expect("a position of this provider"));
         let is_sms = self.channel == Channel::Sms;
         let mut received = list[position.saturating_sub(if is_sms { SMS_OVERLAP } else { 0 })..].to_vec();
         if is_sms {
@@ -142,8 +144,10 @@ impl Polled for Messenger {
             let fails = self.rng.permille(faults.transient_failures + faults.hangs);
             let poll = if fails { Poll::failed() } else { self.read(awaited) };
             self.simulation.trace.log(machine_name(self.machine), (fails, poll.received.len()), || {
-                let (channel, from, to, count) =
-                    (self.channel, awaited.position, &poll.position, poll.received.len());
+                let channel = self.channel;
+                let from = awaited.position;
+                let to = &poll.position;
+                let count = poll.received.len();
                 format!("polls {channel:?} from {from:?} to {to:?}, and gets {count}")
             });
             self.clock.sleep(self.rng.millis(1, faults.longest_ms)).await;
@@ -151,18 +155,18 @@ impl Polled for Messenger {
         })
     }
 
-    fn respond<'a>(&'a self, to: &'a Received, said: &'a str) -> BoxFuture<'a, ()> {
+    fn respond<'a>(&'a self, to: &'a Received, text: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             self.turn.wait().await;
             self.simulation.trace.log(machine_name(self.machine), reply_id(to), || {
-                format!("replies to answer {}: {said}", reply_id(to).unwrap_or_default())
+                format!("replies to answer {}: {text}", reply_id(to).unwrap_or_default())
             });
             confirm(&self.simulation, self.simulation.elapsed(), to);
         })
     }
 }
 
-/// Tells writers the result as it is.
+/// Confirms each reply with its unformatted result.
 pub(super) struct PlainWording;
 
 impl ConfirmationWriter for PlainWording {

@@ -1,4 +1,4 @@
-//! An operator who restores the stores from a backup, and sometimes forgets to stop the processes first.
+//! A simulated operator who restores the stores from a backup, and sometimes forgets to stop the processes first.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,69 +11,72 @@ use super::simulation_run::{SimulationRun, StartPolicy, machine_name};
 use super::trace::Trace;
 use super::{CHECK_INTERVAL, process};
 
-/// How long the stores are unavailable during a restore: no store with any content is restored faster.
+/// How long the stores are unavailable during a restore. No nonempty store can be restored faster than this.
 const RESTORE_DURATION: Duration = Duration::from_millis(1200);
 
-/// A backup of all stores at one moment.
+/// A point-in-time backup of all stores.
 struct Backup {
     intakes: MemoryCopy,
     stages: MemoryCopy,
     archive: MemoryArchiveCopy,
-    /// The state of the checks at that moment.
+    /// The state of the checks when the backup was taken.
     check: Checker,
 }
 
 impl Backup {
-    fn take(town: &SimulationRun) -> Self {
-        let check = town.check(|check, _| check.clone());
-        let (intakes, stages) = (town.intakes.copy(), town.stages.copy());
-        Self { intakes, stages, archive: town.archive.copy(), check }
+    fn take(simulation: &SimulationRun) -> Self {
+        let check = simulation.check(|check, _| check.clone());
+        let intakes = simulation.intakes.copy();
+        let stages = simulation.stages.copy();
+        Self { intakes, stages, archive: simulation.archive.copy(), check }
     }
 
-    fn restore(&self, town: &SimulationRun, trace: &Trace) {
+    fn restore(&self, simulation: &SimulationRun, trace: &Trace) {
         trace.log("operator", 2, || "restores the backup".to_owned());
-        town.intakes.restore(&self.intakes);
-        town.stages.restore(&self.stages);
-        town.archive.restore(&self.archive);
+        simulation.intakes.restore(&self.intakes);
+        simulation.stages.restore(&self.stages);
+        simulation.archive.restore(&self.archive);
     }
 }
 
-/// Restores the stores, if the plan says so.
-pub(super) async fn run(town: Arc<SimulationRun>) {
-    let Some(plan) = town.plan.restore else { return };
-    let chance = town.rng.fork();
-    town.clock.sleep(plan.copied_at).await;
-    town.trace.log("operator", 1, || "takes a backup of the stores".to_owned());
-    let copy = Backup::take(&town);
-    town.clock.sleep(plan.lost_period).await;
-    if let Some(goes_on) = plan.keep_running_for {
-        let stores = [&town.intake_store_faults, &town.stage_store_faults];
-        town.trace.log("operator", 4, || "stops the stores, and forgets to stop the processes".to_owned());
+/// Backs up and restores the stores, if the plan includes a restore.
+pub(super) async fn run(simulation: Arc<SimulationRun>) {
+    let Some(plan) = simulation.plan.restore else { return };
+    let rng = simulation.rng.fork();
+    simulation.clock.sleep(plan.copied_at).await;
+    simulation.trace.log("operator", 1, || "takes a backup of the stores".to_owned());
+    let backup = Backup::take(&simulation);
+    simulation.clock.sleep(plan.lost_period).await;
+    if let Some(keep_running_for) = plan.keep_running_for {
+        let stores = [&simulation.intake_store_faults, &simulation.stage_store_faults];
+        simulation
+            .trace
+            .log("operator", 4, || "stops the stores, and forgets to stop the processes".to_owned());
         stores.iter().for_each(|store| store.set_unavailable(true));
-        town.clock.sleep(RESTORE_DURATION).await;
+        simulation.clock.sleep(RESTORE_DURATION).await;
         stores.iter().for_each(|store| store.set_unavailable(false));
-        let lives = town.processes();
-        town.check(|check, trace| {
-            copy.restore(&town, trace);
-            check.begin_live_restore(trace, &copy.check, &lives);
+        let processes = simulation.processes();
+        simulation.check(|check, trace| {
+            backup.restore(&simulation, trace);
+            check.begin_live_restore(trace, &backup.check, &processes);
         });
-        town.clock.sleep(goes_on).await;
+        simulation.clock.sleep(keep_running_for).await;
     }
-    let first = chance.index(town.plan.machines);
-    town.set_start_policy(StartPolicy::OnlyOn(first));
-    let lives = town.processes();
-    for (machine, _) in &lives {
-        process::crash(&town, *machine);
+    let first = rng.index(simulation.plan.machines);
+    simulation.set_start_policy(StartPolicy::OnlyOn(first));
+    let processes = simulation.processes();
+    for (machine, _) in &processes {
+        process::crash(&simulation, *machine);
     }
-    town.check(|check, trace| {
-        copy.restore(&town, trace);
-        check.record_restore(&copy.check, lives.iter().map(|(_, life)| life.id));
+    simulation.check(|check, trace| {
+        backup.restore(&simulation, trace);
+        check.record_restore(&backup.check, processes.iter().map(|(_, process)| process.id));
     });
-    town.machine(first, |at| at.restored = true);
-    let before = copy.check.epoch();
-    while town.check(|check, _| check.epoch()) == before {
-        town.clock.sleep(CHECK_INTERVAL).await;
+    simulation.machine(first, |state| state.restored = true);
+    let old_epoch = backup.check.epoch();
+    while simulation.check(|check, _| check.epoch()) == old_epoch {
+        simulation.clock.sleep(CHECK_INTERVAL).await;
     }
-    town.trace.log("operator", 3, || format!("sees that {} has begun an epoch", machine_name(first)));
-    town.set_start_policy(StartPolicy::Everywhere);
+    simulation.trace.log("operator", 3, || format!("sees that {} has begun an epoch", machine_name(first)));
+    simulation.set_start_policy(StartPolicy::Everywhere);
 }

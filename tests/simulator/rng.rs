@@ -1,11 +1,12 @@
-//! The only source of randomness: everything random in a run derives from its seed.
+//! The simulation's only source of randomness. Everything random in a run derives from its seed.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use pd_base::ids::Ids;
 
-/// SplitMix64. Shared by reference: a run is on one thread.
+/// A SplitMix64 generator. It can be shared by reference and still be deterministic, because a run uses a single
+/// thread.
 #[derive(Debug)]
 pub(super) struct Rng(AtomicU64);
 
@@ -22,7 +23,7 @@ impl Rng {
         Self(AtomicU64::new(mixed(seed.wrapping_add(STEP))))
     }
 
-    /// An independent source, so that the draws of one component do not change those of another.
+    /// Returns an independent generator, so that one component's draws do not affect another's.
     pub(super) fn fork(&self) -> Self {
         Self::new(self.next_u64())
     }
@@ -31,27 +32,27 @@ impl Rng {
         mixed(self.0.fetch_add(STEP, Ordering::Relaxed))
     }
 
-    /// In `0..limit`.
+    /// Returns a number in `0..limit`.
     pub(super) fn below(&self, limit: u64) -> u64 {
         self.next_u64() % limit.max(1)
     }
 
-    /// An index into a list of this length.
+    /// Returns a random index into a list of this length.
     pub(super) fn index(&self, length: usize) -> usize {
         usize::try_from(self.below(length as u64)).unwrap_or(0)
     }
 
-    /// True with a probability of `n` in 1,000.
+    /// Returns `true` with a probability of `n` in 1,000.
     pub(super) fn permille(&self, n: u64) -> bool {
         self.below(1000) < n
     }
 
-    /// Between these milliseconds, both included.
+    /// Returns a duration between `from` and `to` milliseconds, inclusive.
     pub(super) fn millis(&self, from: u64, to: u64) -> Duration {
         Duration::from_millis(from + self.below(to.saturating_sub(from) + 1))
     }
 
-    /// Mostly less than `mean`, sometimes several times as much.
+    /// Returns a duration that is usually less than `mean`, but is sometimes well above it.
     pub(super) fn duration_around(&self, mean: Duration) -> Duration {
         let mean = u64::try_from(mean.as_millis()).unwrap_or(u64::MAX / 8);
         // A random limit for the second draw gives a long tail with integer arithmetic only.
@@ -59,8 +60,8 @@ impl Rng {
         Duration::from_millis(self.below(mean / 2 * tail + 1) / 2 + self.below(mean / 2 + 1))
     }
 
-    pub(super) fn pick<'a, T>(&self, from: &'a [T]) -> &'a T {
-        &from[self.index(from.len())]
+    pub(super) fn pick<'a, T>(&self, items: &'a [T]) -> &'a T {
+        &items[self.index(items.len())]
     }
 }
 

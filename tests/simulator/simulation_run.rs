@@ -1,4 +1,4 @@
-//! All parts of a run: machines, stores, the outside world, and the checks.
+//! The shared state of one simulation run: machines, stores, the outside world, and the checker.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -28,11 +28,11 @@ use super::store_faults::{CHECKER, StoreFaults};
 use super::trace::Trace;
 use super::wake_order::WakeOrder;
 
-/// All parts of a run.
+/// The state that all tasks in one simulation run share.
 pub(super) struct SimulationRun {
     pub(super) plan: Plan,
     pub(super) rng: Rng,
-    /// True time.
+    /// The true time, without any machine's offset or drift.
     pub(super) clock: SharedClock,
     pub(super) trace: Trace,
     pub(super) intakes: MemoryStore,
@@ -49,7 +49,7 @@ pub(super) struct SimulationRun {
     check: Mutex<Checker>,
 }
 
-/// On which machines processes may be started.
+/// Controls which machines may start a process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) enum StartPolicy {
     #[default]
@@ -61,33 +61,34 @@ pub(super) enum StartPolicy {
 pub(super) struct Machine {
     pub(super) clock: Arc<MachineClock>,
     pub(super) process: Option<Process>,
-    /// Holds its outage buffer, and survives its processes.
+    /// Holds the machine's outage buffer, which survives process restarts.
     pub(super) disk: MemoryStore,
-    /// How many processes were started here.
+    /// Number of processes that have been started on this machine.
     pub(super) process_count: u32,
-    /// The marker in its data directory that a backup was restored and that an epoch is to begin.
+    /// Simulates the marker in the data directory that indicates that a backup was restored and a new epoch must
+    /// begin.
     pub(super) restored: bool,
 }
 
-/// A process from start to end.
+/// A simulated server process.
 #[derive(Clone)]
 pub(super) struct Process {
     pub(super) id: Uuid,
     pub(super) gate: Gate,
-    /// Tells it to stop gracefully.
+    /// Requests a graceful shutdown.
     pub(super) stop: CancellationToken,
     pub(super) task: Option<AbortHandle>,
-    /// `None` until it serves requests.
+    /// `None` until the process is serving requests.
     pub(super) intake: Option<Intake>,
-    /// `None` until its state is loaded.
+    /// `None` until the process has loaded its state.
     pub(super) stages: Option<StageHandles>,
 }
 
-/// Where a process takes requests.
+/// The entry points through which a process accepts requests.
 #[derive(Clone)]
 pub(super) struct Intake {
     pub(super) events: axum::Router,
-    /// The same for other formats.
+    /// Accepts events that were translated from formats other than Events API v2.
     pub(super) translated: EventIntake,
     pub(super) commands: CommandIntake,
     pub(super) stages: StageHandles,
@@ -103,17 +104,18 @@ pub(super) struct StageHandles {
 }
 
 impl SimulationRun {
-    pub(super) fn new(plan: Plan, chance: Rng, with_text: bool) -> Arc<Self> {
+    pub(super) fn new(plan: Plan, rng: Rng, with_text: bool) -> Arc<Self> {
         let clock: SharedClock = Arc::new(VirtualClock::new(START));
         let trace = Trace::new(Arc::clone(&clock), with_text);
-        let weather = || StoreFaults::new(chance.fork(), plan.machines);
-        let (intake_faults, stages_weather) = (weather(), weather());
+        let new_faults = || StoreFaults::new(rng.fork(), plan.machines);
+        let intake_faults = new_faults();
+        let stage_faults = new_faults();
         let intakes = MemoryStore::with_faults(intake_faults.fault_plan(), Arc::clone(&clock))
             .with_segments_of(plan.segment);
-        let stages = MemoryStore::with_faults(stages_weather.fault_plan(), Arc::clone(&clock))
+        let stages = MemoryStore::with_faults(stage_faults.fault_plan(), Arc::clone(&clock))
             .with_segments_of(plan.segment);
         let machine = |_| Machine {
-            clock: MachineClock::new(Arc::clone(&clock), plan.offset(&chance), plan.drift(&chance)),
+            clock: MachineClock::new(Arc::clone(&clock), plan.offset(&rng), plan.drift(&rng)),
             process: None,
             disk: MemoryStore::with_faults(disk_latency, Arc::clone(&clock)),
             process_count: 0,
@@ -125,13 +127,13 @@ impl SimulationRun {
         let machines = Mutex::new(machines);
         Arc::new(Self {
             plan,
-            rng: chance,
+            rng,
             clock,
             trace,
             intakes,
             stages,
             intake_store_faults: intake_faults,
-            stage_store_faults: stages_weather,
+            stage_store_faults: stage_faults,
             archive: Arc::new(MemoryArchive::new()),
             wake_order: WakeOrder::default(),
             machines,
@@ -147,19 +149,19 @@ impl SimulationRun {
         self.clock.monotonic()
     }
 
-    pub(super) fn machine<T>(&self, machine: usize, with: impl FnOnce(&mut Machine) -> T) -> T {
-        with(&mut lock(&self.machines)[machine])
+    pub(super) fn machine<T>(&self, machine: usize, f: impl FnOnce(&mut Machine) -> T) -> T {
+        f(&mut lock(&self.machines)[machine])
     }
 
-    /// The running processes, with the numbers of their machines.
+    /// Returns the running processes, each with the index of its machine.
     pub(super) fn processes(&self) -> Vec<(usize, Process)> {
         let machines = lock(&self.machines);
         machines.iter().enumerate().filter_map(|(n, machine)| Some((n, machine.process.clone()?))).collect()
     }
 
-    /// The door of a random machine, if it has one at present.
-    pub(super) fn random_intake(&self, chance: &Rng) -> Option<(usize, Intake)> {
-        let machine = chance.index(self.plan.machines);
+    /// Picks a random machine and returns its index and intake, or `None` if it is not serving requests.
+    pub(super) fn random_intake(&self, rng: &Rng) -> Option<(usize, Intake)> {
+        let machine = rng.index(self.plan.machines);
         let intake = self.machine(machine, |machine| machine.process.as_ref()?.intake.clone())?;
         Some((machine, intake))
     }
@@ -181,28 +183,28 @@ impl SimulationRun {
             .is_some_and(|lost| lost.machine == machine && self.elapsed() >= self.plan.heals_at)
     }
 
-    pub(super) fn set_start_policy(&self, starts: StartPolicy) {
-        *lock(&self.start_policy) = starts;
+    pub(super) fn set_start_policy(&self, policy: StartPolicy) {
+        *lock(&self.start_policy) = policy;
     }
 
-    /// How a provider fails at present.
+    /// Returns the faults that are currently injected into the provider for `channel`.
     pub(super) fn provider_faults(&self, channel: Channel) -> ProviderFaults {
         lock(&self.provider_faults).get(&channel).copied().unwrap_or_default()
     }
 
-    pub(super) fn set_provider_faults(&self, channel: Channel, mood: ProviderFaults) {
-        lock(&self.provider_faults).insert(channel, mood);
+    pub(super) fn set_provider_faults(&self, channel: Channel, faults: ProviderFaults) {
+        lock(&self.provider_faults).insert(channel, faults);
     }
 
     pub(super) fn messengers(&self) -> MutexGuard<'_, Messengers> {
         lock(&self.messengers)
     }
 
-    /// Reads what is new in the journals, and then runs `with` on the checks.
-    pub(super) fn check<T>(&self, with: impl FnOnce(&mut Checker, &Trace) -> T) -> T {
+    /// Lets the checker read any new journal entries, then passes it to the closure.
+    pub(super) fn check<T>(&self, f: impl FnOnce(&mut Checker, &Trace) -> T) -> T {
         let mut check = lock(&self.check);
         check.catch_up(&self.trace, self.elapsed());
-        with(&mut check, &self.trace)
+        f(&mut check, &self.trace)
     }
 
     pub(super) fn has_failed(&self) -> bool {
@@ -210,7 +212,7 @@ impl SimulationRun {
     }
 }
 
-/// A sync takes long enough for a crash to interrupt it.
+/// Delays writes so that a crash can happen in the middle of a disk sync.
 fn disk_latency(op: &Op) -> Fault {
     if op.kind.writes() { Fault::Stall(Duration::from_millis(20)) } else { Fault::None }
 }

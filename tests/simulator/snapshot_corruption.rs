@@ -1,5 +1,7 @@
-//! Snapshots whose stored content changes: a digit is changed, or a line is duplicated. One of the two newest stays
-//! intact: two are kept because one may be lost, and older ones may be deleted at any time.
+//! Corrupts stored snapshots by changing a digit or duplicating a line.
+//!
+//! One of the two newest snapshots always stays intact. `pd` keeps two so that it can tolerate losing one, and may
+//! delete older ones at any time.
 
 use bytes::Bytes;
 use pd_kit::memory::journal::MemoryStoreHandle;
@@ -11,41 +13,39 @@ use super::rng::Rng;
 use super::simulation_run::SimulationRun;
 use super::store_faults::CHECKER;
 
-/// Damages a snapshot, if there is one that is not needed.
-pub(super) fn corrupt_snapshot(town: &SimulationRun, chance: &Rng) {
-    let store = town.stages.handle(CHECKER);
-    let log = if chance.permille(500) { JournalName::incidents() } else { JournalName::notify() };
+/// Corrupts a snapshot, provided that another recent one remains intact.
+pub(super) fn corrupt_snapshot(simulation: &SimulationRun, rng: &Rng) {
+    let store = simulation.stages.handle(CHECKER);
+    let log = if rng.permille(500) { JournalName::incidents() } else { JournalName::notify() };
     let sealed = ready_result(store.snapshots(&log)).unwrap_or_default();
-    // Most processes would load the newest.
-    let at = if chance.permille(700) { 0 } else { chance.index(sealed.len()) };
+    // Prefer the newest snapshot, because that is the one most processes would load.
+    let at = if rng.permille(700) { 0 } else { rng.index(sealed.len()) };
     let kept = sealed.iter().take(2).enumerate();
-    let others_whole = kept.into_iter().any(|(n, other)| n != at && is_intact(&store, &log, other));
-    let Some(snapshot) = sealed.get(at).filter(|_| others_whole) else { return };
-    let part = u32::try_from(chance.index(snapshot.parts as usize)).unwrap_or(0);
+    let has_intact_fallback = kept.into_iter().any(|(n, other)| n != at && is_intact(&store, &log, other));
+    let Some(snapshot) = sealed.get(at).filter(|_| has_intact_fallback) else { return };
+    let part = u32::try_from(rng.index(snapshot.parts as usize)).unwrap_or(0);
     let Some(mut bytes) = read_part(&store, &log, snapshot, part).map(|bytes| bytes.to_vec()) else { return };
-    let what = if chance.permille(700) {
-        change_digit(&mut bytes, chance)
-    } else {
-        duplicate_line(&mut bytes, chance)
-    };
+    let what =
+        if rng.permille(700) { change_digit(&mut bytes, rng) } else { duplicate_line(&mut bytes, rng) };
     let at = snapshot.at;
-    town.trace
+    simulation
+        .trace
         .log("disk", (at.0, part), || format!("damages the snapshot of {log} at {at}, part {part}: {what}"));
-    town.stages.corrupt_snapshot(&log, at, part, Bytes::from(bytes));
+    simulation.stages.corrupt_snapshot(&log, at, part, Bytes::from(bytes));
 }
 
-fn change_digit(bytes: &mut [u8], chance: &Rng) -> &'static str {
+fn change_digit(bytes: &mut [u8], rng: &Rng) -> &'static str {
     let digits: Vec<_> = (0..bytes.len()).filter(|at| (b'1'..b'9').contains(&bytes[*at])).collect();
     if !digits.is_empty() {
-        bytes[*chance.pick(&digits)] += 1;
+        bytes[*rng.pick(&digits)] += 1;
     }
     "a digit was changed"
 }
 
-fn duplicate_line(bytes: &mut Vec<u8>, chance: &Rng) -> &'static str {
+fn duplicate_line(bytes: &mut Vec<u8>, rng: &Rng) -> &'static str {
     let lines: Vec<_> = bytes.split_inclusive(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect();
     if !lines.is_empty() {
-        let line: &Vec<u8> = chance.pick(&lines);
+        let line: &Vec<u8> = rng.pick(&lines);
         bytes.extend_from_slice(line);
     }
     "a line was duplicated"

@@ -1,4 +1,4 @@
-//! Faults between the machines and a store.
+//! Injects faults between the machines and a store.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,15 +11,17 @@ use super::gate::Gate;
 use super::rng::Rng;
 use super::simulation_run::machine_name;
 
-/// The process number by which the checks read stores; it never has a fault.
+/// The process ID that the checker uses to read stores. Its operations never fail.
 pub(super) const CHECKER: ProcessId = 1000;
 
-/// More appends to one slot between two checks mean that the process retries without backoff.
+/// Maximum number of appends to one slot between two checks. More than this means that the process is retrying
+/// without backoff.
 const APPENDS_PER_SLOT_MAX: u32 = 50;
-/// The same for reads, which polling and waiting requests repeat as well.
+/// Maximum number of reads of one slot between two checks. This is higher because polling and waiting requests also
+/// repeat reads.
 const READS_PER_SLOT_MAX: u32 = 250;
 
-/// Of 1,000 operations of one machine on one store, how many fail in each way.
+/// The rate of each kind of fault, per 1,000 operations by one machine on one store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct FaultRates {
     pub(super) late: u64,
@@ -41,31 +43,31 @@ pub(super) struct StoreFaults(Arc<Mutex<Inner>>);
 struct Inner {
     rng: Rng,
     rates: Vec<FaultRates>,
-    /// Journals that one machine or all of them cannot use, or only not read.
+    /// Journals that are fully or partly unavailable, either to one machine or to all (`None`).
     outages: Vec<(JournalName, JournalOutage, Option<ProcessId>)>,
-    /// Whether the store is unavailable to everybody.
+    /// Whether the store is unavailable to all machines.
     unavailable: bool,
-    /// The process to freeze at its next append, which fails.
+    /// The machine whose next append fails, and the gate that freezes its process at that point.
     awaited_append: Option<(usize, Gate)>,
     /// Append attempts since the last check.
     appends: BTreeMap<(ProcessId, JournalName, Seq), u32>,
-    /// The same for reads.
+    /// Read attempts since the last check.
     reads: BTreeMap<(ProcessId, JournalName, Seq), u32>,
 }
 
-/// What is impossible with an unavailable journal.
+/// Which operations fail during a journal outage.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum JournalOutage {
     Complete,
     Reads,
-    /// Reading below this slot, as when one partition is unavailable.
+    /// Reads below this slot fail, as when one partition is unavailable.
     ReadsBelow(Seq),
 }
 
 impl StoreFaults {
-    pub(super) fn new(chance: Rng, machines: usize) -> Self {
+    pub(super) fn new(rng: Rng, machines: usize) -> Self {
         Self(Arc::new(Mutex::new(Inner {
-            rng: chance,
+            rng,
             rates: vec![FaultRates::default(); machines],
             outages: Vec::new(),
             unavailable: false,
@@ -75,35 +77,35 @@ impl StoreFaults {
         })))
     }
 
-    pub(super) fn set_rates(&self, machine: usize, climate: FaultRates) {
-        self.lock().rates[machine] = climate;
+    pub(super) fn set_rates(&self, machine: usize, rates: FaultRates) {
+        self.lock().rates[machine] = rates;
     }
 
     /// Makes a journal unavailable to one machine, or to all if `from` is `None`.
-    pub(super) fn start_outage(&self, log: &JournalName, outage: JournalOutage, from: Option<ProcessId>) {
-        self.lock().outages.push((log.clone(), outage, from));
+    pub(super) fn start_outage(&self, journal: &JournalName, outage: JournalOutage, from: Option<ProcessId>) {
+        self.lock().outages.push((journal.clone(), outage, from));
     }
 
     /// Makes the journal available again.
-    pub(super) fn end_outage(&self, log: &JournalName) {
-        self.lock().outages.retain(|(there, ..)| there != log);
+    pub(super) fn end_outage(&self, journal: &JournalName) {
+        self.lock().outages.retain(|(affected, ..)| affected != journal);
     }
 
     pub(super) fn end_all_outages(&self) {
         self.lock().outages.clear();
     }
 
-    /// Makes the store unavailable to everybody, or available again.
-    pub(super) fn set_unavailable(&self, closed: bool) {
-        self.lock().unavailable = closed;
+    /// Makes the store unavailable to all machines, or available again.
+    pub(super) fn set_unavailable(&self, unavailable: bool) {
+        self.lock().unavailable = unavailable;
     }
 
-    /// Fails the next append of this machine and freezes its process there; `None` cancels that.
-    pub(super) fn freeze_at_append(&self, whom: Option<(usize, Gate)>) {
-        self.lock().awaited_append = whom;
+    /// Fails the given machine's next append and freezes its process at that point. Pass `None` to cancel.
+    pub(super) fn freeze_at_append(&self, target: Option<(usize, Gate)>) {
+        self.lock().awaited_append = target;
     }
 
-    /// Whether such an append is still awaited.
+    /// Whether the fault set by `freeze_at_append` is still pending.
     pub(super) fn awaits_append(&self) -> bool {
         self.lock().awaited_append.is_some()
     }
@@ -123,10 +125,10 @@ impl StoreFaults {
             .collect()
     }
 
-    /// The faults, as the store consults them before each operation.
+    /// Returns the fault plan that the store consults before each operation.
     pub(super) fn fault_plan(&self) -> impl FaultPlan {
-        let weather = self.clone();
-        move |op: &Op| weather.lock().fault(op)
+        let faults = self.clone();
+        move |op: &Op| faults.lock().fault(op)
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
@@ -147,16 +149,16 @@ impl Inner {
         {
             *self.reads.entry((op.process, journal.clone(), op.at)).or_default() += 1;
         }
-        let is_it = |(machine, _): &mut (usize, Gate)| {
+        let is_awaited = |(machine, _): &mut (usize, Gate)| {
             op.kind == OpKind::Append && u32::try_from(*machine).ok() == Some(op.process)
         };
-        if let Some((_, gate)) = self.awaited_append.take_if(is_it) {
+        if let Some((_, gate)) = self.awaited_append.take_if(is_awaited) {
             gate.freeze(true);
             return Fault::Unavailable;
         }
-        let Some(climate) = self.rates.get(op.process as usize) else { return Fault::None };
-        let blocks_op = |(log, outage, from): &(JournalName, JournalOutage, Option<ProcessId>)| {
-            op.journal.as_ref() == Some(log)
+        let Some(rates) = self.rates.get(op.process as usize) else { return Fault::None };
+        let blocks_op = |(journal, outage, from): &(JournalName, JournalOutage, Option<ProcessId>)| {
+            op.journal.as_ref() == Some(journal)
                 && from.is_none_or(|from| op.process == from)
                 && match outage {
                     JournalOutage::Complete => true,
@@ -167,39 +169,39 @@ impl Inner {
         if self.unavailable || self.outages.iter().any(blocks_op) {
             return Fault::Unavailable;
         }
-        let time = || self.rng.millis(1, climate.delay_max_ms.max(1));
-        let mut drawn = self.rng.below(1000);
-        let mut falls = |permille: u64| {
-            let here = drawn < permille;
-            drawn = if here { u64::MAX } else { drawn - permille.min(drawn) };
+        let random_delay = || self.rng.millis(1, rates.delay_max_ms.max(1));
+        let mut roll = self.rng.below(1000);
+        let mut hits = |permille: u64| {
+            let is_hit = roll < permille;
+            roll = if is_hit { u64::MAX } else { roll - permille.min(roll) };
             // Each rate is subtracted from what remains, so the kinds do not overlap.
-            here
+            is_hit
         };
-        if falls(climate.late) {
-            return Fault::Late { reported: time(), applied: time() };
+        if hits(rates.late) {
+            return Fault::Late { reported: random_delay(), applied: random_delay() };
         }
-        if falls(climate.lost_reply) {
+        if hits(rates.lost_reply) {
             return Fault::LostReply;
         }
-        if falls(climate.doubled) {
-            return Fault::Duplicated(time());
+        if hits(rates.doubled) {
+            return Fault::Duplicated(random_delay());
         }
-        if falls(climate.unavailable) {
+        if hits(rates.unavailable) {
             return Fault::Unavailable;
         }
-        if op.kind.writes() && falls(climate.no_space) {
+        if op.kind.writes() && hits(rates.no_space) {
             return Fault::NoSpace;
         }
-        if falls(climate.slow) {
-            return Fault::Stall(time());
+        if hits(rates.slow) {
+            return Fault::Stall(random_delay());
         }
-        if op.kind == OpKind::Read && falls(climate.gap) {
+        if op.kind == OpKind::Read && hits(rates.gap) {
             return Fault::Gap(self.rng.index(3));
         }
         self.usual_delay(op)
     }
 
-    /// A healthy store takes some milliseconds for a write, and sometimes for a read.
+    /// Returns the latency of a healthy store: a few milliseconds for every write, and for some reads.
     fn usual_delay(&self, op: &Op) -> Fault {
         let takes_time = if op.kind.writes() { true } else { self.rng.permille(100) };
         if takes_time { Fault::Stall(Duration::from_millis(1 + self.rng.below(8))) } else { Fault::None }

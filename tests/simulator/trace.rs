@@ -1,4 +1,4 @@
-//! Who did what, in order: as text for whoever looks into a failure, and as a hash by which two runs are compared.
+//! Records every step of a run in order, as text for debugging failures and as a hash for comparing two runs.
 
 use std::collections::hash_map::DefaultHasher;
 use std::fmt::Write as _;
@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 
 use pd_base::clock::SharedClock;
 
-/// Maximum number of lines: the rest of a longer run is not recorded.
+/// Maximum number of lines of text. Later steps are only hashed.
 const LINES_MAX: usize = 20_000;
 
 pub(super) struct Trace {
@@ -18,7 +18,7 @@ pub(super) struct Trace {
 struct Inner {
     hasher: DefaultHasher,
     steps: u64,
-    /// `None`: only the hash is needed.
+    /// `None` if only the hash is needed.
     text: Option<Vec<String>>,
 }
 
@@ -28,20 +28,21 @@ impl Trace {
         Self { clock, inner: Mutex::new(Inner { hasher: DefaultHasher::new(), steps: 0, text }) }
     }
 
-    /// `who` did `what`. `number` identifies the step in the hash, because the text may not be built.
-    pub(super) fn log(&self, who: &str, number: impl Hash, what: impl FnOnce() -> String) {
+    /// Records one step. The hash covers `key` instead of the description, which is only built when text is
+    /// enabled.
+    pub(super) fn log(&self, actor: &str, key: impl Hash, describe: impl FnOnce() -> String) {
         let at = u64::try_from(self.clock.monotonic().as_millis()).unwrap_or(u64::MAX);
         let mut inner = self.inner.lock().unwrap_or_else(PoisonError::into_inner);
         inner.steps += 1;
-        (at, who, number).hash(&mut inner.hasher);
+        (at, actor, key).hash(&mut inner.hasher);
         if let Some(text) = &mut inner.text
             && text.len() < LINES_MAX
         {
-            text.push(format!("{:>4}.{:03} {who:<10} {}", at / 1000, at % 1000, what()));
+            text.push(format!("{:>4}.{:03} {actor:<10} {}", at / 1000, at % 1000, describe()));
         }
     }
 
-    /// Equal for equal runs.
+    /// Returns a hash of all steps, which is the same for identical runs.
     pub(super) fn hash(&self) -> u64 {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner).hasher.finish()
     }

@@ -15,14 +15,14 @@ const FAULTS: [FaultKind; 5] =
     [FaultKind::Crash, FaultKind::Freeze, FaultKind::Isolation, FaultKind::StoreFaults, FaultKind::Journal];
 
 pub(super) async fn run(simulation: Arc<SimulationRun>) {
-    let chance = simulation.rng.fork();
+    let rng = simulation.rng.fork();
     let turn = simulation.wake_order.turn();
-    inject_faults(Arc::clone(&simulation), chance.fork()).await;
-    simulation.clock.sleep(chance.millis(20_000, 180_000)).await;
-    tokio::spawn(inject_faults(Arc::clone(&simulation), chance.fork()));
+    inject_faults(Arc::clone(&simulation), rng.fork()).await;
+    simulation.clock.sleep(rng.millis(20_000, 180_000)).await;
+    tokio::spawn(inject_faults(Arc::clone(&simulation), rng.fork()));
     while simulation.elapsed() < simulation.plan.ends_at {
-        simulation.clock.sleep(chance.millis(100, 3_000)).await;
-        let Some((_, intake)) = simulation.random_intake(&chance) else { continue };
+        simulation.clock.sleep(rng.millis(100, 3_000)).await;
+        let Some((_, intake)) = simulation.random_intake(&rng) else { continue };
         simulation.trace.log("owner", 0, || "enables the newest format".to_owned());
         let operation = Operation::EnableFormat { format: NEWEST };
         let result = intake.gate.within(intake.commands.submit(Actor::SERVER, None, operation)).await;
@@ -33,10 +33,10 @@ pub(super) async fn run(simulation: Arc<SimulationRun>) {
     }
 }
 
-/// Injects a few faults within the seconds that a step of the upgrade takes.
-async fn inject_faults(simulation: Arc<SimulationRun>, chance: Rng) {
+/// Injects a few faults during the several seconds that one upgrade step takes.
+async fn inject_faults(simulation: Arc<SimulationRun>, rng: Rng) {
     for _ in 0..3 {
-        simulation.clock.sleep(chance.millis(1, 2_500)).await;
-        tokio::spawn(inject(Arc::clone(&simulation), *chance.pick(&FAULTS), chance.fork()));
+        simulation.clock.sleep(rng.millis(1, 2_500)).await;
+        tokio::spawn(inject(Arc::clone(&simulation), *rng.pick(&FAULTS), rng.fork()));
     }
 }

@@ -1,7 +1,8 @@
 //! Puts tasks that are woken at the same moment into a repeatable order.
 //!
-//! A `watch` channel wakes its waiters in a random order that cannot be seeded. A task that waits for one passes here
-//! before it does anything that others could notice: all only register, and one task lets them continue in order.
+//! A `watch` channel wakes its waiters in a random order that cannot be seeded. After waiting on one, a task must
+//! therefore register here before it does anything that other tasks could observe. A single task then releases the
+//! registered tasks in ticket order.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,7 +10,7 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, oneshot};
 
-/// See the module.
+/// Releases tasks that were woken at the same moment in ticket order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct WakeOrder(Arc<Shared>);
 
@@ -25,7 +26,7 @@ struct Inner {
     waiting: BTreeMap<u64, oneshot::Sender<()>>,
 }
 
-/// The place of one task that waits again and again.
+/// A reusable ticket for a task that waits repeatedly.
 #[derive(Clone, Debug)]
 pub(super) struct Turn {
     order: WakeOrder,
@@ -43,32 +44,32 @@ impl WakeOrder {
         Turn { order: self.clone(), ticket: self.ticket() }
     }
 
-    /// A place in the order; to be taken before waiting for the channel.
+    /// Allocates a position in the order. Call this before waiting on the channel.
     pub(super) fn ticket(&self) -> u64 {
         let mut inner = self.lock();
         inner.tickets += 1;
         inner.tickets
     }
 
-    /// Waits for this ticket's turn, a moment later.
+    /// Waits for this ticket's turn, which comes about a millisecond later.
     pub(super) async fn wait_turn(&self, ticket: u64) {
-        let (go, gone) = oneshot::channel();
-        self.lock().waiting.insert(ticket, go);
+        let (release, released) = oneshot::channel();
+        self.lock().waiting.insert(ticket, release);
         self.0.registered.notify_one();
         // An error means that the run is over.
-        let _passed = gone.await;
+        let _passed = released.await;
     }
 
-    /// Lets tasks continue, for ever.
+    /// Releases waiting tasks in ticket order. Never returns.
     pub(super) async fn run(self) {
         loop {
             self.0.registered.notified().await;
-            // By then all tasks that were woken at that moment have registered.
+            // Give all tasks that were woken at the same moment time to register.
             tokio::time::sleep(Duration::from_millis(1)).await;
             loop {
-                let Some((_, go)) = self.lock().waiting.pop_first() else { break };
+                let Some((_, release)) = self.lock().waiting.pop_first() else { break };
                 // The task may have stopped waiting.
-                let _ = go.send(());
+                let _ = release.send(());
             }
         }
     }

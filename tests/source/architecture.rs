@@ -1,6 +1,7 @@
-//! Holds what the manifests cannot: the borders inside crates, that the rules are pure, and how long a file may be.
+//! Enforces rules that the Cargo manifests cannot express: module boundaries within crates, the purity of the
+//! domain, and the maximum file length.
 //!
-//! It reads text, so it cannot see through a re-export.
+//! The checks work on source text, so they cannot see through re-exports.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +9,8 @@ use regex::Regex;
 
 use crate::{Source, is_test_file, sources};
 
-/// Borders that the manifests cannot draw: the files below a path may name, after a prefix, only these paths.
+/// Import boundaries that the manifests cannot express, as `(directory, prefix, allowed)`. Files in the directory
+/// may use a path that starts with the prefix only if the rest of it is in the allowed list.
 const BOUNDARIES: &[(&str, &str, &[&str])] = &[
     // The rest of `base` reads the clock, the disk or randomness.
     (
@@ -32,18 +34,18 @@ const BOUNDARIES: &[(&str, &str, &[&str])] = &[
         "pd_base::",
         &["access", "config::exact_duration", "fields", "integration", "kind", "time", "triage"],
     ),
-    // The stages exchange nothing but journal entries, and their loop knows neither.
+    // The stages communicate only through journal entries, and the stage loop depends on neither stage.
     ("src/pipeline/stage/", "crate::", &["stage"]),
     ("src/pipeline/incidents/", "crate::", &["incidents", "intake_journal", "keyring", "stage"]),
     ("src/pipeline/notify/", "crate::", &["notify", "intake_journal", "keyring", "overload", "stage"]),
-    // A door accepts events whatever the stages do.
+    // An intake must accept events regardless of what the stages are doing.
     (
         "src/pipeline/ingest/",
         "crate::",
         &["ingest", "buffer", "intake_journal", "overload", "stage::Wakeup", "stage::WakeReason"],
     ),
     ("src/pipeline/buffer/", "crate::", &["buffer", "intake_journal", "overload"]),
-    // No database by name, so that the simulation can run all of it.
+    // These crates must not refer to a specific database, so that the simulation can run all of their code.
     ("src/pipeline/", "pd_store::", &["archive", "journal"]),
     ("src/api/", "pd_store::", &["archive", "journal"]),
     ("src/app/", "pd_store::", &["archive"]),
@@ -83,7 +85,7 @@ const DOMAIN_LAYERS: Layers = &[
 ];
 
 const API_LAYERS: Layers = &[
-    // What handlers build on.
+    // Shared infrastructure for the handlers.
     &["token_uses"],
     &["inbound"],
     &["deps"],
@@ -106,7 +108,7 @@ const API_LAYERS: Layers = &[
     &["stream"],
 ];
 
-/// What the rules must not use, and why.
+/// Constructs that the domain crate must not use, each with the reason.
 const IMPURE: &[(&str, &str)] = &[
     ("async ", "rules are synchronous"),
     (".await", "rules are synchronous"),
@@ -138,18 +140,18 @@ const PLATFORM_SPECIFIC: &[&str] = &[
     "xdg-open",
 ];
 
-/// A longer file must be split by topic, or be listed in [`LONG_FILES`] with a reason.
+/// Maximum number of lines in a file. A longer file must be split by topic, or be listed in [`LONG_FILES`] with a
+/// reason.
 const LINES_MAX: usize = 500;
 
-/// Files that may be longer. An entry that is no longer needed is an error, too.
+/// Files that may exceed the line limit. An entry that is no longer needed fails the test.
 const LONG_FILES: &[(&str, &str)] = &[
     ("src/domain/command/operation.rs", "a table: every operation and what it carries"),
-    ("src/domain/decide/tests/system/properties.rs", "to be split"),
-    ("src/sources/events_v2/normalize.rs", "to be split"),
     ("src/domain/fact/mod.rs", "a table: every fact and what it carries"),
 ];
 
-/// Rules that compare formats multiply the cases to test. New features are gated by `Operation::min_format` instead.
+/// Every rule that compares storage formats multiplies the cases to test. Gate new features with
+/// `Operation::min_format` instead.
 #[test]
 fn few_places_depend_on_the_storage_format() {
     let patterns = [
@@ -168,12 +170,12 @@ fn few_places_depend_on_the_storage_format() {
 }
 
 #[test]
-fn imports_keep_to_the_borders() {
+fn imports_respect_module_boundaries() {
     assert_no_violations(sources("src").iter().flat_map(boundary_violations).collect());
 }
 
 #[test]
-fn the_rules_are_pure() {
+fn domain_crate_is_pure() {
     assert_no_violations(sources("src/domain").iter().flat_map(purity_violations).collect());
 }
 
@@ -183,7 +185,7 @@ fn platform_specific_code_is_in_one_module() {
 }
 
 #[test]
-fn no_datacenter_decides_alone() {
+fn local_consistency_levels_are_not_used() {
     let all = ["src", "benches"].into_iter().flat_map(sources);
     // This file sends no statements. It warns about the level that the nodes use for their own permission checks.
     let all = all.filter(|source| source.path != "src/server/offline/check/cluster.rs");
@@ -191,19 +193,19 @@ fn no_datacenter_decides_alone() {
 }
 
 #[test]
-fn every_file_says_what_it_is_for() {
+fn every_file_has_module_doc() {
     let all = ["src", "tests", "benches"].into_iter().flat_map(sources);
     assert_no_violations(all.filter_map(|source| missing_module_doc(&source)).collect());
 }
 
 #[test]
-fn files_are_short() {
+fn files_stay_within_line_limit() {
     assert_no_violations(length_violations(&sources("src"), LONG_FILES));
 }
 
 #[test]
-fn each_rule_catches_its_breach() {
-    let found = |path: &str, text: &str| {
+fn each_check_detects_its_violation() {
+    let violations = |path: &str, text: &str| {
         let source = source(path, text);
         [
             boundary_violations(&source),
@@ -213,44 +215,52 @@ fn each_rule_catches_its_breach() {
         .concat()
         .join("\n")
     };
-    let caught = |path: &str, text: &str, needle: &str| {
-        let said = found(path, text);
-        assert!(said.contains(needle), "{text:?} in {path}: {said:?}");
+    let assert_caught = |path: &str, text: &str, needle: &str| {
+        let output = violations(path, text);
+        assert!(output.contains(needle), "{text:?} in {path}: {output:?}");
     };
-    let fine = |path: &str, text: &str| assert_eq!(found(path, text), "", "{text:?} in {path}");
-    fine("src/pipeline/notify/mod.rs", "//! A stage; see `crate::purge`.\nuse crate::stage::{self, Loop};\n");
-    caught(
+    let assert_allowed =
+        |path: &str, text: &str| assert_eq!(violations(path, text), "", "{text:?} in {path}");
+    assert_allowed(
+        "src/pipeline/notify/mod.rs",
+        "//! A stage; see `crate::purge`.\nuse crate::stage::{self, Loop};\n",
+    );
+    assert_caught(
         "src/pipeline/notify/mod.rs",
         "//! A stage.\nuse crate::incidents::State;\n",
         "`crate::incidents::State`",
     );
-    caught(
+    assert_caught(
         "src/pipeline/incidents/mod.rs",
         "//! A stage.\nfn f() { crate::notify::plan() }\n",
         "`crate::notify::plan`",
     );
-    caught(
+    assert_caught(
         "src/pipeline/ingest/mod.rs",
         "//! Doors.\nuse crate::stage::{Wakeup, Replica};\n",
         "`crate::stage::Replica`",
     );
-    caught(
+    assert_caught(
         "src/domain/event/mod.rs",
         "//! Nouns.\nuse pd_base::{\n    clock::Clock,\n};\n",
         "`pd_base::clock::Clock`",
     );
-    fine("src/domain/state/mod.rs", "//! State.\nuse crate::user::User;\n");
-    caught("src/domain/user/team.rs", "//! Teams.\nuse crate::state::State;\n", "`crate::state::State`");
-    caught("src/domain/state/mod.rs", "//! State.\nuse super::decide;\n", "`crate::decide`");
-    fine("src/api/stream/hub.rs", "//! A handler.\nuse crate::rest::context::Api;\n");
-    caught(
+    assert_allowed("src/domain/state/mod.rs", "//! State.\nuse crate::user::User;\n");
+    assert_caught(
+        "src/domain/user/team.rs",
+        "//! Teams.\nuse crate::state::State;\n",
+        "`crate::state::State`",
+    );
+    assert_caught("src/domain/state/mod.rs", "//! State.\nuse super::decide;\n", "`crate::decide`");
+    assert_allowed("src/api/stream/hub.rs", "//! A handler.\nuse crate::rest::context::Api;\n");
+    assert_caught(
         "src/api/rest/context.rs",
         "//! Context.\nuse crate::on_call::Cache;\n",
         "`crate::on_call::Cache`",
     );
-    caught("src/domain/event/mod.rs", "//! Nouns.\nuse pd_base::*;\n", "`pd_base::*`");
+    assert_caught("src/domain/event/mod.rs", "//! Nouns.\nuse pd_base::*;\n", "`pd_base::*`");
     for (word, _) in IMPURE {
-        caught("src/domain/decide/x.rs", &format!("//! Rules.\nfn f() {{ let _ = {word}; }}\n"), word);
+        assert_caught("src/domain/decide/x.rs", &format!("//! Rules.\nfn f() {{ let _ = {word}; }}\n"), word);
     }
     for text in ["#[cfg(target_os = \"linux\")]", "read(\"/proc/self/stat\")"] {
         assert_eq!(platform_specific(&source("src/x.rs", text)).len(), 1, "{text}");
@@ -261,48 +271,48 @@ fn each_rule_catches_its_breach() {
         let source = source("src/x.rs", &format!("//! Asks.\nlet at = {word};\n"));
         assert_eq!(local_consistency_uses(&source).len(), 1, "{word}");
     }
-    fine("src/domain/decide/x.rs", "//! Rules; no tokio.\n/// Never async here.\nfn f() {}\n");
-    caught("src/domain/decide/x.rs", "\nfn f() {}\n", "first line");
+    assert_allowed("src/domain/decide/x.rs", "//! Rules; no tokio.\n/// Never async here.\nfn f() {}\n");
+    assert_caught("src/domain/decide/x.rs", "\nfn f() {}\n", "first line");
     let long = [source("src/a.rs", &"//\n".repeat(LINES_MAX + 1)), source("src/b.rs", "//!")];
     assert_eq!(length_violations(&long, &[("src/a.rs", "a table")]), Vec::<String>::new());
     assert!(length_violations(&long, &[])[0].contains("src/a.rs has 501 lines"));
-    let needless = length_violations(&long, &[("src/a.rs", ""), ("src/b.rs", ""), ("src/c.rs", "")]);
-    assert_eq!(needless.len(), 2, "{needless:?}");
+    let unneeded = length_violations(&long, &[("src/a.rs", ""), ("src/b.rs", ""), ("src/c.rs", "")]);
+    assert_eq!(unneeded.len(), 2, "{unneeded:?}");
 }
 
-fn assert_no_violations(complaints: Vec<String>) {
-    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
+fn assert_no_violations(violations: Vec<String>) {
+    assert!(violations.is_empty(), "\n{}\n", violations.join("\n"));
 }
 
 fn source(path: &str, text: &str) -> Source {
     Source { path: path.to_owned(), text: text.to_owned() }
 }
 
-/// The imports in `source` that cross one of the [`BOUNDARIES`].
+/// Returns a message for each import in `source` that violates [`BOUNDARIES`] or its crate's layering.
 fn boundary_violations(source: &Source) -> Vec<String> {
     let code = code(&source.text);
-    let mut complaints = Vec::new();
-    let borders = BOUNDARIES.iter().filter(|(folder, ..)| source.path.starts_with(folder));
-    let borders = borders.map(|(_, prefix, allowed)| (*prefix, *allowed, code.as_str()));
+    let mut violations = Vec::new();
+    let boundaries = BOUNDARIES.iter().filter(|(folder, ..)| source.path.starts_with(folder));
+    let boundaries = boundaries.map(|(_, prefix, allowed)| (*prefix, *allowed, code.as_str()));
     // Unit tests may use any layer.
     let product_code = code.split("\nmod tests {").next().unwrap();
     let layers = allowed_layers(&source.path);
     let product_code = with_absolute_paths(&source.path, product_code);
     let layers = layers.as_deref().map(|allowed| ("crate::", allowed, product_code.as_str()));
-    for (prefix, allowed, code) in borders.chain(layers) {
+    for (prefix, allowed, code) in boundaries.chain(layers) {
         for path in paths_under(code, prefix) {
-            let begins = |with: &&str| {
-                path.strip_prefix(with).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
+            let is_prefix = |allowed_path: &&str| {
+                path.strip_prefix(allowed_path).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
             };
-            if !allowed.iter().any(begins) {
-                complaints.push(format!("{} may not name `{prefix}{path}`", source.path));
+            if !allowed.iter().any(is_prefix) {
+                violations.push(format!("{} may not name `{prefix}{path}`", source.path));
             }
         }
     }
-    complaints
+    violations
 }
 
-/// The top-level modules that this file may import, if its crate has layers.
+/// Returns the top-level modules that this file may import, or `None` if layering does not apply to it.
 fn allowed_layers(path: &str) -> Option<Vec<&'static str>> {
     let (inner, layers) =
         LAYERED_CRATES.iter().find_map(|(folder, layers)| Some((path.strip_prefix(folder)?, layers)))?;
@@ -314,36 +324,37 @@ fn allowed_layers(path: &str) -> Option<Vec<&'static str>> {
     Some(layers[..=own_layer.unwrap_or_else(|| panic!("add `{module}` to its crate's layers"))].concat())
 }
 
-/// `code` with each `super::` path that leaves the file's top-level module written as a `crate::` path.
+/// Returns `code` with each `super::` import that leaves the file's top-level module rewritten as a `crate::`
+/// import.
 fn with_absolute_paths(path: &str, code: &str) -> String {
     // `src`, the crate and the file name are three segments, and `mod.rs` adds no module.
     let depth = path.split('/').count() - 2 - usize::from(path.ends_with("/mod.rs"));
     format!("\n{code}").replace(&format!("\nuse {}", "super::".repeat(depth)), "\nuse crate::")
 }
 
-/// The text without whole-line comments and without `use` lines that are only for tests.
+/// Returns the text without whole-line comments and test-only `use` lines.
 fn code(text: &str) -> String {
     let lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
-    let mut before = "";
+    let mut previous = "";
     let mut kept = Vec::new();
     for line in lines {
-        if !(before == "#[cfg(test)]" && line.starts_with("use ")) {
+        if !(previous == "#[cfg(test)]" && line.starts_with("use ")) {
             kept.push(line);
         }
-        before = line;
+        previous = line;
     }
     kept.join("\n")
 }
 
-/// Every path after `root` in `code`, with braces expanded and without a final `self`.
+/// Returns every path that follows `root` in `code`, with braces expanded and any trailing `self` removed.
 fn paths_under(code: &str, root: &str) -> BTreeSet<String> {
     let starts = code.match_indices(root).map(|(at, _)| at);
-    let words = |c: char| c.is_alphanumeric() || c == '_';
-    let whole = starts.filter(|at| !code[..*at].ends_with(words));
+    let is_word_char = |c: char| c.is_alphanumeric() || c == '_';
+    let whole = starts.filter(|at| !code[..*at].ends_with(is_word_char));
     whole.flat_map(|at| expand(&mut &code[at + root.len()..])).collect()
 }
 
-/// Removes one tree of paths, such as `a::{b, c::d}`, from the start of `rest`, and returns the paths.
+/// Consumes one path tree, such as `a::{b, c::d}`, from the start of `rest`, and returns its paths.
 fn expand(rest: &mut &str) -> Vec<String> {
     *rest = rest.trim_start();
     if let Some(inside) = rest.strip_prefix('{') {
@@ -351,7 +362,7 @@ fn expand(rest: &mut &str) -> Vec<String> {
         let mut found = Vec::new();
         while !rest.trim_start().starts_with('}') && !rest.is_empty() {
             found.extend(expand(rest));
-            // Anything else (`as x`, a comma) ends the branch.
+            // Skip the rest of this branch, such as `as x` and the comma.
             *rest = rest.trim_start_matches(|c| c != ',' && c != '}').trim_start_matches(',');
         }
         *rest = rest.trim_start().trim_start_matches('}');
@@ -375,7 +386,7 @@ fn expand(rest: &mut &str) -> Vec<String> {
     }
 }
 
-/// The [`IMPURE`] words in `source`, if it belongs to the domain.
+/// Returns a message for each [`IMPURE`] construct in `source`, if the file belongs to the domain crate.
 fn purity_violations(source: &Source) -> Vec<String> {
     if !source.path.starts_with("src/domain/") {
         return Vec::new();
@@ -394,7 +405,8 @@ fn platform_specific(source: &Source) -> Vec<String> {
     found.map(|word| format!("{}: `{word}` belongs in {PLATFORM_MODULE}", source.path)).collect()
 }
 
-/// Whether the text has this word, and not only as the beginning of a longer one: `.await`, not `.awaiting`.
+/// Whether the text contains `word` other than as the prefix of a longer word. For example, `.await` does not match
+/// `.awaiting`.
 fn has_word(text: &str, word: &str) -> bool {
     let is_letter = |c: char| c.is_alphanumeric() || c == '_';
     let continues = |at: usize| word.ends_with(is_letter) && text[at + word.len()..].starts_with(is_letter);
@@ -417,17 +429,19 @@ fn missing_module_doc(source: &Source) -> Option<String> {
         .then(|| format!("{}: the first line does not say what the file is for", source.path))
 }
 
-/// Files that are too long without being in `excepted`, and entries of `excepted` that are not needed.
-fn length_violations(sources: &[Source], excepted: &[(&str, &str)]) -> Vec<String> {
+/// Returns a message for each file that is too long and not listed in `exceptions`, and for each unnecessary entry
+/// in `exceptions`.
+fn length_violations(sources: &[Source], exceptions: &[(&str, &str)]) -> Vec<String> {
     let lines: BTreeMap<&str, usize> =
         sources.iter().map(|source| (source.path.as_str(), source.text.lines().count())).collect();
-    let long = |path: &str| lines.get(path).is_some_and(|count| *count > LINES_MAX);
-    let missing =
-        lines.iter().filter(|(path, _)| long(path) && !excepted.iter().any(|(name, _)| name == *path));
+    let is_too_long = |path: &str| lines.get(path).is_some_and(|count| *count > LINES_MAX);
+    let missing = lines
+        .iter()
+        .filter(|(path, _)| is_too_long(path) && !exceptions.iter().any(|(name, _)| name == *path));
     let missing =
         missing.map(|(path, count)| format!("{path} has {count} lines, more than {LINES_MAX}: split it"));
-    let needless = excepted.iter().filter(|(path, _)| !long(path));
+    let unneeded = exceptions.iter().filter(|(path, _)| !is_too_long(path));
     missing
-        .chain(needless.map(|(path, _)| format!("{path} needs no exception any more: remove it")))
+        .chain(unneeded.map(|(path, _)| format!("{path} needs no exception any more: remove it")))
         .collect()
 }

@@ -1,4 +1,5 @@
-//! Checks that `docs/reference/limits.md` matches the constants; `PD_UPDATE_LIMITS=1` writes its table.
+//! Checks that `docs/reference/limits.md` matches the constants in the code. Set `PD_UPDATE_LIMITS=1` to regenerate
+//! its table.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -610,15 +611,15 @@ const ROWS: &[(&str, &[Row])] = &[
 ];
 
 #[test]
-fn the_page_about_limits_has_what_the_constants_say() {
+fn limits_page_matches_constants() {
     let page = repository().join("docs/reference/limits.md");
     let before = fs::read_to_string(&page).unwrap();
     let (head, _) = before.split_once("\n| what").expect("the page has the table");
     let mut text = format!("{head}\n| what | limit | beyond it |\n|---|---|---|\n");
     for (title, rows) in ROWS {
         writeln!(text, "| **{title}** | | |").unwrap();
-        for (what, file, name, past) in *rows {
-            writeln!(text, "| {what} | {} | {past} |", display_value(file, name)).unwrap();
+        for (what, file, name, when_exceeded) in *rows {
+            writeln!(text, "| {what} | {} | {when_exceeded} |", display_value(file, name)).unwrap();
         }
     }
     if std::env::var_os("PD_UPDATE_LIMITS").is_some() {
@@ -629,7 +630,7 @@ fn the_page_about_limits_has_what_the_constants_say() {
 }
 
 #[test]
-fn values_are_read_as_the_compiler_does() {
+fn evaluator_matches_rust_constant_arithmetic() {
     for (expression, expected) in [
         ("524_288", 524_288),
         ("8 << 20", 8 << 20),
@@ -644,7 +645,7 @@ fn values_are_read_as_the_compiler_does() {
     assert_eq!(read_constant(source, "YEAR").unwrap().0, 366 * 86_400);
 }
 
-/// The value of a constant, formatted for people.
+/// Returns the value of a constant in human-readable form.
 fn display_value(file: &str, name: &str) -> String {
     let source = fs::read_to_string(repository().join(format!("src/{file}.rs"))).unwrap_or_default();
     let (value, kind) =
@@ -683,7 +684,7 @@ fn with_thousands_separators(number: u64) -> String {
     text
 }
 
-/// The value of a constant in this source, and its type; durations are in milliseconds.
+/// Returns the value and the type of a constant defined in `source`. Durations are in milliseconds.
 fn read_constant(source: &str, name: &str) -> Option<(u64, String)> {
     let (_, rest) = source.split_once(&format!("const {name}: "))?;
     let (kind, rest) = rest.split_once('=')?;
@@ -698,14 +699,15 @@ struct Evaluator<'a> {
 }
 
 impl Evaluator<'_> {
-    fn accept(&mut self, sign: &str) -> bool {
+    fn accept(&mut self, token: &str) -> bool {
         self.text = self.text.trim_start();
-        let rest = self.text.strip_prefix(sign);
+        let rest = self.text.strip_prefix(token);
         self.text = rest.unwrap_or(self.text);
         rest.is_some()
     }
 
-    /// Shifts and sums, from left to right: no constant mixes them.
+    /// Evaluates shifts and additions from left to right. Precedence does not matter, because no constant mixes the
+    /// two.
     fn sum(&mut self) -> u64 {
         let mut value = self.product();
         loop {
@@ -728,14 +730,14 @@ impl Evaluator<'_> {
     }
 
     fn factor(&mut self) -> u64 {
-        for (call, times) in [
+        for (call, multiplier) in [
             ("Duration::from_hours(", 3_600_000),
             ("Duration::from_secs(", 1_000),
             ("Duration::from_millis(", 1),
             ("(", 1),
         ] {
             if self.accept(call) {
-                let value = self.sum() * times;
+                let value = self.sum() * multiplier;
                 assert!(self.accept(")"), "not understood: {}", self.text);
                 return value;
             }

@@ -1,4 +1,5 @@
-//! Checks that read the source code as text. They depend on no crate of `pd`, so they run even if it does not compile.
+//! Checks that treat the source code as text. They do not depend on any `pd` crate, so they run even if `pd` does
+//! not compile.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod architecture;
@@ -9,7 +10,7 @@ use std::fs;
 use std::path::Path;
 
 struct Source {
-    /// Relative to the repository.
+    /// The path relative to the repository root.
     path: String,
     text: String,
 }
@@ -18,7 +19,7 @@ fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap()
 }
 
-/// All Rust files in `folder` and below, sorted by path.
+/// Returns all Rust files in `folder` and its subdirectories, sorted by path.
 fn sources(folder: &str) -> Vec<Source> {
     let mut found = Vec::new();
     let mut folders = vec![repository().join(folder)];

@@ -1,4 +1,4 @@
-//! Compares every name that leaves the process with `serialized_names.txt`; `PD_UPDATE_NAMES=1` rewrites that file.
+//! Compares every serialized name with `serialized_names.txt`. Set `PD_UPDATE_NAMES=1` to regenerate that file.
 //!
 //! Serde and strum derive stored and transmitted names from Rust names, so a rename can change the storage format, the API
 //! or the configuration without a compiler error. The golden files catch this only for the fields that they contain.
@@ -75,7 +75,7 @@ fn only_renames_that_change_the_serialized_form_are_reported() {
     );
 }
 
-/// The lines that only one side has, marked as in a diff.
+/// Returns the lines that appear only in the snapshot or only in the current code, in diff format.
 fn differences(snapshot: &str, current: &[Names]) -> Vec<String> {
     // Several types can have the same line, so lines are counted.
     let mut unmatched = BTreeMap::<&str, usize>::new();
@@ -94,7 +94,8 @@ fn differences(snapshot: &str, current: &[Names]) -> Vec<String> {
     differences
 }
 
-/// Metrics with their types and labels. Another test compares this reference with a running server.
+/// Returns the metrics with their types and labels, as listed in the reference page. Another test checks that page
+/// against a running server.
 fn metrics() -> Vec<Names> {
     const REFERENCE: &str = "docs/reference/metrics.md";
     let reference = fs::read_to_string(repository().join(REFERENCE)).unwrap().replace('`', "");

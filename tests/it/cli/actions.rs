@@ -1,4 +1,4 @@
-//! Commands that change incidents, with the mock server and with a real one.
+//! Commands that change incidents, tested against both the mock server and a real one.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -7,26 +7,27 @@ use super::mock_server::MockServer;
 use pd_kit::rig::Rig;
 
 #[tokio::test]
-async fn a_storm_is_acknowledged_at_once_and_what_was_not_is_counted() {
+async fn ack_all_handles_alert_storm_and_counts_failures() {
     let fake = MockServer::start().await;
     fake.add_incidents(300);
     fake.change_incident(399, |incident| incident["locked"] = true.into());
-    let world = Machine::with(&fake);
-    let ran = world.pd("ack --all -y").await;
-    assert_eq!(ran.code, 7, "{}", ran.snapshot_text());
-    assert_eq!(ran.stdout, "acknowledged 300 incidents; 1 incident not changed\n");
-    assert!(ran.stderr.contains("could not be locked"), "{}", ran.stderr);
+    let machine = Machine::with(&fake);
+    let result = machine.pd("ack --all -y").await;
+    assert_eq!(result.code, 7, "{}", result.snapshot_text());
+    assert_eq!(result.stdout, "acknowledged 300 incidents; 1 incident not changed\n");
+    assert!(result.stderr.contains("could not be locked"), "{}", result.stderr);
     // A second run retries only the incident that failed.
     fake.change_incident(399, |incident| incident["locked"] = false.into());
-    let ran = world.pd("ack --all -q").await;
-    assert_eq!((ran.code, ran.stdout.as_str()), (0, "Q0000000000399\n"), "{}", ran.stderr);
-    let ran = world.pd("ack --all").await;
-    assert_eq!((ran.code, ran.stdout.as_str()), (0, "no incidents to acknowledge; nothing changed\n"));
-    let ran = world.pd("resolve --all --service nowhere").await;
-    assert_eq!(ran.code, 5, "{}", ran.snapshot_text());
+    let result = machine.pd("ack --all -q").await;
+    assert_eq!((result.code, result.stdout.as_str()), (0, "Q0000000000399\n"), "{}", result.stderr);
+    let result = machine.pd("ack --all").await;
+    assert_eq!((result.code, result.stdout.as_str()), (0, "no incidents to acknowledge; nothing changed\n"));
+    let result = machine.pd("resolve --all --service nowhere").await;
+    assert_eq!(result.code, 5, "{}", result.snapshot_text());
 }
 
-/// Commands that run in order in one shell. After `=>` is the start of the output, or `!` and the exit code.
+/// Commands that run in order in one shell. Each `=>` is followed by the expected start of the output, or by `!`
+/// and the expected exit code.
 const SCRIPT: &str = "\
 pd trigger 'disk full' -k disk -q => disk
 pd trigger 'queue long' -k queue -q => queue
@@ -55,17 +56,20 @@ pd snooze 1 => ! 1
 ";
 
 #[test]
-fn the_life_of_an_incident_by_command() {
+fn commands_cover_full_incident_lifecycle() {
     let rig = Rig::start();
     for line in SCRIPT.lines() {
         let (command, expected) = line.split_once(" => ").unwrap();
         let output = rig.shell(command);
         let out = String::from_utf8_lossy(&output.stdout).trim().to_owned();
-        let said = format!("{command}\n{out}\n{}", String::from_utf8_lossy(&output.stderr));
+        let transcript = format!("{command}\n{out}\n{}", String::from_utf8_lossy(&output.stderr));
         match expected.strip_prefix("! ") {
-            Some(code) => assert_eq!(output.status.code(), Some(code.parse().unwrap()), "{said}"),
+            Some(code) => assert_eq!(output.status.code(), Some(code.parse().unwrap()), "{transcript}"),
             None => {
-                assert!(output.status.success() && out.starts_with(expected), "expected {expected}: {said}")
+                assert!(
+                    output.status.success() && out.starts_with(expected),
+                    "expected {expected}: {transcript}"
+                )
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Events that a background process sends after the command has ended.
+//! Spooled events that a background process sends after the command has exited.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -10,19 +10,19 @@ use tokio::process::Command;
 use super::machine::Machine;
 use super::mock_server::MockServer;
 
-/// How long something may take on a busy machine.
+/// A timeout that is generous enough for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The id of the background process, from the output of `pd spool`.
-fn sender_pid(said: &str) -> Option<u32> {
-    said.split("process ").nth(1)?.split(' ').next()?.parse().ok()
+/// Parses the PID of the background process from the output of `pd spool`.
+fn sender_pid(output: &str) -> Option<u32> {
+    output.split("process ").nth(1)?.split(' ').next()?.parse().ok()
 }
 
-async fn wait_for<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
+async fn wait_for<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
     let clock = SystemClock::new();
     let found = within(&clock, TIMEOUT, async {
         loop {
-            if let Some(found) = look().await {
+            if let Some(found) = check().await {
                 return found;
             }
             clock.sleep(Duration::from_millis(50)).await;
@@ -32,13 +32,13 @@ async fn wait_for<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T 
 }
 
 #[tokio::test]
-async fn an_alarm_of_cron_waits_for_nobody() {
+async fn trigger_exits_without_waiting_for_background_sender() {
     let mut fake = MockServer::stopped();
-    let world = Machine::with(&fake).env("PD_NO_BACKGROUND", "");
-    // Cron and `$(…)` read until all writers have closed the pipe, also those with an unusual file descriptor.
+    let machine = Machine::with(&fake).env("PD_NO_BACKGROUND", "");
+    // Cron and `$(…)` read until every writer has closed the pipe, including copies on unusual file descriptors.
     let script = "out=$(pd trigger one -k a 7>&1 31>&1 2>&1); code=$?; echo \"$out\"; exit $code";
     let pd = std::path::Path::new(env!("CARGO_BIN_EXE_pd")).parent().unwrap();
-    let mut command: Command = world.command("");
+    let mut command: Command = machine.command("");
     let envs: Vec<_> = command
         .as_std()
         .get_envs()
@@ -47,25 +47,25 @@ async fn an_alarm_of_cron_waits_for_nobody() {
     command = Command::new("bash");
     command.env_clear().envs(envs).env("PATH", format!("{}:/usr/bin:/bin", pd.display()));
     command.args(["-c", script]).kill_on_drop(true);
-    let ran = within(&SystemClock::new(), TIMEOUT, command.output())
+    let result = within(&SystemClock::new(), TIMEOUT, command.output())
         .await
         .expect("it waits for the sender")
         .unwrap();
-    let said = String::from_utf8(ran.stdout).unwrap();
-    assert_eq!(ran.status.code(), Some(8), "{said}");
-    assert!(said.contains("send it as soon as the server is reachable"), "{said}");
+    let output = String::from_utf8(result.stdout).unwrap();
+    assert_eq!(result.status.code(), Some(8), "{output}");
+    assert!(output.contains("send it as soon as the server is reachable"), "{output}");
 
     let pid =
-        wait_for("a process that says how it goes", async || sender_pid(&world.pd("spool").await.stderr))
+        wait_for("a process that says how it goes", async || sender_pid(&machine.pd("spool").await.stderr))
             .await;
-    let doctor = world.pd("doctor").await.stdout;
+    let doctor = machine.pd("doctor").await.stdout;
     assert!(doctor.contains("1 event is queued on this machine; process"), "{doctor}");
     #[cfg(target_os = "linux")]
     {
-        let open = std::fs::read_dir(format!("/proc/{pid}/fd")).unwrap().map(|it| it.unwrap().path());
-        let open: Vec<_> = open.filter_map(|it| std::fs::read_link(it).ok()).collect();
-        assert!(!open.iter().any(|it| it.to_string_lossy().starts_with("pipe:")), "{open:?}");
-        // It has its own session, so it survives the end of the terminal.
+        let open = std::fs::read_dir(format!("/proc/{pid}/fd")).unwrap().map(|entry| entry.unwrap().path());
+        let open: Vec<_> = open.filter_map(|link| std::fs::read_link(link).ok()).collect();
+        assert!(!open.iter().any(|target| target.to_string_lossy().starts_with("pipe:")), "{open:?}");
+        // The background process has its own session, so it survives the terminal being closed.
         let session = |pid: u32| {
             let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
             stat.rsplit(')').next().unwrap().split_whitespace().nth(3).unwrap().to_owned()
@@ -73,36 +73,42 @@ async fn an_alarm_of_cron_waits_for_nobody() {
         assert_ne!(session(pid), session(std::process::id()));
     }
     // The background process also sends the second event.
-    assert_eq!(world.pd("trigger two -k b").await.code, 8);
+    assert_eq!(machine.pd("trigger two -k b").await.code, 8);
     assert!(
-        world.pd("spool retry").await.stderr.contains("another process is already sending queued events")
+        machine.pd("spool retry").await.stderr.contains("another process is already sending queued events")
     );
-    assert_eq!(wait_for("its next attempt", async || sender_pid(&world.pd("spool").await.stderr)).await, pid);
+    assert_eq!(
+        wait_for("its next attempt", async || sender_pid(&machine.pd("spool").await.stderr)).await,
+        pid
+    );
 
     fake.listen();
     wait_for("both have left", async || (fake.event_lines().len() == 2).then_some(())).await;
     assert_eq!(fake.event_lines(), ["trigger a", "trigger b"]);
-    let over = async || (world.pd("spool").await.stderr == "no queued events\n").then_some(());
-    wait_for("its end", over).await;
+    let spool_is_empty = async || (machine.pd("spool").await.stderr == "no queued events\n").then_some(());
+    wait_for("its end", spool_is_empty).await;
 }
 
 #[tokio::test]
-async fn who_wants_no_background_has_none() {
+async fn no_background_flag_disables_background_sender() {
     let fake = MockServer::stopped();
-    let world = Machine::with(&fake).env("PD_NO_BACKGROUND", "");
-    let ran = world.pd("trigger one -k a --no-background").await;
-    assert!(ran.code == 8 && ran.stderr.contains("any other command that reaches the server"), "{ran:?}");
-    assert_eq!(world.pd("spool").await.stderr, "");
+    let machine = Machine::with(&fake).env("PD_NO_BACKGROUND", "");
+    let result = machine.pd("trigger one -k a --no-background").await;
+    assert!(
+        result.code == 8 && result.stderr.contains("any other command that reaches the server"),
+        "{result:?}"
+    );
+    assert_eq!(machine.pd("spool").await.stderr, "");
 }
 
 #[tokio::test]
-async fn an_event_has_one_id_over_all_attempts() {
+async fn event_keeps_its_id_across_retries() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
+    let machine = Machine::with(&fake);
     fake.fail(1, 503);
-    assert_eq!(world.pd("trigger one -k a").await.code, 8);
-    assert_eq!(world.pd("spool retry").await.stderr, "sent 1 event from the spool\nno queued events\n");
-    assert_eq!(world.pd("trigger two -k b").await.code, 0);
+    assert_eq!(machine.pd("trigger one -k a").await.code, 8);
+    assert_eq!(machine.pd("spool retry").await.stderr, "sent 1 event from the spool\nno queued events\n");
+    assert_eq!(machine.pd("trigger two -k b").await.code, 0);
     let ids: Vec<_> = fake.event_ids().into_iter().flatten().collect();
     assert_eq!(ids.len(), 3, "{ids:?}");
     assert!(ids[0] == ids[1] && ids[1] != ids[2] && ids[0].len() == 32, "{ids:?}");

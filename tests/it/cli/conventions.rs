@@ -1,4 +1,4 @@
-//! Short ids, hints, dry runs, the community CLI's commands, help, and exit codes.
+//! ID prefixes, hints, dry runs, compatibility with the PagerDuty community CLI, help, and exit codes.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -8,20 +8,20 @@ use super::machine::Machine;
 use super::mock_server::MockServer;
 
 #[tokio::test]
-async fn the_beginning_of_an_id_is_enough() {
+async fn unique_id_prefix_is_accepted() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
+    let machine = Machine::with(&fake);
     fake.change_incident(10, |incident| incident["id"] = "QAB00000000010".into());
-    assert_eq!(world.pd("show qab0 -q").await.stdout, "QAB00000000010\n");
-    assert_eq!(world.pd("ack Q000000000001 -q").await.code, 2);
-    assert_snapshot!(world.pd("show Q000").await.snapshot_text(), @r"
+    assert_eq!(machine.pd("show qab0 -q").await.stdout, "QAB00000000010\n");
+    assert_eq!(machine.pd("ack Q000000000001 -q").await.code, 2);
+    assert_snapshot!(machine.pd("show Q000").await.snapshot_text(), @r"
     ! error: `Q000` is ambiguous (2 matches)
     !   Q0000000000012 #12 disk full on db-1\x1b]0;x\x07
     !   Q0000000000011 #11 queue too long
     ! hint: use a longer ID prefix, or the incident number
     = 2
     ");
-    assert_snapshot!(world.pd("show QZZZ").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("show QZZZ").await.snapshot_text(), @r"
     ! error: incident QZZZ not found
     ! hint: run `pd list --all` to list incidents
     = 5
@@ -29,9 +29,9 @@ async fn the_beginning_of_an_id_is_enough() {
 }
 
 #[tokio::test]
-async fn what_is_not_found_is_listed_by_its_own_command() {
+async fn not_found_error_suggests_matching_list_command() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
+    let machine = Machine::with(&fake);
     for (line, hint) in [
         ("api GET /schedules/P1A2B3C/overrides/Q1", "`pd override list SCHEDULE`"),
         ("api GET /services/PXXXXXX", "`pd service list`"),
@@ -39,15 +39,15 @@ async fn what_is_not_found_is_listed_by_its_own_command() {
         ("api GET /cover_requests/1", "`pd cover list`"),
         ("list --service nowhere", "`pd service list`"),
     ] {
-        let ran = world.pd(line).await;
-        assert!(ran.stderr.contains(hint), "{line}: {}", ran.stderr);
-        assert_eq!(ran.code, 5, "{line}");
+        let result = machine.pd(line).await;
+        assert!(result.stderr.contains(hint), "{line}: {}", result.stderr);
+        assert_eq!(result.code, 5, "{line}");
     }
-    let ran = world.pd("list --service 'service 24'").await;
-    assert_eq!(ran.code, 0, "a whole name wins: {}", ran.stderr);
-    let ran = world.pd("list --service 'service 2'").await;
-    assert_eq!(ran.code, 0, "a whole name wins: {}", ran.stderr);
-    assert_snapshot!(world.pd("list --service P00024").await.snapshot_text(), @r"
+    let result = machine.pd("list --service 'service 24'").await;
+    assert_eq!(result.code, 0, "a whole name wins: {}", result.stderr);
+    let result = machine.pd("list --service 'service 2'").await;
+    assert_eq!(result.code, 0, "a whole name wins: {}", result.stderr);
+    assert_snapshot!(machine.pd("list --service P00024").await.snapshot_text(), @r"
     ! error: `P00024` is ambiguous (10 matches)
     !   P000240 service 240
     !   P000241 service 241
@@ -65,43 +65,43 @@ async fn what_is_not_found_is_listed_by_its_own_command() {
 }
 
 #[tokio::test]
-async fn nothing_is_done_in_a_dry_run() {
+async fn dry_run_changes_nothing() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
-    assert_snapshot!(world.pd("ack 12 11 --dry-run").await.snapshot_text(), @r"
+    let machine = Machine::with(&fake);
+    assert_snapshot!(machine.pd("ack 12 11 --dry-run").await.snapshot_text(), @r"
     would acknowledge #12 disk full on db-1\x1b]0;x\x07
     #11 queue too long: already acknowledged by ann at 2026-01-05T07:01:00Z
     = 0
     ");
-    assert_snapshot!(world.pd("resolve --all --dry-run").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("resolve --all --dry-run").await.snapshot_text(), @r"
     would resolve 2 incidents
     = 0
     ");
-    assert_snapshot!(world.pd("urgency low 12 --dry-run").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("urgency low 12 --dry-run").await.snapshot_text(), @r"
     would change #12 disk full on db-1\x1b]0;x\x07
     = 0
     ");
-    assert_eq!(world.pd("snooze 12 --dry-run -q").await.stdout, "Q0000000000012\n");
-    assert!(!fake.requests().iter().any(|asked| asked.starts_with("PUT") || asked.starts_with("POST")));
+    assert_eq!(machine.pd("snooze 12 --dry-run -q").await.stdout, "Q0000000000012\n");
+    assert!(!fake.requests().iter().any(|request| request.starts_with("PUT") || request.starts_with("POST")));
 }
 
 #[tokio::test]
-async fn the_words_of_the_community_cli_are_understood() {
+async fn community_cli_syntax_is_supported() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
-    assert_snapshot!(world.pd("incident ack -i Q0000000000012").await.snapshot_text(), @r"
+    let machine = Machine::with(&fake);
+    assert_snapshot!(machine.pd("incident ack -i Q0000000000012").await.snapshot_text(), @r"
     acknowledged #12 disk full on db-1\x1b]0;x\x07
     = 0
     ");
-    assert_snapshot!(world.pd("incident list -s closed -p").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("incident list -s closed -p").await.snapshot_text(), @r"
     Q0000000000010
     = 0
     ");
-    assert_snapshot!(world.pd_with_stdin("incident:resolve -p", "Q0000000000011\n").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd_with_stdin("incident:resolve -p", "Q0000000000011\n").await.snapshot_text(), @r"
     resolved #11 queue too long
     = 0
     ");
-    assert_snapshot!(world.pd("incident list -b nowhere").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("incident list -b nowhere").await.snapshot_text(), @r"
     ! error: context `nowhere` not found
     ! hint: run `pd context list` to list contexts
     = 2
@@ -110,32 +110,32 @@ async fn the_words_of_the_community_cli_are_understood() {
     let token = super::mock_server::TOKEN;
     assert_eq!(tokenless.pd(&format!("incident list --token {token} -s open -p")).await.code, 0);
     assert_eq!(fake.tokens().last().unwrap().as_deref(), Some(format!("Token token={token}").as_str()));
-    assert_snapshot!(world.pd("incident create -t x").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("incident create -t x").await.snapshot_text(), @r"
     ! error: the PagerDuty community CLI command `pd incident create` is not supported
     ! hint: use `pd trigger SUMMARY` (Events API) or `pd api POST /incidents` (REST API)
     = 2
     ");
-    assert_snapshot!(world.pd("auth add -o json").await.snapshot_text(), @r#"
+    assert_snapshot!(machine.pd("auth add -o json").await.snapshot_text(), @r#"
     ! {"error":{"code":"usage","exit":2,"hint":"use `pd login URL`, `pd context add NAME --url URL --token-file FILE` or `pd context list`","message":"the PagerDuty community CLI command `pd auth` is not supported"}}
     = 2
     "#);
-    let help = world.pd("help pagerduty-cli").await.stdout;
+    let help = machine.pd("help pagerduty-cli").await.stdout;
     assert!(help.contains("pd incident ack") && help.contains("pd bs"), "{help}");
 }
 
 #[tokio::test]
-async fn the_version_is_the_same_however_it_is_asked_for() {
-    let world = Machine::new();
-    let said = format!("pd {}\n", env!("CARGO_PKG_VERSION"));
+async fn all_version_flags_print_the_same_version() {
+    let machine = Machine::new();
+    let expected = format!("pd {}\n", env!("CARGO_PKG_VERSION"));
     for line in ["--version", "-V", "--version --no-pager"] {
-        let ran = world.pd(line).await;
-        assert_eq!((ran.stdout.as_str(), ran.code), (said.as_str(), 0), "{line}");
+        let result = machine.pd(line).await;
+        assert_eq!((result.stdout.as_str(), result.code), (expected.as_str(), 0), "{line}");
     }
 }
 
 #[tokio::test]
-async fn help_is_about_topics_and_commands() {
-    let world = Machine::new();
+async fn help_covers_topics_and_commands() {
+    let machine = Machine::new();
     for (line, part) in [
         ("help environment", "PD_PAGER"),
         ("help exit-codes", "130 interrupted"),
@@ -149,16 +149,21 @@ async fn help_is_about_topics_and_commands() {
         ("schedule show -h", "$ pd schedule show primary"),
         ("help options", "table, wide, json"),
     ] {
-        let ran = world.pd(line).await;
-        assert!(ran.stdout.contains(part) && ran.code == 0, "{line}: {}{}", ran.stdout, ran.stderr);
-        assert!(!ran.stdout.contains('\u{1b}'), "{line}: a pipe has no colour");
+        let result = machine.pd(line).await;
+        assert!(
+            result.stdout.contains(part) && result.code == 0,
+            "{line}: {}{}",
+            result.stdout,
+            result.stderr
+        );
+        assert!(!result.stdout.contains('\u{1b}'), "{line}: a pipe has no colour");
     }
-    assert_snapshot!(world.pd("help formating").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("help formating").await.snapshot_text(), @r"
     ! error: unknown command or help topic `formating`
     ! hint: did you mean `formatting`? available topics: commands, environment, exit-codes, formatting, names, options, pagerduty, pagerduty-cli, times; run `pd --help` to list commands
     = 2
     ");
-    assert_snapshot!(world.pd("lst").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("lst").await.snapshot_text(), @r"
     ! error: unrecognized subcommand 'lst'
     ! 
     !   tip: a similar subcommand exists: 'list'
@@ -170,12 +175,12 @@ async fn help_is_about_topics_and_commands() {
     ");
 }
 
-/// Covers each exit code in `pd help exit-codes`, except those of the spool and of Ctrl-C, which have their own tests.
+/// Covers every exit code in `pd help exit-codes` except the spool and Ctrl-C codes, which have their own tests.
 #[tokio::test]
 async fn exit_codes_are_as_documented() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
-    let documented = world.pd("help exit-codes").await.stdout;
+    let machine = Machine::with(&fake);
+    let documented = machine.pd("help exit-codes").await.stdout;
     for (line, code) in [
         ("list", 0),
         ("ack 10", 1),
@@ -185,11 +190,11 @@ async fn exit_codes_are_as_documented() {
         ("ack nothing 12", 7),
     ] {
         for form in ["", " -o json"] {
-            let ran = world.pd(&format!("{line}{form}")).await;
-            assert_eq!(ran.code, code, "{line}{form}: {}", ran.stderr);
+            let result = machine.pd(&format!("{line}{form}")).await;
+            assert_eq!(result.code, code, "{line}{form}: {}", result.stderr);
             if !form.is_empty() && code > 0 && code != 3 {
                 let error: serde_json::Value =
-                    serde_json::from_str(ran.stderr.lines().next().unwrap()).unwrap();
+                    serde_json::from_str(result.stderr.lines().next().unwrap()).unwrap();
                 assert!(
                     error["error"]["exit"].is_u64() && error["error"]["code"].is_string(),
                     "{line}: {error}"
@@ -200,5 +205,5 @@ async fn exit_codes_are_as_documented() {
     }
     assert_eq!(Machine::with(&fake).env("PD_TOKEN", "wrong").pd("list").await.code, 4);
     fake.fail(1, 503);
-    assert_eq!(world.pd("list").await.code, 6);
+    assert_eq!(machine.pd("list").await.code, 6);
 }

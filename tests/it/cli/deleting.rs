@@ -1,10 +1,10 @@
-//! Deleting: prompts, `--yes`, and dry runs.
+//! Delete commands: confirmation prompts, `--yes`, and dry runs.
 
 use pd_kit::office::{assert_contains_all, office};
 use pd_kit::rig::screen::Screen;
 
 #[test]
-fn a_terminal_is_asked_and_a_script_is_not() {
+fn delete_prompts_on_a_terminal_but_not_in_scripts() {
     let office = office();
     office.run(
         "for name in one two three; do pd heartbeat create $name --service shop --period 1d; done
@@ -36,7 +36,7 @@ fn a_terminal_is_asked_and_a_script_is_not() {
 }
 
 #[test]
-fn yes_replaces_retyping_a_name_but_only_a_full_one() {
+fn yes_flag_skips_confirmation_only_for_exact_name() {
     let office = office();
     assert_contains_all(&office.run_with_exit_code(2, "pd service delete shop"), &["add --yes"]);
     assert_contains_all(
@@ -57,7 +57,7 @@ fn an_empty_file_is_not_reported_as_matching_the_server() {
 }
 
 #[test]
-fn a_dry_run_fails_as_the_deletion_would() {
+fn dry_run_fails_with_same_error_as_real_deletion() {
     let office = office();
     office.run(
         r#"pd heartbeat create backup --service shop --period 1d; pd team create sales; pd team create idle

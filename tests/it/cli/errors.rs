@@ -1,4 +1,4 @@
-//! Errors of commands: messages and exit codes.
+//! Error messages and exit codes of CLI commands.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -8,39 +8,39 @@ use super::machine::Machine;
 use super::mock_server::MockServer;
 
 #[tokio::test]
-async fn errors_say_what_to_do() {
+async fn errors_include_actionable_hints() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
-    assert_snapshot!(world.pd("show 99").await.snapshot_text(), @r"
+    let machine = Machine::with(&fake);
+    assert_snapshot!(machine.pd("show 99").await.snapshot_text(), @r"
     ! error: incident 99 not found
     ! hint: run `pd list --all` to list incidents
     = 5
     ");
-    assert_snapshot!(world.pd("show 99 -o json").await.snapshot_text(), @r#"
+    assert_snapshot!(machine.pd("show 99 -o json").await.snapshot_text(), @r#"
     ! {"error":{"code":"not_found","exit":5,"hint":"run `pd list --all` to list incidents","message":"incident 99 not found"}}
     = 5
     "#);
-    assert_snapshot!(world.pd("list --status open").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("list --status open").await.snapshot_text(), @r"
     ! error: invalid value 'open' for '--status <STATUS>'
     !   [possible values: triggered, acknowledged, resolved, held]
     ! 
     ! For more information, try '--help'.
     = 2
     ");
-    assert_snapshot!(world.pd("list --status open -o json").await.snapshot_text(), @r#"
+    assert_snapshot!(machine.pd("list --status open -o json").await.snapshot_text(), @r#"
     ! {"error":{"code":"usage","exit":2,"message":"invalid value 'open' for '--status <STATUS>'"}}
     = 2
     "#);
-    let misspelt = world.pd("akc 12").await;
+    let misspelled = machine.pd("akc 12").await;
     assert!(
-        misspelt.code == 2 && misspelt.stderr.contains("a similar subcommand exists: 'ack'"),
-        "{misspelt:?}"
+        misspelled.code == 2 && misspelled.stderr.contains("a similar subcommand exists: 'ack'"),
+        "{misspelled:?}"
     );
-    assert_snapshot!(world.pd("akc 12 -o json").await.snapshot_text(), @r#"
+    assert_snapshot!(machine.pd("akc 12 -o json").await.snapshot_text(), @r#"
     ! {"error":{"code":"usage","exit":2,"hint":"did you mean `ack`?","message":"unrecognized subcommand 'akc'"}}
     = 2
     "#);
-    assert_snapshot!(world.pd("list --context tset").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("list --context tset").await.snapshot_text(), @r"
     ! error: context `tset` not found
     ! hint: did you mean `test`? run `pd context list` to list contexts
     = 2
@@ -71,12 +71,12 @@ async fn errors_say_what_to_do() {
     ! hint: run `pd integration list SERVICE` to find the current key, then update --routing-key, PD_ROUTING_KEY or the context's `routing_key`
     = 1
     ");
-    assert_snapshot!(world.pd("trigger ' '").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("trigger ' '").await.snapshot_text(), @r"
     ! error: the summary is empty
     ! hint: describe the problem in one line
     = 2
     ");
-    assert_snapshot!(world.pd("ack - -q").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("ack - -q").await.snapshot_text(), @r"
     ! error: no incidents specified
     ! hint: pass incident numbers, IDs or dedup keys
     = 2
@@ -84,26 +84,26 @@ async fn errors_say_what_to_do() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_away_is_waited_for() {
+async fn idempotent_requests_are_retried_while_server_is_unavailable() {
     let mut fake = MockServer::start().await;
-    let world = Machine::with(&fake).env("PD_RETRY", "20s");
+    let machine = Machine::with(&fake).env("PD_RETRY", "20s");
     fake.fail(2, 503);
-    assert_eq!(world.pd("list -q").await.code, 0);
+    assert_eq!(machine.pd("list -q").await.code, 0);
     fake.fail(1, 429);
-    assert_eq!(world.pd("ack 12").await.code, 0, "a command with a key may be repeated");
+    assert_eq!(machine.pd("ack 12").await.code, 0, "a command with a key may be repeated");
     fake.fail(1, 503);
-    assert_eq!(world.pd("api POST /echo -f a=b").await.code, 6, "one without a key may not");
+    assert_eq!(machine.pd("api POST /echo -f a=b").await.code, 6, "one without a key may not");
 
     let url = fake.url();
     fake.stop().await;
-    let world = Machine::with(&fake);
-    let shown = world.pd("list").await.snapshot_text().replace(&url, "URL");
+    let machine = Machine::with(&fake);
+    let shown = machine.pd("list").await.snapshot_text().replace(&url, "URL");
     assert_snapshot!(shown, @r"
     ! error: cannot reach URL: connection refused
     ! hint: check that `pd serve` is running; `pd context show` shows which server you are using
     = 6
     ");
-    let shown = world.pd("ack 11 queue").await.snapshot_text().replace(&url, "URL");
+    let shown = machine.pd("ack 11 queue").await.snapshot_text().replace(&url, "URL");
     assert_snapshot!(shown, @r"
     ! error: 11: cannot reach URL: connection refused
     ! hint: check that `pd serve` is running; `pd context show` shows which server you are using
@@ -114,12 +114,12 @@ async fn a_server_that_is_away_is_waited_for() {
 }
 
 #[tokio::test]
-async fn what_is_no_server_is_noticed() {
+async fn unresponsive_server_times_out() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
-    // It accepts connections and never responds.
-    let world = Machine::new().env("PD_URL", &url);
-    let shown = world.pd("list --timeout 200ms").await.snapshot_text().replace(&url, "URL");
+    // The listener accepts connections but never responds.
+    let machine = Machine::new().env("PD_URL", &url);
+    let shown = machine.pd("list --timeout 200ms").await.snapshot_text().replace(&url, "URL");
     assert_snapshot!(shown, @r"
     ! error: cannot reach URL: timed out
     ! hint: check that `pd serve` is running; `pd context show` shows which server you are using
@@ -129,10 +129,10 @@ async fn what_is_no_server_is_noticed() {
 }
 
 #[tokio::test]
-async fn interrupted_is_130() {
+async fn interrupted_command_exits_with_130() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let world = Machine::new().env("PD_URL", &format!("http://{}", listener.local_addr().unwrap()));
-    let mut child = world.command("list --timeout 60s").spawn().unwrap();
+    let machine = Machine::new().env("PD_URL", &format!("http://{}", listener.local_addr().unwrap()));
+    let mut child = machine.command("list --timeout 60s").spawn().unwrap();
     // Once connected, the command waits for the response until Ctrl-C.
     let _connection = listener.accept().await.unwrap();
     let pid = rustix::process::Pid::from_raw(i32::try_from(child.id().unwrap()).unwrap()).unwrap();
@@ -141,10 +141,10 @@ async fn interrupted_is_130() {
 }
 
 #[tokio::test]
-async fn a_closed_pipe_is_success() {
+async fn closed_stdout_pipe_exits_successfully() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
-    let mut child = world.command("api GET /services --paginate").spawn().unwrap();
+    let machine = Machine::with(&fake);
+    let mut child = machine.command("api GET /services --paginate").spawn().unwrap();
     drop(child.stdout.take());
     let output = child.wait_with_output().await.unwrap();
     assert_eq!(output.status.code(), Some(0));

@@ -1,4 +1,4 @@
-//! Output formats: columns, order, filters, templates, and the keys of the JSON.
+//! Output formats: columns, sorting, filters, templates, and JSON keys.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -13,33 +13,33 @@ use super::mock_server::MockServer;
 #[tokio::test]
 async fn columns_are_chosen_by_name() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
-    assert_snapshot!(world.pd("list --columns title,number,id").await.snapshot_text(), @r"
+    let machine = Machine::with(&fake);
+    assert_snapshot!(machine.pd("list --columns title,number,id").await.snapshot_text(), @r"
     disk full on db-1\x1b]0;x\x07	#12	Q0000000000012
     queue too long	#11	Q0000000000011
     = 0
     ");
-    assert_snapshot!(world.pd("list --columns key,status -o csv").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("list --columns key,status -o csv").await.snapshot_text(), @r"
     key,status
     disk-db-1,triggered
     queue,acknowledged
     = 0
     ");
-    assert_snapshot!(world.pd("list --columns key -o csv --no-header").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("list --columns key -o csv --no-header").await.snapshot_text(), @r"
     disk-db-1
     queue
     = 0
     ");
-    assert_snapshot!(world.pd("list --columns help").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("list --columns help").await.snapshot_text(), @r"
     ! error: unknown column `help`
     ! hint: available columns: number, status, urgency, service, title, created, assigned, id, alerts, changed, key, priority, lead
     = 2
     ");
-    assert_snapshot!(world.pd("show 12 --columns incident_number,service.summary").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("show 12 --columns incident_number,service.summary").await.snapshot_text(), @r"
     12	database
     = 0
     ");
-    assert_snapshot!(world.pd("list --columns id -o yaml").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("list --columns id -o yaml").await.snapshot_text(), @r"
     ! error: --columns cannot be used with this output format
     ! hint: remove -o
     = 2
@@ -50,9 +50,9 @@ async fn columns_are_chosen_by_name() {
 }
 
 #[tokio::test]
-async fn a_wrong_column_changes_nothing() {
+async fn invalid_output_option_fails_before_any_change() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
+    let machine = Machine::with(&fake);
     for line in [
         "ack 12 --columns nope",
         "resolve 12 --sort nope",
@@ -60,11 +60,11 @@ async fn a_wrong_column_changes_nothing() {
         "urgency low 12 --columns nope",
         "snooze 12 --jq '.['",
     ] {
-        let ran = world.pd(line).await;
-        assert_eq!(ran.code, 2, "{line}: {}", ran.stderr);
+        let result = machine.pd(line).await;
+        assert_eq!(result.code, 2, "{line}: {}", result.stderr);
     }
-    assert!(!fake.requests().iter().any(|asked| asked.starts_with("PUT") || asked.starts_with("POST")));
-    assert_snapshot!(world.pd("ack 12 --columns number,status").await.snapshot_text(), @r"
+    assert!(!fake.requests().iter().any(|request| request.starts_with("PUT") || request.starts_with("POST")));
+    assert_snapshot!(machine.pd("ack 12 --columns number,status").await.snapshot_text(), @r"
     #12	acknowledged
     = 0
     ");
@@ -73,7 +73,7 @@ async fn a_wrong_column_changes_nothing() {
 #[tokio::test]
 async fn lists_are_sorted_and_filtered() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
+    let machine = Machine::with(&fake);
     for (line, expected) in [
         ("list --all --sort number --columns number", "#10\n#11\n#12\n"),
         ("list --all --sort -number --columns number", "#12\n#11\n#10\n"),
@@ -83,37 +83,37 @@ async fn lists_are_sorted_and_filtered() {
         ("list --all --filter status=led --filter title=o --sort number -q", "Q0000000000011\n"),
         ("list --all --sort number --jq '.[0].incident_number'", "10\n"),
     ] {
-        let ran = world.pd(line).await;
-        assert_eq!(ran.stdout, expected, "{line}: {}", ran.stderr);
+        let result = machine.pd(line).await;
+        assert_eq!(result.stdout, expected, "{line}: {}", result.stderr);
     }
 }
 
 #[tokio::test]
 async fn filters_and_templates_work_on_the_json() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
-    let titles = world.pd("list --jq '.[] | .title'").await.stdout;
+    let machine = Machine::with(&fake);
+    let titles = machine.pd("list --jq '.[] | .title'").await.stdout;
     assert_eq!(titles, "disk full on db-1\u{1b}]0;x\u{7}\nqueue too long\n");
-    assert_snapshot!(world.pd("show 12 --jq '{n: .incident_number, keys: [.alerts[].alert_key]}'").await.snapshot_text(), @r#"
+    assert_snapshot!(machine.pd("show 12 --jq '{n: .incident_number, keys: [.alerts[].alert_key]}'").await.snapshot_text(), @r#"
     {"n":12,"keys":["disk-db-1"]}
     = 0
     "#);
     let line = "list --template '{% for it in items %}{{ it.incident_number }}: {{ it.title }};{% endfor %}'";
-    assert_eq!(world.pd(line).await.stdout, "12: disk full on db-1\u{1b}]0;x\u{7};11: queue too long;\n");
-    assert_snapshot!(world.pd("show 11 --template '{{ title | color(\"red\") }} {{ created_at | timefmt(\"%d.%m.%Y\") }}'").await.snapshot_text(), @r"
+    assert_eq!(machine.pd(line).await.stdout, "12: disk full on db-1\u{1b}]0;x\u{7};11: queue too long;\n");
+    assert_snapshot!(machine.pd("show 11 --template '{{ title | color(\"red\") }} {{ created_at | timefmt(\"%d.%m.%Y\") }}'").await.snapshot_text(), @r"
     queue too long 05.01.2026
     = 0
     ");
-    let coloured = world.pd("show 11 --color always --template '{{ title | color(\"red\") }}'").await.stdout;
-    assert!(coloured.contains("\u{1b}[31mqueue"), "{coloured:?}");
-    assert!(world.pd("list --jq .foo").await.stderr.starts_with("error: --jq: cannot index [{"));
-    assert_snapshot!(world.pd("list --jq '.[] |'").await.snapshot_text(), @r"
+    let colored = machine.pd("show 11 --color always --template '{{ title | color(\"red\") }}'").await.stdout;
+    assert!(colored.contains("\u{1b}[31mqueue"), "{colored:?}");
+    assert!(machine.pd("list --jq .foo").await.stderr.starts_with("error: --jq: cannot index [{"));
+    assert_snapshot!(machine.pd("list --jq '.[] |'").await.snapshot_text(), @r"
     ! error: invalid value '.[] |' for '--jq <FILTER>': column 6: expected term
     ! 
     ! For more information, try '--help'.
     = 2
     ");
-    assert_snapshot!(world.pd("list --template '{{ a'").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("list --template '{{ a'").await.snapshot_text(), @r"
     ! error: invalid value '{{ a' for '--template <TEMPLATE>': line 1: unexpected end of input, expected end of variable block
     ! 
     ! For more information, try '--help'.
@@ -122,59 +122,59 @@ async fn filters_and_templates_work_on_the_json() {
     for line in
         ["list --jq . --template x", "list --jq . -q", "list --jq . --columns id", "list --jq . -o yaml"]
     {
-        let ran = world.pd(line).await;
-        assert_eq!(ran.code, 2, "{line}: {}", ran.stderr);
+        let result = machine.pd(line).await;
+        assert_eq!(result.code, 2, "{line}: {}", result.stderr);
     }
-    // With a filter, errors are still text, unless JSON is requested.
-    let ran = world.pd("show 99 --jq .").await;
-    assert!(ran.stderr.starts_with("error: "), "{}", ran.stderr);
-    assert!(world.pd("show 99 --jq . -o json").await.stderr.starts_with('{'));
+    // With `--jq`, errors are still printed as text unless JSON output is requested.
+    let result = machine.pd("show 99 --jq .").await;
+    assert!(result.stderr.starts_with("error: "), "{}", result.stderr);
+    assert!(machine.pd("show 99 --jq . -o json").await.stderr.starts_with('{'));
 }
 
-/// Collects the paths of all keys; all items of a list share their paths.
-fn collect_keys(value: &Value, path: &str, into: &mut BTreeSet<String>) {
+/// Collects the paths of all keys. The items of a list share the same paths.
+fn collect_keys(value: &Value, path: &str, paths: &mut BTreeSet<String>) {
     match value {
         Value::Object(fields) => {
             for (key, value) in fields {
-                collect_keys(value, &format!("{path}.{key}"), into);
+                collect_keys(value, &format!("{path}.{key}"), paths);
             }
         }
-        Value::Array(items) => items.iter().for_each(|item| collect_keys(item, &format!("{path}[]"), into)),
+        Value::Array(items) => items.iter().for_each(|item| collect_keys(item, &format!("{path}[]"), paths)),
         _ => {
-            into.insert(path.to_owned());
+            paths.insert(path.to_owned());
         }
     }
 }
 
-async fn json_keys(world: &Machine, line: &str) -> String {
+async fn json_keys(machine: &Machine, line: &str) -> String {
     let mut found = BTreeSet::new();
-    collect_keys(&world.pd(&format!("{line} -o json")).await.json(), "", &mut found);
+    collect_keys(&machine.pd(&format!("{line} -o json")).await.json(), "", &mut found);
     found.into_iter().collect::<Vec<_>>().join("\n")
 }
 
-/// Covers the keys that `pd` adds to the API's responses; the API's own keys have tests there.
+/// Covers the keys that `pd` adds to API responses. The API's own keys are covered by the API tests.
 #[tokio::test]
-async fn the_json_is_a_contract() {
+async fn json_output_keys_are_stable() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
-    assert_snapshot!(json_keys(&world, "context show").await, @r"
+    let machine = Machine::with(&fake);
+    assert_snapshot!(json_keys(&machine, "context show").await, @r"
     .name
     .routing_key
     .token
     .url
     .urls[]
     ");
-    assert_snapshot!(json_keys(&world, "trigger x -k k").await, @r"
+    assert_snapshot!(json_keys(&machine, "trigger x -k k").await, @r"
     .dedup_key
     .message
     .status
     ");
-    assert_snapshot!(json_keys(&world, "open 12 --print").await, @r"
+    assert_snapshot!(json_keys(&machine, "open 12 --print").await, @r"
     .html_url
     .id
     .opened
     ");
-    assert_snapshot!(json_keys(&world, "config check").await, @r"
+    assert_snapshot!(json_keys(&machine, "config check").await, @r"
     .data
     .email
     .file
@@ -182,7 +182,7 @@ async fn the_json_is_a_contract() {
     .listen
     .ok
     ");
-    assert_snapshot!(json_keys(&world, "list --status acknowledged").await, @r"
+    assert_snapshot!(json_keys(&machine, "list --status acknowledged").await, @r"
     [].acknowledgements[].acknowledger.id
     [].acknowledgements[].acknowledger.summary
     [].acknowledgements[].at
@@ -205,16 +205,16 @@ async fn the_json_is_a_contract() {
     [].type
     [].urgency
     ");
-    let whole = json_keys(&world, "show 12").await;
+    let whole = json_keys(&machine, "show 12").await;
     for part in [".alerts[].alert_key", ".log_entries[].type", ".events[].which", ".incident_number"] {
         assert!(whole.lines().any(|line| line == part), "{part}: {whole}");
     }
 }
 
 #[tokio::test]
-async fn each_form_is_honoured() {
+async fn commands_support_every_output_format() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
+    let machine = Machine::with(&fake);
     let lines = [
         "list",
         "show 12",
@@ -236,30 +236,30 @@ async fn each_form_is_honoured() {
         "api GET /incidents",
     ];
     for line in lines {
-        for form in ["json", "jsonl", "yaml", "csv", "name"] {
-            let ran = world.pd(&format!("{line} -o {form}")).await;
-            if line.starts_with("api") && matches!(form, "csv" | "name") {
-                assert_eq!(ran.code, 2, "{line} -o {form}: what the API answers has no columns");
+        for format in ["json", "jsonl", "yaml", "csv", "name"] {
+            let result = machine.pd(&format!("{line} -o {format}")).await;
+            if line.starts_with("api") && matches!(format, "csv" | "name") {
+                assert_eq!(result.code, 2, "{line} -o {format}: what the API answers has no columns");
                 continue;
             }
-            assert_eq!(ran.code, 0, "{line} -o {form}: {}", ran.stderr);
-            let fits = match form {
-                "json" => serde_json::from_str::<Value>(&ran.stdout).is_ok(),
-                "jsonl" => ran.stdout.lines().all(|line| serde_json::from_str::<Value>(line).is_ok()),
-                "yaml" => serde_saphyr::from_str::<Value>(&ran.stdout).is_ok(),
+            assert_eq!(result.code, 0, "{line} -o {format}: {}", result.stderr);
+            let is_valid = match format {
+                "json" => serde_json::from_str::<Value>(&result.stdout).is_ok(),
+                "jsonl" => result.stdout.lines().all(|line| serde_json::from_str::<Value>(line).is_ok()),
+                "yaml" => serde_saphyr::from_str::<Value>(&result.stdout).is_ok(),
                 "csv" => {
-                    csv::Reader::from_reader(ran.stdout.as_bytes()).records().all(|record| record.is_ok())
+                    csv::Reader::from_reader(result.stdout.as_bytes()).records().all(|record| record.is_ok())
                 }
-                _ => ran.stdout.lines().all(|line| line.contains('/')),
+                _ => result.stdout.lines().all(|line| line.contains('/')),
             };
-            assert!(fits, "{line} -o {form}: {}", ran.stdout);
+            assert!(is_valid, "{line} -o {format}: {}", result.stdout);
         }
-        let ran = world.pd(&format!("{line} --jq type")).await;
+        let result = machine.pd(&format!("{line} --jq type")).await;
         assert!(
-            matches!(ran.stdout.as_str(), "array\n" | "object\n"),
+            matches!(result.stdout.as_str(), "array\n" | "object\n"),
             "{line} --jq: {}{}",
-            ran.stdout,
-            ran.stderr
+            result.stdout,
+            result.stderr
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Holds that `man/` and `completions/` are what the binary generates.
+//! Checks that `man/` and `completions/` match what the binary generates.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -16,38 +16,38 @@ fn content(folder: &Path) -> BTreeMap<String, String> {
 }
 
 async fn check(name: &str) {
-    let world = Machine::new();
-    let ran = world.pd(&format!("{name} --dir fresh")).await;
-    assert_eq!(ran.code, 0, "{}", ran.stderr);
-    let fresh = content(&world.path().join("fresh"));
-    let kept = content(&Path::new(env!("CARGO_MANIFEST_DIR")).join(name));
+    let machine = Machine::new();
+    let result = machine.pd(&format!("{name} --dir fresh")).await;
+    assert_eq!(result.code, 0, "{}", result.stderr);
+    let fresh = content(&machine.path().join("fresh"));
+    let checked_in = content(&Path::new(env!("CARGO_MANIFEST_DIR")).join(name));
     let regenerate = format!("stale: run `rm -r {name}; cargo run -- {name} --dir {name}`");
-    assert_eq!(fresh.keys().collect::<Vec<_>>(), kept.keys().collect::<Vec<_>>(), "{regenerate}");
+    assert_eq!(fresh.keys().collect::<Vec<_>>(), checked_in.keys().collect::<Vec<_>>(), "{regenerate}");
     for (file, text) in fresh {
-        assert!(text == kept[&file], "{name}/{file} is {regenerate}");
+        assert!(text == checked_in[&file], "{name}/{file} is {regenerate}");
     }
 }
 
 #[tokio::test]
-async fn manual_pages_are_fresh() {
+async fn man_pages_are_up_to_date() {
     check("man").await;
 }
 
 #[tokio::test]
-async fn completions_are_fresh() {
+async fn completions_are_up_to_date() {
     check("completions").await;
 }
 
 #[tokio::test]
-async fn one_page_or_script_is_printed() {
-    let world = Machine::new();
-    let page = world.pd("man context add").await.stdout;
+async fn single_man_page_or_completion_script_can_be_printed() {
+    let machine = Machine::new();
+    let page = machine.pd("man context add").await.stdout;
     assert!(page.contains(".TH pd-context-add 1"), "{page}");
-    assert_eq!(world.pd("man nothing").await.code, 2);
-    assert!(world.pd("man pd.toml").await.stdout.contains(".TH pd.toml 5"));
-    assert!(world.pd("man concepts").await.stdout.contains(".TH pd-concepts 7"));
+    assert_eq!(machine.pd("man nothing").await.code, 2);
+    assert!(machine.pd("man pd.toml").await.stdout.contains(".TH pd.toml 5"));
+    assert!(machine.pd("man concepts").await.stdout.contains(".TH pd-concepts 7"));
     for shell in ["bash", "zsh", "fish"] {
-        let line = world.pd(&format!("completions {shell}")).await.stdout;
+        let line = machine.pd(&format!("completions {shell}")).await.stdout;
         assert!(line.contains(&format!("COMPLETE={shell} pd")), "{line}");
     }
 }

@@ -1,9 +1,9 @@
-//! The forms that people type from habit, against a real server.
+//! Alternative command syntax that users type out of habit, tested against a real server.
 
 use pd_kit::office::{Office, assert_contains_all, office, status};
 use serde_json::json;
 
-/// Opens this many incidents on `shop`, titled `alert 1.` and so on.
+/// Returns an office with `count` incidents on `shop`, titled `alert 1.` and so on.
 pub(super) fn office_with_incidents(count: usize) -> Office {
     let office = office();
     for number in 1..=count {
@@ -97,7 +97,7 @@ fn snooze_takes_a_duration_and_does_nothing_after_a_usage_error() {
 }
 
 #[test]
-fn names_can_be_lists_first_names_or_nearly_right() {
+fn name_arguments_accept_lists_and_first_names_and_suggest_corrections() {
     let office = office_with_incidents(1);
     assert_contains_all(&office.run("pd subscribe 1 --user bob,carol"), &["subscribed bob, carol to #1"]);
     office.run(
@@ -124,7 +124,7 @@ fn names_can_be_lists_first_names_or_nearly_right() {
 }
 
 #[test]
-fn users_are_invited_together_and_get_a_phone() {
+fn users_can_be_invited_in_bulk_and_given_phone_numbers() {
     let office = office();
     assert_contains_all(
         &office.run_with_exit_code(5, "pd user invite tom@example.org nobody"),
@@ -154,7 +154,7 @@ fn users_are_invited_together_and_get_a_phone() {
 }
 
 #[test]
-fn familiar_words_lead_to_a_command() {
+fn common_aliases_resolve_to_commands() {
     let office = office();
     office.add_signed_in_user("bob", "");
     assert_eq!(office.run("as bob pd whoami"), office.run("as bob pd me"));
@@ -180,7 +180,7 @@ fn familiar_words_lead_to_a_command() {
 }
 
 #[test]
-fn everything_that_is_listed_can_be_shown() {
+fn every_listable_resource_has_a_show_command() {
     let office = office();
     office.run(
         "pd heartbeat add backup --service shop --period 1d; pd maintenance add disk swap --service shop --for 1h
@@ -209,7 +209,7 @@ fn everything_that_is_listed_can_be_shown() {
 }
 
 #[test]
-fn exported_rules_can_be_set() {
+fn rule_set_accepts_exported_rules() {
     let office = office();
     office.run(
         "pd rule add lab --if \"source == 'lab'\" --route shop --priority P5 --pause 5m --set 'class=lab' --stop
@@ -221,7 +221,7 @@ fn exported_rules_can_be_set() {
 }
 
 #[test]
-fn signing_in_is_explained() {
+fn sign_in_errors_explain_next_step() {
     let office = office();
     let url = office.rig.url();
     let address = url.trim_start_matches("http://");

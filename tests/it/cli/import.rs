@@ -1,4 +1,4 @@
-//! The import of a PagerDuty account.
+//! Importing a PagerDuty account.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -13,7 +13,7 @@ use super::mock_pagerduty_account::ORCHESTRATION_KEY;
 use pd_kit::rig::Rig;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn shift_based_schedules_and_what_refers_to_them_are_taken_over() {
+async fn shift_based_schedules_and_their_dependents_are_imported() {
     let vendor = MockPagerDuty::with_account().await;
     tokio::task::block_in_place(|| {
         let rig = Rig::start();
@@ -29,12 +29,12 @@ async fn shift_based_schedules_and_what_refers_to_them_are_taken_over() {
                 token.to_str().unwrap(),
             ]);
             let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-            let said = text(&output.stdout) + &text(&output.stderr);
-            assert_eq!(output.status.code(), Some(7), "{said}");
-            said
+            let report = text(&output.stdout) + &text(&output.stderr);
+            assert_eq!(output.status.code(), Some(7), "{report}");
+            report
         };
-        let said = import();
-        for words in [
+        let report = import();
+        for expected in [
             "schedule `primary`: the schedule has concurrent shifts or multiple time zones",
             "policies also page `primary (2)`",
             "schedule `managers`: `Monthly` has monthly or yearly shifts, which layers do not support; the next year of shifts is imported as overrides",
@@ -46,9 +46,9 @@ async fn shift_based_schedules_and_what_refers_to_them_are_taken_over() {
             "routing matches for 1 of the last 2 alerts",
             "such as `till7`: policy `web` with high urgency in the source, policy `Not routed` with high urgency in pd",
         ] {
-            assert!(said.contains(words), "no `{words}` in\n{said}");
+            assert!(report.contains(expected), "no `{expected}` in\n{report}");
         }
-        assert!(!said.contains("no longer exists") && !said.contains("unsupported field"), "{said}");
+        assert!(!report.contains("no longer exists") && !report.contains("unsupported field"), "{report}");
         let bob = &rig.list("/users?query=bob&include[]=notification_rules", "users")[0];
         assert_eq!(bob["oncall_handoff_notification_rules"][0]["notify_advance_in_minutes"], 60);
         for (number, (source, is_held)) in (1..).zip([("lab", true), ("web-1", false)]) {
@@ -71,13 +71,17 @@ async fn shift_based_schedules_and_what_refers_to_them_are_taken_over() {
 
         let schedule = |name: &str| {
             let found = rig.list("/schedules", "schedules");
-            found.iter().find(|it| it["name"] == name).unwrap()["id"].as_str().unwrap().to_owned()
+            found.iter().find(|schedule| schedule["name"] == name).unwrap()["id"].as_str().unwrap().to_owned()
         };
-        let serves = |name: &str, at: &str| {
+        let on_call = |name: &str, at: &str| {
             let path = format!("/schedules/{}?since={at}:00:00Z&until={at}:30:00Z", schedule(name));
             let entries = rig.rest("GET", &path, None)["schedule"]["final_schedule"].clone();
             let entries = entries["rendered_schedule_entries"].as_array().unwrap().clone();
-            entries.iter().map(|it| it["user"]["summary"].as_str().unwrap()).collect::<Vec<_>>().join(" ")
+            entries
+                .iter()
+                .map(|entry| entry["user"]["summary"].as_str().unwrap())
+                .collect::<Vec<_>>()
+                .join(" ")
         };
         // 7 January 2030 is a Monday, 209 weeks after the first shift.
         for (name, at, who) in [
@@ -90,26 +94,28 @@ async fn shift_based_schedules_and_what_refers_to_them_are_taken_over() {
             ("primary (2)", "2030-01-12T08", ""),
             ("directors", "2030-01-07T08", ""),
         ] {
-            assert_eq!(serves(name, at), who, "{name} at {at}");
+            assert_eq!(on_call(name, at), who, "{name} at {at}");
         }
         let now = SystemClock::new().now();
-        let (since, until) = (now.to_iso(), now.plus(Duration::from_secs(300 * 86_400)).to_iso());
+        let since = now.to_iso();
+        let until = now.plus(Duration::from_secs(300 * 86_400)).to_iso();
         let path = format!("/schedules/{}?since={since}&until={until}", schedule("managers"));
         let near = rig.rest("GET", &path, None);
         let shifts = near["schedule"]["final_schedule"]["rendered_schedule_entries"].as_array().unwrap();
-        // Shifts of 30 days: none is cut where the import splits the year into several requests.
+        // The shifts last 30 days, and none may be cut where the import splits the year into several requests.
         assert!((10..=12).contains(&shifts.len()), "{near}");
-        assert!(shifts.windows(2).all(|two| two[0]["user"] != two[1]["user"]), "{near}");
+        assert!(shifts.windows(2).all(|pair| pair[0]["user"] != pair[1]["user"]), "{near}");
 
         let policy = &rig.list("/escalation_policies?query=web", "escalation_policies")[0];
         let targets = |rule: &Value| {
-            let names = rule["targets"].as_array().unwrap().iter().map(|it| it["summary"].clone());
+            let names = rule["targets"].as_array().unwrap().iter().map(|target| target["summary"].clone());
             names.collect::<Value>()
         };
         let levels: Vec<Value> = policy["escalation_rules"].as_array().unwrap().iter().map(targets).collect();
         assert_eq!(levels, [json!(["primary", "primary (2)"]), json!(["managers"]), json!(["directors"])]);
         let service = |name: &str| rig.list(&format!("/services?query={name}"), "services")[0].clone();
-        let (shop, api) = (service("shop"), service("api"));
+        let shop = service("shop");
+        let api = service("api");
         assert_eq!(shop["auto_pause_notifications_parameters"]["enabled"], false);
         let grouping = &shop["alert_grouping_parameters"];
         assert_eq!(grouping["config"]["fields"], json!(["source", "component"]), "{grouping}");

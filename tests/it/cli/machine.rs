@@ -1,4 +1,4 @@
-//! A user's machine: a home directory, in which the real binary runs.
+//! A simulated user machine: a temporary home directory in which the real binary runs.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -19,7 +19,7 @@ pub(super) struct RunResult {
 }
 
 impl RunResult {
-    /// Output, errors and exit code in one text, for a snapshot.
+    /// Combines stdout, stderr and the exit code into one string for a snapshot.
     pub(super) fn snapshot_text(&self) -> String {
         let mut text = self.stdout.clone();
         for line in self.stderr.lines() {
@@ -43,16 +43,16 @@ impl Machine {
         Self { home: tempfile::tempdir().unwrap(), vars: Vec::new() }
     }
 
-    /// A machine whose current context is for `fake`.
+    /// Returns a machine whose current context points to `fake`.
     pub(super) fn with(fake: &MockServer) -> Self {
-        let world = Self::new();
-        world.write_config(&format!(
+        let machine = Self::new();
+        machine.write_config(&format!(
             "current = \"test\"\n[contexts.test]\nurl = \"{}\"\ntoken = \"{}\"\nrouting_key = \"{}\"\n",
             fake.url(),
             super::mock_server::TOKEN,
             super::mock_server::KEY,
         ));
-        world
+        machine
     }
 
     pub(super) fn env(mut self, name: &str, value: &str) -> Self {
@@ -79,7 +79,7 @@ impl Machine {
         self.home.path()
     }
 
-    /// Runs `pd` with the words of `line`; single quotes join words.
+    /// Runs `pd` with `line` split into arguments. Single quotes group words into one argument.
     pub(super) async fn pd(&self, line: &str) -> RunResult {
         self.pd_with_stdin(line, "").await
     }
@@ -87,7 +87,7 @@ impl Machine {
     pub(super) async fn pd_with_stdin(&self, line: &str, stdin: &str) -> RunResult {
         let mut child = self.command(line).spawn().unwrap();
         let mut pipe = child.stdin.take().unwrap();
-        // A command need not read its input.
+        // Ignore write errors, because the command may exit without reading its input.
         let _ = pipe.write_all(stdin.as_bytes()).await;
         drop(pipe);
         let output = child.wait_with_output().await.unwrap();

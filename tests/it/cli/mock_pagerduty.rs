@@ -1,5 +1,6 @@
-//! A mock server as strict as PagerDuty: it needs an account's token and `From` on every change, refuses unknown keys
-//! in queries and bodies, returns at most 100 items per page, and has none of our additions.
+//! A mock server that is as strict as PagerDuty. It requires an account token, and a `From` header on every change.
+//! It rejects unknown keys in queries and bodies, returns at most 100 items per page, and has none of pd's
+//! extensions.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -41,7 +42,7 @@ struct MockState {
     incidents: Vec<Value>,
     notes: Vec<Value>,
     requests: Vec<String>,
-    /// Whether it serves a whole account for the import, rather than incidents.
+    /// Whether to serve a whole account for import tests instead of incidents.
     account: bool,
 }
 
@@ -68,7 +69,7 @@ fn incident(number: u64) -> Value {
 }
 
 impl MockPagerDuty {
-    /// Starts a server with incidents 1 to 250, of which every second one is triggered.
+    /// Starts a server with incidents 1 to 250. The even-numbered ones are triggered.
     pub(super) async fn start() -> Self {
         Self::serve(MockState { incidents: (1..=250).map(incident).collect(), ..MockState::default() }).await
     }
@@ -78,13 +79,13 @@ impl MockPagerDuty {
         Self::serve(MockState { account: true, ..MockState::default() }).await
     }
 
-    async fn serve(memory: MockState) -> Self {
-        let memory = Arc::new(Mutex::new(memory));
+    async fn serve(state: MockState) -> Self {
+        let state = Arc::new(Mutex::new(state));
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let router = Router::new().fallback(handle).with_state(memory.clone());
+        let router = Router::new().fallback(handle).with_state(state.clone());
         let task = tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
-        Self { url, state: memory, task }
+        Self { url, state, task }
     }
 
     pub(super) fn url(&self) -> &str {
@@ -108,28 +109,28 @@ fn error_response(status: StatusCode, message: &str, code: u32, errors: &[&str])
     (status, Json(json!({"error": {"message": message, "code": code, "errors": errors}}))).into_response()
 }
 
-fn invalid(why: &str) -> Response {
-    error_response(StatusCode::BAD_REQUEST, "Invalid Input Provided", 2001, &[why])
+fn invalid(reason: &str) -> Response {
+    error_response(StatusCode::BAD_REQUEST, "Invalid Input Provided", 2001, &[reason])
 }
 
 fn not_found() -> Response {
     error_response(StatusCode::NOT_FOUND, "Not Found", 2100, &[])
 }
 
-/// The first unknown key.
+/// Returns the first key that is not in any of the `known` lists.
 fn unknown_key<'k>(keys: impl Iterator<Item = &'k str>, known: &[&[&str]]) -> Option<String> {
     keys.map(str::to_owned).find(|key| !known.iter().any(|known| known.contains(&key.as_str())))
 }
 
 async fn handle(
-    State(memory): State<Arc<Mutex<MockState>>>,
+    State(state): State<Arc<Mutex<MockState>>>,
     method: Method,
     uri: Uri,
     headers: HeaderMap,
     body: Bytes,
 ) -> Response {
-    let mut memory = memory.lock().unwrap();
-    memory.requests.push(format!("{method} {}", uri.path()));
+    let mut state = state.lock().unwrap();
+    state.requests.push(format!("{method} {}", uri.path()));
     let header = |name: &str| headers.get(name).map(|value| value.to_str().unwrap().to_owned());
     if header("authorization") != Some(format!("Token token={TOKEN}")) {
         return error_response(StatusCode::UNAUTHORIZED, "Authentication failed", 2006, &[]);
@@ -154,11 +155,11 @@ async fn handle(
             return invalid("this version is asked for in another way");
         }
     }
-    route(&mut memory, &method, &parts, &query, &body)
+    route(&mut state, &method, &parts, &query, &body)
 }
 
 fn route(
-    memory: &mut MockState,
+    state: &mut MockState,
     method: &Method,
     parts: &[&str],
     query: &[(String, String)],
@@ -171,7 +172,7 @@ fn route(
         Some(key) => invalid(&format!("{key} is not a permitted parameter")),
         None => page(items, name, query),
     };
-    if memory.account && method == Method::GET {
+    if state.account && method == Method::GET {
         return match mock_pagerduty_account::respond(parts, query) {
             Some(AccountResponse::One(name, object)) => Json(json!({ name: object })).into_response(),
             Some(AccountResponse::Pages(name, items, known)) => paged(items, name, known),
@@ -182,21 +183,21 @@ fn route(
     }
     let named = |id: &str, name: &str| json!({"id": id, "name": name, "summary": name, "type": "x"});
     match (method.as_str(), parts) {
-        ("GET", ["incidents"]) => paged(list(memory, query), "incidents", &INCIDENT_PARAMS),
-        ("PUT", ["incidents"]) => change(memory, body),
-        ("GET", ["incidents", id]) => match find(memory, id) {
+        ("GET", ["incidents"]) => paged(list(state, query), "incidents", &INCIDENT_PARAMS),
+        ("PUT", ["incidents"]) => change(state, body),
+        ("GET", ["incidents", id]) => match find(state, id) {
             Some(incident) => Json(json!({ "incident": incident })).into_response(),
             None => not_found(),
         },
-        ("POST", ["incidents", id, "snooze"]) => snooze(memory, id, body),
-        ("POST", ["incidents", id, "notes"]) if find(memory, id).is_some() => {
+        ("POST", ["incidents", id, "snooze"]) => snooze(state, id, body),
+        ("POST", ["incidents", id, "notes"]) if find(state, id).is_some() => {
             let note =
                 json!({"id": "PNOTE01", "content": body["note"]["content"], "user": {"summary": "ann"}});
-            memory.notes.push(note.clone());
+            state.notes.push(note.clone());
             Json(json!({ "note": note })).into_response()
         }
-        ("GET", ["incidents", id, "alerts"]) if find(memory, id).is_some() => paged(vec![], "alerts", &[]),
-        ("GET", ["incidents", id, "log_entries"]) if find(memory, id).is_some() => {
+        ("GET", ["incidents", id, "alerts"]) if find(state, id).is_some() => paged(vec![], "alerts", &[]),
+        ("GET", ["incidents", id, "log_entries"]) if find(state, id).is_some() => {
             let entry = json!({"id": "R1", "type": "trigger_log_entry", "created_at": "2026-01-05T07:00:00Z",
                 "summary": "Triggered through the API.", "agent": {"summary": "shop"}});
             paged(vec![entry], "log_entries", &[])
@@ -219,18 +220,19 @@ fn route(
     }
 }
 
-fn find<'m>(memory: &'m MockState, id: &str) -> Option<&'m Value> {
-    memory.incidents.iter().find(|incident| incident["id"] == id)
+fn find<'m>(state: &'m MockState, id: &str) -> Option<&'m Value> {
+    state.incidents.iter().find(|incident| incident["id"] == id)
 }
 
-fn list(memory: &MockState, query: &[(String, String)]) -> Vec<Value> {
+fn list(state: &MockState, query: &[(String, String)]) -> Vec<Value> {
     let all = |name: &str| {
         query.iter().filter(|(key, _)| key == name).map(|(_, value)| value.as_str()).collect::<Vec<_>>()
     };
-    let (statuses, keys) = (all("statuses[]"), all("incident_key"));
-    let mut found: Vec<Value> = memory.incidents.clone();
-    found.retain(|it| statuses.is_empty() || statuses.contains(&it["status"].as_str().unwrap()));
-    found.retain(|it| keys.is_empty() || keys.contains(&it["incident_key"].as_str().unwrap()));
+    let statuses = all("statuses[]");
+    let keys = all("incident_key");
+    let mut found: Vec<Value> = state.incidents.clone();
+    found.retain(|incident| statuses.is_empty() || statuses.contains(&incident["status"].as_str().unwrap()));
+    found.retain(|incident| keys.is_empty() || keys.contains(&incident["incident_key"].as_str().unwrap()));
     if all("sort_by").contains(&"incident_number:desc") {
         found.reverse();
     }
@@ -241,7 +243,8 @@ fn page(items: Vec<Value>, name: &str, query: &[(String, String)]) -> Response {
     let number = |name: &str, default: usize| {
         query.iter().find(|(key, _)| key == name).map_or(default, |(_, value)| value.parse().unwrap())
     };
-    let (limit, offset) = (number("limit", 25), number("offset", 0));
+    let limit = number("limit", 25);
+    let offset = number("offset", 0);
     if limit > 100 || limit + offset > 10_000 {
         return invalid("limit is too large");
     }
@@ -250,7 +253,7 @@ fn page(items: Vec<Value>, name: &str, query: &[(String, String)]) -> Response {
     Json(json!({name: items, "limit": limit, "offset": offset, "more": more, "total": null})).into_response()
 }
 
-fn change(memory: &mut MockState, body: &Value) -> Response {
+fn change(state: &mut MockState, body: &Value) -> Response {
     let known = [
         "id",
         "type",
@@ -271,7 +274,8 @@ fn change(memory: &mut MockState, body: &Value) -> Response {
     }
     let mut changed = Vec::new();
     for change in changes {
-        let Some(incident) = memory.incidents.iter_mut().find(|it| it["id"] == change["id"]) else {
+        let Some(incident) = state.incidents.iter_mut().find(|incident| incident["id"] == change["id"])
+        else {
             return not_found();
         };
         if let Some(status) = change["status"].as_str() {
@@ -283,11 +287,13 @@ fn change(memory: &mut MockState, body: &Value) -> Response {
         .into_response()
 }
 
-fn snooze(memory: &mut MockState, id: &str, body: &Value) -> Response {
+fn snooze(state: &mut MockState, id: &str, body: &Value) -> Response {
     if unknown_key(body.as_object().unwrap().keys().map(String::as_str), &[&["duration"]]).is_some() {
         return invalid("only a duration is known");
     }
-    let Some(incident) = memory.incidents.iter_mut().find(|it| it["id"] == id) else { return not_found() };
+    let Some(incident) = state.incidents.iter_mut().find(|incident| incident["id"] == id) else {
+        return not_found();
+    };
     incident["status"] = "acknowledged".into();
     (StatusCode::CREATED, Json(json!({ "incident": incident }))).into_response()
 }

@@ -1,4 +1,4 @@
-//! A PagerDuty account for the import: a schedule with layers, shift-based ones, and the objects that refer to them.
+//! A mock PagerDuty account for import tests, with shift-based schedules and the objects that refer to them.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -15,7 +15,7 @@ const MONTH: Duration = Duration::from_secs(30 * 86_400);
 pub(super) enum AccountResponse {
     One(&'static str, Value),
     Pages(&'static str, Vec<Value>, &'static [&'static str]),
-    /// A list with a cursor instead of an offset.
+    /// The alert grouping settings, which are paginated by cursor instead of by offset.
     Settings,
     Rejected(StatusCode),
 }
@@ -77,31 +77,33 @@ fn time_param(query: &[(String, String)], name: &str) -> Timestamp {
     Timestamp::parse(&query.iter().find(|(key, _)| key == name).unwrap().1).unwrap()
 }
 
-/// The shifts in a range. They are clipped to it unless `overflow` is set.
+/// Returns the shifts in the requested time range, clipped to that range unless `overflow` is set.
 fn monthly_shifts(query: &[(String, String)]) -> Vec<Value> {
-    let (since, until) = (time_param(query, "since"), time_param(query, "until"));
-    let whole = query.iter().any(|(key, value)| key == "overflow" && value == "true");
-    let (first, last) = if whole { (Timestamp::MIN, Timestamp::MAX) } else { (since, until) };
-    let turns = (0..2_000u32).map(|turn| (turn, Timestamp::EPOCH.plus(MONTH * turn)));
-    let turns = turns.filter(|(_, start)| start.plus(MONTH) > since && *start < until);
-    let shift = |(turn, start): (u32, Timestamp)| {
+    let since = time_param(query, "since");
+    let until = time_param(query, "until");
+    let overflow = query.iter().any(|(key, value)| key == "overflow" && value == "true");
+    let (first, last) = if overflow { (Timestamp::MIN, Timestamp::MAX) } else { (since, until) };
+    let all_shifts = (0..2_000u32).map(|index| (index, Timestamp::EPOCH.plus(MONTH * index)));
+    let in_range = all_shifts.filter(|(_, start)| start.plus(MONTH) > since && *start < until);
+    let shift = |(index, start): (u32, Timestamp)| {
         json!({
             "type": "computed_shift_assignment", "start_time": start.max(first).to_iso(),
             "end_time": start.plus(MONTH).min(last).to_iso(),
-            "member": {"type": "user_member", "user_id": if turn % 2 == 0 { "PUSER01" } else { "PUSER02" }},
+            "member": {"type": "user_member", "user_id": if index % 2 == 0 { "PUSER01" } else { "PUSER02" }},
             "source": {"type": "schedule_rotation", "rotation_id": "ROT3"},
         })
     };
-    turns.map(shift).collect()
+    in_range.map(shift).collect()
 }
 
 fn overrides(schedule: &str, query: &[(String, String)]) -> Vec<Value> {
-    let (start, end) = ("2030-01-08T10:00:00Z", "2030-01-08T12:00:00Z");
+    let start = "2030-01-08T10:00:00Z";
+    let end = "2030-01-08T12:00:00Z";
     let near = time_param(query, "since").plus(Duration::from_secs(86_400));
     if schedule != "PSHIFT1" || near >= Timestamp::parse(start).unwrap() {
         return Vec::new();
     }
-    // The same override is in each part of the year.
+    // The same override is returned for each part of the year that the import requests.
     vec![json!({"id": "OVERRIDE1", "type": "override_shift", "rotation_id": "ROT1", "start_time": start,
         "end_time": end, "overridden_member": {"type": "user_member", "user_id": "PUSER02"},
         "overriding_member": {"type": "user_member", "user_id": "PUSER03"}})]
@@ -120,17 +122,17 @@ fn service(id: &str, name: &str, query: &[(String, String)]) -> Value {
     service
 }
 
-/// All settings, one per page.
+/// Returns the alert grouping settings, one per page.
 pub(super) fn settings(query: &[(String, String)]) -> Value {
     let after = query.iter().find(|(key, _)| key == "after").map(|(_, after)| after.as_str());
     let config = json!({"time_window": 600, "aggregate": "all", "fields": ["source", "component"]});
-    let of = |ids: &[&str]| ids.iter().map(|id| json!({ "id": id })).collect::<Value>();
+    let references = |ids: &[&str]| ids.iter().map(|id| json!({ "id": id })).collect::<Value>();
     match after {
         None => json!({"after": "next", "alert_grouping_settings": [
-            {"id": "PGROUP1", "name": "by host", "type": "content_based", "config": config, "services": of(&["PSERVIC"])},
+            {"id": "PGROUP1", "name": "by host", "type": "content_based", "config": config, "services": references(&["PSERVIC"])},
         ]}),
         Some(_) => json!({"after": null, "alert_grouping_settings": [
-            {"id": "PGROUP2", "name": "soon", "type": "time", "config": {"timeout": 240}, "services": of(&["PSERV02"])},
+            {"id": "PGROUP2", "name": "soon", "type": "time", "config": {"timeout": 240}, "services": references(&["PSERV02"])},
         ]}),
     }
 }
@@ -161,7 +163,7 @@ pub(super) fn respond(parts: &[&str], query: &[(String, String)]) -> Option<Acco
             overrides(id, query),
             &["since", "until", "overflow", "time_zone"],
         ),
-        // Its plan has no round robin.
+        // The account's pricing plan does not include round-robin scheduling.
         ["escalation_policies"] if query.iter().any(|(key, _)| key == "include[]") => {
             AccountResponse::Rejected(StatusCode::FORBIDDEN)
         }
@@ -191,14 +193,16 @@ pub(super) fn respond(parts: &[&str], query: &[(String, String)]) -> Option<Acco
     })
 }
 
-/// An orchestration that routes to `shop`, which has rules of its own, and two incidents that came that way.
+/// Responds for an event orchestration that routes to `shop`, the service's own rules, and two incidents that were
+/// routed to it.
 fn routing(parts: &[&str]) -> Option<AccountResponse> {
     let rules = |rules: &[(&str, Value)], otherwise: Value| {
         let rule = |(when, actions): &(&str, Value)| json!({"conditions": [{"expression": when}], "actions": actions});
         let sets = json!([{"id": "start", "rules": Value::from_iter(rules.iter().map(rule))}]);
         AccountResponse::One("orchestration_path", json!({"sets": sets, "catch_all": {"actions": otherwise}}))
     };
-    let (shop, to_shop) = (json!({"id": "PSERVIC"}), json!({"route_to": "PSERVIC"}));
+    let shop = json!({"id": "PSERVIC"});
+    let to_shop = json!({"route_to": "PSERVIC"});
     Some(match parts {
         ["event_orchestrations"] => {
             AccountResponse::Pages("orchestrations", vec![json!({"id": "E1", "name": "all"})], &[])

@@ -1,5 +1,4 @@
-//! A mock server for the part of the API that the command line uses. It records requests, and can be stopped and
-//! started.
+//! A mock server for the part of the API that the CLI uses. It records requests, and can be stopped and restarted.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -26,12 +25,12 @@ pub(super) const KEY: &str = "0123456789abcdef0123456789abcdef";
 struct MockState {
     incidents: Vec<Value>,
     events: Vec<Value>,
-    /// Method, path and query.
+    /// The method, path and query of each request.
     requests: Vec<String>,
     tokens: Vec<Option<String>>,
     command_keys: Vec<Option<String>>,
     event_ids: Vec<Option<String>>,
-    /// This status is the response to so many of the next requests.
+    /// The number of upcoming requests to fail, and the status to fail them with.
     failing: (usize, u16),
     not_ready: bool,
 }
@@ -44,7 +43,7 @@ pub(super) struct MockServer {
     listener: ListenerState,
 }
 
-/// Whether it listens. While it does not, it keeps the port, so that no other process can listen there.
+/// Whether the server is listening. A stopped server keeps its port bound so that no other process can take it.
 enum ListenerState {
     Closed(TcpSocket),
     Listening(JoinHandle<()>),
@@ -67,12 +66,12 @@ impl MockServer {
         fake
     }
 
-    /// The same server, not listening yet.
+    /// Like `start`, but the server is not listening yet.
     pub(super) fn stopped() -> Self {
-        let memory = Shared::default();
-        memory.lock().unwrap().incidents = incidents();
+        let state = Shared::default();
+        state.lock().unwrap().incidents = incidents();
         let socket = reserve_port(([127, 0, 0, 1], 0).into());
-        Self { address: socket.local_addr().unwrap(), state: memory, listener: ListenerState::Closed(socket) }
+        Self { address: socket.local_addr().unwrap(), state, listener: ListenerState::Closed(socket) }
     }
 
     pub(super) fn url(&self) -> String {
@@ -88,7 +87,6 @@ impl MockServer {
         }
     }
 
-    /// Starts listening.
     pub(super) fn listen(&mut self) {
         let spare = ListenerState::Closed(TcpSocket::new_v4().unwrap());
         let ListenerState::Closed(socket) = std::mem::replace(&mut self.listener, spare) else {
@@ -108,14 +106,14 @@ impl MockServer {
 
     /// Adds `count` triggered incidents, numbered from 100.
     pub(super) fn add_incidents(&self, count: u64) {
-        let mut memory = self.state.lock().unwrap();
-        let model =
-            memory.incidents.iter().find(|incident| incident["status"] == "triggered").unwrap().clone();
+        let mut state = self.state.lock().unwrap();
+        let template =
+            state.incidents.iter().find(|incident| incident["status"] == "triggered").unwrap().clone();
         for number in 100..100 + count {
-            let mut incident = model.clone();
+            let mut incident = template.clone();
             incident["incident_number"] = number.into();
             incident["id"] = format!("Q{number:013}").into();
-            memory.incidents.push(incident);
+            state.incidents.push(incident);
         }
     }
 
@@ -124,15 +122,15 @@ impl MockServer {
     }
 
     pub(super) fn change_incident(&self, number: u64, change: impl FnOnce(&mut Value)) {
-        let mut memory = self.state.lock().unwrap();
-        change(memory.incidents.iter_mut().find(|incident| incident["incident_number"] == number).unwrap());
+        let mut state = self.state.lock().unwrap();
+        change(state.incidents.iter_mut().find(|incident| incident["incident_number"] == number).unwrap());
     }
 
     pub(super) fn events(&self) -> Vec<Value> {
         self.state.lock().unwrap().events.clone()
     }
 
-    /// Each event as `ACTION KEY`.
+    /// Returns each received event, formatted as `ACTION KEY`.
     pub(super) fn event_lines(&self) -> Vec<String> {
         let line = |event: &Value| {
             format!("{} {}", event["event_action"].as_str().unwrap(), event["dedup_key"].as_str().unwrap())
@@ -148,12 +146,12 @@ impl MockServer {
         self.state.lock().unwrap().tokens.clone()
     }
 
-    /// The idempotency key of each command.
+    /// Returns the idempotency key of each command.
     pub(super) fn command_keys(&self) -> Vec<Option<String>> {
         self.state.lock().unwrap().command_keys.clone()
     }
 
-    /// The id of each event; a repeated request adds it again.
+    /// Returns the idempotency key of each event request, including retries.
     pub(super) fn event_ids(&self) -> Vec<Option<String>> {
         self.state.lock().unwrap().event_ids.clone()
     }
@@ -167,7 +165,7 @@ impl Drop for MockServer {
     }
 }
 
-fn router(memory: Shared) -> Router {
+fn router(state: Shared) -> Router {
     Router::new()
         .route("/v2/enqueue", post(enqueue))
         .route("/incidents", get(list).put(update))
@@ -177,26 +175,26 @@ fn router(memory: Shared) -> Router {
         .route("/status", get(status))
         .route("/echo", put(echo).post(echo))
         .route("/metrics", get(async || "pd_oldest_undone_seconds 0\n"))
-        .layer(from_fn_with_state(memory.clone(), record_request))
-        .with_state(memory)
+        .layer(from_fn_with_state(state.clone(), record_request))
+        .with_state(state)
 }
 
-async fn record_request(State(memory): State<Shared>, request: Request, next: Next) -> Response {
+async fn record_request(State(state): State<Shared>, request: Request, next: Next) -> Response {
     let path = request.uri().path().to_owned();
     let token = header(&request, "authorization");
     {
-        let mut memory = memory.lock().unwrap();
-        memory.requests.push(format!("{} {}", request.method(), request.uri()));
-        memory.tokens.push(token.clone());
+        let mut state = state.lock().unwrap();
+        state.requests.push(format!("{} {}", request.method(), request.uri()));
+        state.tokens.push(token.clone());
         if matches!(request.method().as_str(), "PUT" | "POST") && path != "/v2/enqueue" {
-            memory.command_keys.push(header(&request, "idempotency-key"));
+            state.command_keys.push(header(&request, "idempotency-key"));
         }
         if path == "/v2/enqueue" {
-            memory.event_ids.push(header(&request, "idempotency-key"));
+            state.event_ids.push(header(&request, "idempotency-key"));
         }
-        if memory.failing.0 > 0 {
-            memory.failing.0 -= 1;
-            let status = StatusCode::from_u16(memory.failing.1).unwrap();
+        if state.failing.0 > 0 {
+            state.failing.0 -= 1;
+            let status = StatusCode::from_u16(state.failing.1).unwrap();
             return (status, Json(json!({"error": {"message": "as told", "code": 5000}}))).into_response();
         }
     }
@@ -211,18 +209,18 @@ fn header(request: &Request, name: &str) -> Option<String> {
     request.headers().get(name).map(|value| value.to_str().unwrap().to_owned())
 }
 
-async fn enqueue(State(memory): State<Shared>, Json(event): Json<Value>) -> Response {
+async fn enqueue(State(state): State<Shared>, Json(event): Json<Value>) -> Response {
     if event["routing_key"] != KEY {
         let body = json!({"status": "invalid event", "message": "Event object is invalid", "errors": ["Invalid routing key"]});
         return (StatusCode::BAD_REQUEST, Json(body)).into_response();
     }
     let response =
         json!({"status": "success", "message": "Event processed", "dedup_key": event["dedup_key"]});
-    memory.lock().unwrap().events.push(event);
+    state.lock().unwrap().events.push(event);
     (StatusCode::ACCEPTED, Json(response)).into_response()
 }
 
-/// The values of a query parameter. Only brackets are decoded.
+/// Returns the values of a query parameter. Only percent-encoded brackets are decoded.
 fn values<'q>(query: &'q str, name: &str) -> Vec<&'q str> {
     query
         .split('&')
@@ -235,17 +233,18 @@ fn values<'q>(query: &'q str, name: &str) -> Vec<&'q str> {
 fn page(items: Vec<Value>, name: &str, query: &str) -> Json<Value> {
     let number =
         |name, default| values(query, name).first().map_or(default, |text| text.parse::<usize>().unwrap());
-    let (limit, offset) = (number("limit", 25), number("offset", 0));
+    let limit = number("limit", 25);
+    let offset = number("offset", 0);
     let more = items.len() > offset + limit;
     let items: Vec<_> = items.into_iter().skip(offset).take(limit).collect();
     Json(json!({name: items, "limit": limit, "offset": offset, "more": more, "total": null}))
 }
 
-async fn list(State(memory): State<Shared>, RawQuery(query): RawQuery) -> Json<Value> {
+async fn list(State(state): State<Shared>, RawQuery(query): RawQuery) -> Json<Value> {
     let query = query.unwrap_or_default();
     let statuses = values(&query, "statuses[]");
     let keys = values(&query, "incident_key");
-    let mut found = memory.lock().unwrap().incidents.clone();
+    let mut found = state.lock().unwrap().incidents.clone();
     found.retain(|incident| statuses.is_empty() || statuses.contains(&incident["status"].as_str().unwrap()));
     found.retain(|incident| keys.is_empty() || keys.contains(&incident["incident_key"].as_str().unwrap()));
     found.reverse();
@@ -260,19 +259,19 @@ fn not_found() -> Response {
     (StatusCode::NOT_FOUND, Json(json!({"error": {"message": "Not Found", "code": 2100}}))).into_response()
 }
 
-async fn get_incident(State(memory): State<Shared>, Path(id): Path<String>) -> Response {
-    match memory.lock().unwrap().incidents.iter().find(|incident| matches(incident, &id)) {
+async fn get_incident(State(state): State<Shared>, Path(id): Path<String>) -> Response {
+    match state.lock().unwrap().incidents.iter().find(|incident| matches(incident, &id)) {
         Some(incident) => Json(json!({"incident": incident})).into_response(),
         None => not_found(),
     }
 }
 
-async fn update(State(memory): State<Shared>, Json(body): Json<Value>) -> Response {
-    let mut memory = memory.lock().unwrap();
+async fn update(State(state): State<Shared>, Json(body): Json<Value>) -> Response {
+    let mut state = state.lock().unwrap();
     let mut changed = Vec::new();
     for change in body["incidents"].as_array().unwrap() {
         let id = change["id"].as_str().unwrap();
-        let incident = memory.incidents.iter_mut().find(|incident| matches(incident, id)).unwrap();
+        let incident = state.incidents.iter_mut().find(|incident| matches(incident, id)).unwrap();
         if incident["locked"] == true {
             let body = json!({"error": {"message": "Invalid Input Provided", "code": 2001, "errors": ["could not be locked"]}});
             return (StatusCode::BAD_REQUEST, Json(body)).into_response();
@@ -281,7 +280,7 @@ async fn update(State(memory): State<Shared>, Json(body): Json<Value>) -> Respon
     }
     let mut updated = Vec::new();
     for (id, status) in changed {
-        let incident = memory.incidents.iter_mut().find(|incident| matches(incident, &id)).unwrap();
+        let incident = state.incidents.iter_mut().find(|incident| matches(incident, &id)).unwrap();
         incident["status"] = status;
         updated.push(incident.clone());
     }
@@ -333,8 +332,8 @@ async fn services(RawQuery(query): RawQuery) -> Json<Value> {
     page(items, "services", &query.unwrap_or_default())
 }
 
-async fn status(State(memory): State<Shared>) -> Json<Value> {
-    let ready = !memory.lock().unwrap().not_ready;
+async fn status(State(state): State<Shared>) -> Json<Value> {
+    let ready = !state.lock().unwrap().not_ready;
     let why_not: &[&str] = if ready { &[] } else { &["the disk is full: free some space"] };
     Json(json!({"status": {
         "ready": ready, "why_not": why_not, "version": "0.1.0", "node": "pd-1", "process": "p",

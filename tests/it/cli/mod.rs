@@ -1,4 +1,4 @@
-//! The command line: the real binary, with its own home directory and a mock server.
+//! CLI tests that run the real binary, with a separate home directory, against a mock server.
 
 mod actions;
 mod background_sender;

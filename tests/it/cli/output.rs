@@ -1,4 +1,4 @@
-//! Colour, control characters, and the short help.
+//! Color, control characters, and the short help.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -8,7 +8,7 @@ use super::machine::Machine;
 use super::mock_server::MockServer;
 
 #[tokio::test]
-async fn without_arguments_it_says_what_is_common() {
+async fn no_arguments_prints_common_commands() {
     assert_snapshot!(Machine::new().pd("").await.snapshot_text(), @r"
     On-call alerting that never loses an alert.
 
@@ -41,28 +41,28 @@ async fn without_arguments_it_says_what_is_common() {
 }
 
 #[tokio::test]
-async fn colour_is_as_asked() {
+async fn color_follows_options_and_environment() {
     let fake = MockServer::start().await;
-    let coloured = async |world: Machine, line: &str| world.pd(line).await.stdout.contains('\u{1b}');
-    assert!(!coloured(Machine::with(&fake), "show 11").await, "a pipe has no colour");
-    assert!(coloured(Machine::with(&fake), "show 11 --color always").await);
-    assert!(coloured(Machine::with(&fake).env("PD_COLOR", "always"), "show 11").await);
-    assert!(coloured(Machine::with(&fake).env("CLICOLOR_FORCE", "1"), "show 11").await);
+    let is_colored = async |machine: Machine, line: &str| machine.pd(line).await.stdout.contains('\u{1b}');
+    assert!(!is_colored(Machine::with(&fake), "show 11").await, "a pipe has no colour");
+    assert!(is_colored(Machine::with(&fake), "show 11 --color always").await);
+    assert!(is_colored(Machine::with(&fake).env("PD_COLOR", "always"), "show 11").await);
+    assert!(is_colored(Machine::with(&fake).env("CLICOLOR_FORCE", "1"), "show 11").await);
     let forced = || Machine::with(&fake).env("CLICOLOR_FORCE", "1");
-    assert!(!coloured(forced().env("NO_COLOR", "1"), "show 11").await);
-    assert!(!coloured(forced().env("PD_NO_COLOR", "1"), "show 11").await);
-    assert!(!coloured(forced(), "show 11 --color never").await);
+    assert!(!is_colored(forced().env("NO_COLOR", "1"), "show 11").await);
+    assert!(!is_colored(forced().env("PD_NO_COLOR", "1"), "show 11").await);
+    assert!(!is_colored(forced(), "show 11 --color never").await);
 }
 
 #[tokio::test]
-async fn what_others_wrote_does_not_steer_the_terminal() {
+async fn control_characters_in_untrusted_text_are_escaped() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
+    let machine = Machine::with(&fake);
     for format in ["table", "wide", "json", "jsonl", "yaml", "name"] {
-        let ran = world.pd(&format!("show 12 -o {format}")).await;
-        assert_eq!(ran.code, 0, "{format}: {}", ran.stderr);
-        assert!(!ran.stdout.chars().any(|c| c.is_control() && c != '\n'), "{format}");
+        let result = machine.pd(&format!("show 12 -o {format}")).await;
+        assert_eq!(result.code, 0, "{format}: {}", result.stderr);
+        assert!(!result.stdout.chars().any(|c| c.is_control() && c != '\n'), "{format}");
     }
     // CSV has no escapes for control characters, and a pipe must get the original text.
-    assert!(world.pd("show 12 -o csv").await.stdout.contains('\u{1b}'));
+    assert!(machine.pd("show 12 -o csv").await.stdout.contains('\u{1b}'));
 }

@@ -1,4 +1,4 @@
-//! The command line with PagerDuty's own API.
+//! Using the CLI against PagerDuty's own API.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -7,24 +7,24 @@ use insta::assert_snapshot;
 use super::machine::Machine;
 use super::mock_pagerduty::{EMAIL, MockPagerDuty, TOKEN};
 
-/// A user's machine whose context is for PagerDuty, at the mock server's address.
+/// Returns a machine with a PagerDuty context that points to the mock server.
 fn pagerduty_machine(vendor: &MockPagerDuty) -> Machine {
-    let world = Machine::new();
-    world.write_config(&format!(
+    let machine = Machine::new();
+    machine.write_config(&format!(
         "[contexts.vendor]\nurl = \"{}\"\ntoken = \"{TOKEN}\"\nfrom = \"{EMAIL}\"\nserver = \"pagerduty\"\n",
         vendor.url()
     ));
-    world
+    machine
 }
 
 #[tokio::test]
-async fn questions_are_understood() {
+async fn read_commands_work_against_pagerduty() {
     let vendor = MockPagerDuty::start().await;
-    let world = pagerduty_machine(&vendor);
-    let list = world.pd("list -n 250 -q").await;
+    let machine = pagerduty_machine(&vendor);
+    let list = machine.pd("list -n 250 -q").await;
     assert_eq!((list.code, list.stdout.lines().count()), (0, 250), "{}", list.stderr);
-    assert_snapshot!(world.pd("list --status triggered --service shop -n 1").await.stdout, @"#250	triggered	high	shop	trouble 250	2026-01-05T07:00:00Z");
-    assert_snapshot!(world.pd("show Q0012AAAAAAAAA").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("list --status triggered --service shop -n 1").await.stdout, @"#250	triggered	high	shop	trouble 250	2026-01-05T07:00:00Z");
+    assert_snapshot!(machine.pd("show Q0012AAAAAAAAA").await.snapshot_text(), @r"
     #12 trouble 12
     triggered, high urgency, service shop, opened at 2026-01-05T07:00:00Z
     ID Q0012AAAAAAAAA, key key-12
@@ -35,85 +35,85 @@ async fn questions_are_understood() {
     = 0
     ");
     for name in ["12", "#12", "key-12", "q0012", "Q0012AAAAAAAAA"] {
-        let shown = world.pd(&format!("show {name} -q")).await;
+        let shown = machine.pd(&format!("show {name} -q")).await;
         assert_eq!((shown.stdout.as_str(), shown.code), ("Q0012AAAAAAAAA\n", 0), "{name}: {}", shown.stderr);
     }
-    assert_eq!(world.pd("log 12").await.stdout, "2026-01-05T07:00:00Z\tTriggered through the API.\n");
-    assert_snapshot!(world.pd("oncall --user ann").await.snapshot_text(), @r"
+    assert_eq!(machine.pd("log 12").await.stdout, "2026-01-05T07:00:00Z\tTriggered through the API.\n");
+    assert_snapshot!(machine.pd("oncall --user ann").await.snapshot_text(), @r"
     default	1	ann			
     = 0
     ");
-    assert_eq!(world.pd("oncall --until 2d -q").await.code, 0);
-    assert_eq!(world.pd("service list --columns name,id").await.stdout, "shop\tPSERVIC\n");
-    assert_eq!(world.pd("policy list -q").await.stdout, "PPOLICY\n");
-    assert_eq!(world.pd("open 12 --print").await.stdout, "https://acme.pagerduty.com/incidents/12\n");
+    assert_eq!(machine.pd("oncall --until 2d -q").await.code, 0);
+    assert_eq!(machine.pd("service list --columns name,id").await.stdout, "shop\tPSERVIC\n");
+    assert_eq!(machine.pd("policy list -q").await.stdout, "PPOLICY\n");
+    assert_eq!(machine.pd("open 12 --print").await.stdout, "https://acme.pagerduty.com/incidents/12\n");
 }
 
 #[tokio::test]
-async fn commands_are_carried_out() {
+async fn write_commands_work_against_pagerduty() {
     let vendor = MockPagerDuty::start().await;
-    let world = pagerduty_machine(&vendor);
-    let done = async |line: &str| {
-        let ran = world.pd(line).await;
-        assert_eq!(ran.code, 0, "{line}: {}", ran.stderr);
+    let machine = pagerduty_machine(&vendor);
+    let run_ok = async |line: &str| {
+        let result = machine.pd(line).await;
+        assert_eq!(result.code, 0, "{line}: {}", result.stderr);
     };
-    done("ack Q0012AAAAAAAAA key-14").await;
+    run_ok("ack Q0012AAAAAAAAA key-14").await;
     assert_eq!((vendor.status(12), vendor.status(14)), ("acknowledged".into(), "acknowledged".into()));
-    done("unack Q0012AAAAAAAAA").await;
+    run_ok("unack Q0012AAAAAAAAA").await;
     assert_eq!(vendor.status(12), "triggered");
-    done("snooze 12 --for 30m").await;
+    run_ok("snooze 12 --for 30m").await;
     assert_eq!(vendor.status(12), "acknowledged");
-    done("urgency low 12").await;
-    done("escalate 12 --level 2").await;
-    done("assign 12 --to ann").await;
-    done("note 12 'looked at it'").await;
+    run_ok("urgency low 12").await;
+    run_ok("escalate 12 --level 2").await;
+    run_ok("assign 12 --to ann").await;
+    run_ok("note 12 'looked at it'").await;
     assert_eq!(vendor.notes()[0]["content"], "looked at it");
-    done("resolve 12").await;
+    run_ok("resolve 12").await;
     assert_eq!(vendor.status(12), "resolved");
-    done("ack --all -y").await;
+    run_ok("ack --all -y").await;
     assert_eq!(vendor.status(250), "acknowledged");
-    done("resolve --all -y").await;
+    run_ok("resolve --all -y").await;
     assert!((1..=250).all(|number| vendor.status(number) == "resolved"));
 }
 
 #[tokio::test]
-async fn what_is_missing_is_said() {
+async fn unsupported_features_and_missing_settings_are_explained() {
     let vendor = MockPagerDuty::start().await;
-    let world = pagerduty_machine(&vendor);
-    assert_snapshot!(world.pd("undo").await.snapshot_text(), @r"
+    let machine = pagerduty_machine(&vendor);
+    assert_snapshot!(machine.pd("undo").await.snapshot_text(), @r"
     ! error: /undo is a pd extension that this server does not support
     ! hint: see `pd help pagerduty` for the commands that work with PagerDuty
     = 1
     ");
     let unsupported = "is a pd extension that this server does not support";
-    assert!(world.pd("list --held").await.stderr.contains(&format!("--held {unsupported}")));
+    assert!(machine.pd("list --held").await.stderr.contains(&format!("--held {unsupported}")));
     for line in
         ["status", "check", "explain 12", "feed list", "key list", "rule list", "drill list", "export"]
     {
-        let ran = world.pd(line).await;
-        let names_path = ran.stderr.split(' ').any(|word| word.starts_with('/'));
-        assert!(names_path && ran.stderr.contains(unsupported), "{line}: {}", ran.stderr);
+        let result = machine.pd(line).await;
+        let names_path = result.stderr.split(' ').any(|word| word.starts_with('/'));
+        assert!(names_path && result.stderr.contains(unsupported), "{line}: {}", result.stderr);
     }
-    assert_snapshot!(world.pd("escalate 12").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("escalate 12").await.snapshot_text(), @r"
     ! error: PagerDuty does not report an incident's escalation level
     ! hint: choose the level with --level
     = 2
     ");
-    assert_snapshot!(world.pd("ack --all --me -y").await.snapshot_text(), @r"
+    assert_snapshot!(machine.pd("ack --all --me -y").await.snapshot_text(), @r"
     ! error: this is an account token, not a user token
     ! hint: create a user token with `pd key create LABEL --user USER`
     = 2
     ");
-    let nameless =
+    let without_from =
         Machine::new().env("PD_URL", vendor.url()).env("PD_TOKEN", TOKEN).env("PD_SERVER", "pagerduty");
-    assert_snapshot!(nameless.pd("ack 12").await.snapshot_text(), @r"
+    assert_snapshot!(without_from.pd("ack 12").await.snapshot_text(), @r"
     ! error: #12: the From header is required
     ! hint: set PD_FROM, or `from` in the context, to a user's email address
     = 1
     ");
-    let named = nameless.env("PD_FROM", EMAIL);
-    assert_eq!(named.pd("ack 12 -q").await.stdout, "Q0012AAAAAAAAA\n");
-    assert!(!vendor.requests().iter().any(|asked| asked.contains("/undo")), "it is not even asked for");
+    let with_from = without_from.env("PD_FROM", EMAIL);
+    assert_eq!(with_from.pd("ack 12 -q").await.stdout, "Q0012AAAAAAAAA\n");
+    assert!(!vendor.requests().iter().any(|request| request.contains("/undo")), "it is not even asked for");
     let wrong = Machine::new().env("PD_URL", vendor.url()).env("PD_SERVER", "opsgenie").pd("list").await;
     assert_eq!(wrong.code, 2, "{}", wrong.stderr);
 }

@@ -1,4 +1,4 @@
-//! The interactive picker, on its own terminal.
+//! The interactive incident picker, run on a pseudo-terminal.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -7,11 +7,11 @@ use super::mock_server::MockServer;
 use pd_kit::rig::screen::Screen;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_without_an_incident_asks_which() {
+async fn command_without_incident_opens_picker() {
     let fake = MockServer::start().await;
     fake.add_incidents(2);
-    let world = Machine::with(&fake);
-    let mut terminal = Screen::run(world.command("ack").as_std());
+    let machine = Machine::with(&fake);
+    let mut terminal = Screen::run(machine.command("ack").as_std());
     terminal.wait_for_text("ack which?");
     terminal.wait_for_text("> [ ] #101");
     assert!(!terminal.text().contains("#11 "), "it is acknowledged already: {}", terminal.text());
@@ -28,25 +28,25 @@ async fn a_command_without_an_incident_asks_which() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn escape_leaves_everything_as_it_is() {
+async fn escape_and_ctrl_c_cancel_without_changes() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
-    let mut terminal = Screen::run(world.command("resolve").as_std());
+    let machine = Machine::with(&fake);
+    let mut terminal = Screen::run(machine.command("resolve").as_std());
     terminal.wait_for_text("resolve which?");
     terminal.type_keys("\u{1b}");
     assert_eq!(terminal.exit_code(), Some(130));
-    assert!(!fake.requests().iter().any(|asked| asked.starts_with("PUT")), "{:?}", fake.requests());
-    let mut terminal = Screen::run(world.command("show").as_std());
+    assert!(!fake.requests().iter().any(|request| request.starts_with("PUT")), "{:?}", fake.requests());
+    let mut terminal = Screen::run(machine.command("show").as_std());
     terminal.wait_for_text("show which?");
     terminal.type_keys("\u{3}");
     assert_eq!(terminal.exit_code(), Some(130));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_is_picked_where_one_is_taken() {
+async fn single_incident_command_picks_one_incident() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
-    let mut terminal = Screen::run(world.command("show --color never").as_std());
+    let machine = Machine::with(&fake);
+    let mut terminal = Screen::run(machine.command("show --color never").as_std());
     terminal.wait_for_text("show which?");
     terminal.type_keys("queue\r");
     assert_eq!(terminal.exit_code(), Some(0), "{}", terminal.text());
@@ -54,10 +54,10 @@ async fn one_is_picked_where_one_is_taken() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_note_is_asked_for_after_its_incident() {
+async fn note_prompts_for_text_after_picking_incident() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
-    let mut terminal = Screen::run(world.command("note").as_std());
+    let machine = Machine::with(&fake);
+    let mut terminal = Screen::run(machine.command("note").as_std());
     terminal.wait_for_text("note which?");
     terminal.type_keys("queue\r");
     terminal.wait_for_text("Note:");
@@ -67,9 +67,9 @@ async fn a_note_is_asked_for_after_its_incident() {
 }
 
 #[tokio::test]
-async fn without_a_terminal_it_is_a_mistake() {
+async fn missing_incident_is_usage_error_without_terminal() {
     let fake = MockServer::start().await;
-    let ran = Machine::with(&fake).pd("ack").await;
-    assert!(ran.code == 2 && ran.stderr.contains("<INCIDENT>"), "{ran:?}");
+    let result = Machine::with(&fake).pd("ack").await;
+    assert!(result.code == 2 && result.stderr.contains("<INCIDENT>"), "{result:?}");
     assert!(fake.requests().is_empty(), "nobody was asked");
 }

@@ -55,7 +55,7 @@ fn a_responder_request_names_who_is_paged_skipped_and_unreachable() {
 }
 
 #[test]
-fn a_merge_reports_what_it_carried_over_and_a_resolution_who_is_notified() {
+fn merge_reports_carried_over_data_and_resolve_reports_recipients() {
     let office = office_with_incidents(2);
     office.run("pd priority 2 P1; pd subscribe 2 --user carol; pd responder add 2 dan");
     assert_eq!(
@@ -90,7 +90,7 @@ fn bulk_commands_name_a_p1_and_the_picker_offers_it_first() {
 }
 
 #[test]
-fn a_suggested_snooze_covers_exactly_what_can_page() {
+fn suggested_snooze_lists_exactly_the_incidents_that_can_page() {
     let office = office_with_incidents(12);
     let create = |options: &str| office.run(&format!("pd maintenance create move --for 1h {options} 2>&1"));
     assert_contains_all(
@@ -121,7 +121,7 @@ fn a_snooze_that_is_shorter_than_a_hold_gets_a_warning() {
 }
 
 #[test]
-fn disabling_a_service_suggests_a_command_for_the_same_server_that_covers_held_incidents() {
+fn service_disable_hint_includes_context_and_held_incidents() {
     let office = office_with_incidents(1);
     office.run("pd maintenance create move --service shop --for 1h; pd trigger held --service shop");
     assert_contains_all(
@@ -147,7 +147,7 @@ fn a_dry_run_checks_the_condition() {
 }
 
 #[test]
-fn silencing_says_what_can_still_page() {
+fn silencing_warns_about_incidents_that_can_still_page() {
     let office = office_with_incidents(2);
     let flapping = "if the alert of #1 resolves and fires again, it pages as a new incident";
     assert_contains_all(&office.run("pd snooze 1 2h 2>&1"), &[flapping, "--reopen-within 1h"]);
@@ -170,7 +170,7 @@ fn silencing_says_what_can_still_page() {
 }
 
 #[test]
-fn applying_a_window_says_what_can_still_page() {
+fn applying_maintenance_window_warns_about_open_incidents() {
     let office = office_with_incidents(1);
     let apply = |day: u32| {
         let times = format!(r#"start = "2090-01-01T00:00:00Z", end = "2090-01-0{day}T00:00:00Z""#);
@@ -184,7 +184,7 @@ fn applying_a_window_says_what_can_still_page() {
 }
 
 #[test]
-fn disabling_a_service_in_a_file_says_what_can_still_page() {
+fn disabling_service_via_apply_warns_about_open_incidents() {
     let office = office_with_incidents(1);
     let policy = office.run("pd service show shop --jq .escalation_policy.summary");
     let service = format!(r#"name = "shop", escalation_policy = "{}", disabled = true"#, policy.trim());
@@ -254,7 +254,7 @@ fn applying_a_file_again_does_not_silently_restart_an_ended_window() {
 }
 
 #[test]
-fn explain_names_a_level_that_had_nobody() {
+fn explain_reports_level_with_no_one_to_page() {
     let office = office();
     office.run(
         r#"pd apply -f - <<'END'
@@ -268,7 +268,7 @@ END"#,
 }
 
 #[test]
-fn shift_changes_name_the_people() {
+fn shift_change_messages_name_affected_users() {
     let office = office();
     office.add_signed_in_user("carol", "");
     let deleted =
@@ -285,7 +285,7 @@ fn shift_changes_name_the_people() {
 }
 
 #[test]
-fn a_new_service_says_that_every_severity_pages() {
+fn service_create_warns_that_every_severity_pages() {
     let office = office();
     let created = office.run("pd service create web --policy ops");
     assert_contains_all(&created, &["pages at high urgency for every severity"]);

@@ -8,12 +8,12 @@ use serde_json::{Value, json};
 use super::machine::{Machine, RunResult};
 use super::mock_server::{KEY, MockServer};
 
-fn shown(ran: &RunResult, fake: &MockServer) -> String {
-    ran.snapshot_text().replace(&fake.url(), "URL")
+fn shown(result: &RunResult, fake: &MockServer) -> String {
+    result.snapshot_text().replace(&fake.url(), "URL")
 }
 
-fn files(world: &Machine) -> Vec<std::path::PathBuf> {
-    let Ok(folder) = std::fs::read_dir(world.spool()) else { return Vec::new() };
+fn files(machine: &Machine) -> Vec<std::path::PathBuf> {
+    let Ok(folder) = std::fs::read_dir(machine.spool()) else { return Vec::new() };
     let mut files: Vec<_> = folder.map(|file| file.unwrap().path()).collect();
     files.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
     files.sort();
@@ -21,34 +21,34 @@ fn files(world: &Machine) -> Vec<std::path::PathBuf> {
 }
 
 #[tokio::test]
-async fn events_wait_and_are_sent_first_and_in_order() {
+async fn spooled_events_are_sent_in_order_before_new_ones() {
     let mut fake = MockServer::stopped();
-    let world = Machine::with(&fake);
-    assert_snapshot!(shown(&world.pd("trigger one -k a").await, &fake), @r"
+    let machine = Machine::with(&fake);
+    assert_snapshot!(shown(&machine.pd("trigger one -k a").await, &fake), @r"
     a
     ! warning: cannot reach URL: connection refused
     ! the event is spooled, not yet accepted; pd will send it when you run `pd spool flush` or any other command that reaches the server
     = 8
     ");
-    let ran = world.pd("trigger two -k b -o json").await;
-    assert_eq!((ran.code, ran.json()["status"].clone()), (8, json!("spooled")));
-    assert_snapshot!(shown(&world.pd("resolve a").await, &fake), @r"
+    let result = machine.pd("trigger two -k b -o json").await;
+    assert_eq!((result.code, result.json()["status"].clone()), (8, json!("spooled")));
+    assert_snapshot!(shown(&machine.pd("resolve a").await, &fake), @r"
     resolve spooled: a
     ! warning: earlier events have not been accepted yet
     ! the event is spooled, not yet accepted; pd will send it when you run `pd spool flush` or any other command that reaches the server
     = 8
     ");
-    assert_eq!(files(&world).len(), 3);
-    let list = world.pd("spool list -o json").await.json();
+    assert_eq!(files(&machine).len(), 3);
+    let list = machine.pd("spool list -o json").await.json();
     let original = list[0]["event"]["payload"]["timestamp"].clone();
     assert!(original.is_string());
     // Another command fails because the server is unavailable, and leaves the events in the spool.
-    assert_eq!(world.pd("list").await.code, 6);
-    assert_eq!(world.pd("spool flush").await.code, 6);
-    assert_eq!(files(&world).len(), 3);
+    assert_eq!(machine.pd("list").await.code, 6);
+    assert_eq!(machine.pd("spool flush").await.code, 6);
+    assert_eq!(files(&machine).len(), 3);
 
     fake.listen();
-    assert_snapshot!(shown(&world.pd("trigger three -k c").await, &fake), @r"
+    assert_snapshot!(shown(&machine.pd("trigger three -k c").await, &fake), @r"
     c
     ! sent 3 events from the spool
     ! event accepted; run `pd list` to see the incident
@@ -56,75 +56,75 @@ async fn events_wait_and_are_sent_first_and_in_order() {
     ");
     assert_eq!(fake.event_lines(), ["trigger a", "trigger b", "resolve a", "trigger c"]);
     assert_eq!(fake.events()[0]["payload"]["timestamp"], original);
-    assert_eq!(files(&world).len(), 0);
-    assert_snapshot!(shown(&world.pd("spool flush").await, &fake), @r"
+    assert_eq!(files(&machine).len(), 0);
+    assert_snapshot!(shown(&machine.pd("spool flush").await, &fake), @r"
     ! nothing to send
     = 0
     ");
 }
 
 #[tokio::test]
-async fn a_question_sends_what_waits_too() {
+async fn read_command_also_flushes_the_spool() {
     let mut fake = MockServer::stopped();
-    let world = Machine::with(&fake);
-    assert_eq!(world.pd("trigger one -k a").await.code, 8);
+    let machine = Machine::with(&fake);
+    assert_eq!(machine.pd("trigger one -k a").await.code, 8);
     fake.listen();
-    let ran = world.pd("list -q").await;
-    assert_eq!((ran.code, ran.stderr.as_str()), (0, "sent 1 event from the spool\n"));
+    let result = machine.pd("list -q").await;
+    assert_eq!((result.code, result.stderr.as_str()), (0, "sent 1 event from the spool\n"));
     assert!(fake.requests()[0].starts_with("POST /v2/enqueue"));
 }
 
 #[tokio::test]
-async fn busy_and_broken_servers_are_away() {
+async fn events_are_spooled_on_429_and_5xx() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
+    let machine = Machine::with(&fake);
     for status in [429, 500, 503] {
         fake.fail(1, status);
-        assert_eq!(world.pd("trigger x -k a").await.code, 8, "{status}");
-        assert_eq!(world.pd("spool flush").await.code, 0, "{status}");
+        assert_eq!(machine.pd("trigger x -k a").await.code, 8, "{status}");
+        assert_eq!(machine.pd("spool flush").await.code, 0, "{status}");
     }
     assert_eq!(fake.events().len(), 3);
     fake.fail(2, 503);
     let patient = Machine::with(&fake).env("PD_RETRY", "20s");
     assert_eq!(patient.pd("trigger x -k a").await.code, 0);
     fake.fail(1, 503);
-    assert_eq!(world.pd("trigger x -k a --no-spool").await.code, 6);
-    assert_eq!(files(&world).len(), 0);
+    assert_eq!(machine.pd("trigger x -k a --no-spool").await.code, 6);
+    assert_eq!(files(&machine).len(), 0);
 }
 
 #[tokio::test]
-async fn nothing_overtakes() {
+async fn new_event_never_overtakes_spooled_events() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
+    let machine = Machine::with(&fake);
     fake.fail(1, 503);
-    assert_eq!(world.pd("trigger one -k a").await.code, 8);
+    assert_eq!(machine.pd("trigger one -k a").await.code, 8);
     // The attempt to send the spooled event fails, so the new one is spooled behind it.
     fake.fail(1, 503);
-    assert_eq!(world.pd("trigger two -k b").await.code, 8);
+    assert_eq!(machine.pd("trigger two -k b").await.code, 8);
     assert_eq!(fake.event_lines(), Vec::<String>::new());
-    assert_eq!(world.pd("spool flush").await.code, 0);
+    assert_eq!(machine.pd("spool flush").await.code, 0);
     assert_eq!(fake.event_lines(), ["trigger a", "trigger b"]);
 }
 
 #[tokio::test]
-async fn old_events_need_a_word() {
+async fn stale_events_are_sent_only_with_stale_flag() {
     let mut fake = MockServer::stopped();
-    let world = Machine::with(&fake);
-    assert_eq!(world.pd("trigger one -k a").await.code, 8);
-    assert_eq!(world.pd("trigger two -k b").await.code, 8);
-    let path = &files(&world)[0];
+    let machine = Machine::with(&fake);
+    assert_eq!(machine.pd("trigger one -k a").await.code, 8);
+    assert_eq!(machine.pd("trigger two -k b").await.code, 8);
+    let path = &files(&machine)[0];
     let mut entry: Value = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
     entry["spooled_at"] = (entry["spooled_at"].as_i64().unwrap() - 25 * 60 * 60 * 1000).into();
     std::fs::write(path, entry.to_string()).unwrap();
 
     fake.listen();
-    assert_snapshot!(shown(&world.pd("spool flush").await, &fake), @r"
+    assert_snapshot!(shown(&machine.pd("spool flush").await, &fake), @r"
     ! sent 1 event from the spool
     ! warning: the spool contains 1 event older than a day; send with `pd spool flush --stale`, or discard with `pd spool drop --all`
     = 0
     ");
-    assert_eq!(world.pd("spool list -o json").await.json()[0]["state"], "stale");
-    assert_snapshot!(shown(&world.pd("spool flush --stale").await, &fake), @r"
+    assert_eq!(machine.pd("spool list -o json").await.json()[0]["state"], "stale");
+    assert_snapshot!(shown(&machine.pd("spool flush --stale").await, &fake), @r"
     ! sent 1 event from the spool
     = 0
     ");
@@ -132,73 +132,73 @@ async fn old_events_need_a_word() {
 }
 
 #[tokio::test]
-async fn what_is_refused_moves_aside() {
+async fn rejected_and_unreadable_events_are_set_aside() {
     let mut fake = MockServer::stopped();
-    let world = Machine::with(&fake);
-    assert_eq!(world.pd("trigger bad -k a --routing-key 0").await.code, 8);
-    assert_eq!(world.pd("trigger good -k b").await.code, 8);
-    std::fs::write(world.spool().join("0000000000000003-x.json"), "{half").unwrap();
+    let machine = Machine::with(&fake);
+    assert_eq!(machine.pd("trigger bad -k a --routing-key 0").await.code, 8);
+    assert_eq!(machine.pd("trigger good -k b").await.code, 8);
+    std::fs::write(machine.spool().join("0000000000000003-x.json"), "{half").unwrap();
     fake.listen();
-    assert_snapshot!(shown(&world.pd("spool flush").await, &fake), @r"
+    assert_snapshot!(shown(&machine.pd("spool flush").await, &fake), @r"
     ! sent 1 event from the spool
     ! warning: the server rejected a queued event: a: Invalid routing key
     ! warning: the server rejected a queued event: 0000000000000003-x: key must be a string at line 1 column 2
     = 7
     ");
     assert_eq!(fake.event_lines(), ["trigger b"]);
-    let rejected = world.pd("spool list -o json").await.json();
+    let rejected = machine.pd("spool list -o json").await.json();
     let states: Vec<_> =
-        rejected.as_array().unwrap().iter().map(|it| it["state"].as_str().unwrap()).collect();
+        rejected.as_array().unwrap().iter().map(|entry| entry["state"].as_str().unwrap()).collect();
     assert_eq!(states, ["rejected", "unreadable"]);
     assert!(rejected[0]["reason"].as_str().unwrap().contains("Invalid routing key"));
-    assert_snapshot!(shown(&world.pd("spool drop --rejected").await, &fake), @r"
+    assert_snapshot!(shown(&machine.pd("spool drop --rejected").await, &fake), @r"
     ! dropped 2 events
     = 0
     ");
-    assert_eq!(world.pd("spool list -q").await.stdout, "");
-    assert_eq!(world.pd("spool drop ../../x").await.code, 2);
-    assert_eq!(world.pd("spool drop 0000000000000001-none").await.code, 5);
+    assert_eq!(machine.pd("spool list -q").await.stdout, "");
+    assert_eq!(machine.pd("spool drop ../../x").await.code, 2);
+    assert_eq!(machine.pd("spool drop 0000000000000001-none").await.code, 5);
 }
 
 #[tokio::test]
-async fn events_go_only_to_the_server_they_were_meant_for() {
+async fn spooled_events_are_sent_only_to_their_original_server() {
     let down = MockServer::stopped();
-    let world = Machine::with(&down);
-    assert_eq!(world.pd("trigger one -k a").await.code, 8);
+    let machine = Machine::with(&down);
+    assert_eq!(machine.pd("trigger one -k a").await.code, 8);
     let other = MockServer::start().await;
-    let ran = world.pd(&format!("trigger two -k b --url {} --routing-key {KEY}", other.url())).await;
-    assert_eq!(ran.code, 0, "{}", ran.stderr);
+    let result = machine.pd(&format!("trigger two -k b --url {} --routing-key {KEY}", other.url())).await;
+    assert_eq!(result.code, 0, "{}", result.stderr);
     assert_eq!(other.event_lines(), ["trigger b"]);
-    assert_eq!(files(&world).len(), 1);
+    assert_eq!(files(&machine).len(), 1);
 }
 
 #[tokio::test]
-async fn one_sender_at_a_time() {
+async fn only_one_process_flushes_the_spool_at_a_time() {
     let mut fake = MockServer::stopped();
-    let world = Machine::with(&fake);
-    assert_eq!(world.pd("trigger one -k a").await.code, 8);
+    let machine = Machine::with(&fake);
+    assert_eq!(machine.pd("trigger one -k a").await.code, 8);
     fake.listen();
-    let lock = std::fs::File::create(world.spool().join("send.lock")).unwrap();
+    let lock = std::fs::File::create(machine.spool().join("send.lock")).unwrap();
     rustix::fs::flock(&lock, rustix::fs::FlockOperation::LockExclusive).unwrap();
     // While another process is sending, a new event is spooled behind the others.
-    assert_eq!(world.pd("trigger two -k b").await.code, 8);
+    assert_eq!(machine.pd("trigger two -k b").await.code, 8);
     assert_eq!(fake.event_lines(), Vec::<String>::new());
     drop(lock);
-    assert_eq!(world.pd("spool flush").await.code, 0);
+    assert_eq!(machine.pd("spool flush").await.code, 0);
     assert_eq!(fake.event_lines(), ["trigger a", "trigger b"]);
 }
 
 #[tokio::test]
-async fn a_full_spool_says_so() {
+async fn full_spool_is_reported_as_an_error() {
     let fake = MockServer::stopped();
-    let world = Machine::with(&fake);
-    std::fs::create_dir_all(world.spool()).unwrap();
+    let machine = Machine::with(&fake);
+    std::fs::create_dir_all(machine.spool()).unwrap();
     let entry =
         json!({"format": 1, "context": null, "urls": ["http://elsewhere/"], "spooled_at": 0, "event": {}});
     for n in 0..10_000 {
-        std::fs::write(world.spool().join(format!("{n:016}-x.json")), entry.to_string()).unwrap();
+        std::fs::write(machine.spool().join(format!("{n:016}-x.json")), entry.to_string()).unwrap();
     }
-    assert_snapshot!(shown(&world.pd("trigger one -k a").await, &fake), @r"
+    assert_snapshot!(shown(&machine.pd("trigger one -k a").await, &fake), @r"
     ! error: cannot spool the event: the spool is full (10000 events)
     ! hint: run `pd spool flush` to send the queued events, or `pd spool drop` to delete them
     = 1

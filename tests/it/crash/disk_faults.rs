@@ -15,17 +15,17 @@ use serde_json::{Value, json};
 use super::fixture::Fixture;
 
 const LIMIT: Duration = Duration::from_secs(60);
-/// Between two events of a sender.
+/// The delay between a client's events.
 const PAUSE: Duration = Duration::from_millis(25);
 const CLIENTS: usize = 3;
-/// How often the disk becomes read-only under load.
+/// Number of times the disk becomes read-only under load.
 const CHANGES: usize = 6;
 
-fn start(mut world: Fixture) -> (Fixture, DiskFaults) {
-    let switch = DiskFaults::install(&mut world.rig);
-    world.rig.up();
-    world.add_contact_methods();
-    (world, switch)
+fn start(mut fixture: Fixture) -> (Fixture, DiskFaults) {
+    let faults = DiskFaults::install(&mut fixture.rig);
+    fixture.rig.up();
+    fixture.add_contact_methods();
+    (fixture, faults)
 }
 
 impl Fixture {
@@ -67,55 +67,56 @@ fn assert_reason(response: &Response) {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn a_disk_that_turns_read_only_refuses_shows_and_recovers() {
-    let (mut world, switch) = start(Fixture::prepare(""));
+fn read_only_disk_rejects_writes_serves_reads_and_recovers() {
+    let (mut fixture, faults) = start(Fixture::prepare(""));
     let mut sent = Vec::new();
     for number in 0..20 {
-        assert_eq!(world.trigger(&mut sent, &format!("before-{number}")).status, 202);
+        assert_eq!(fixture.trigger(&mut sent, &format!("before-{number}")).status, 202);
     }
-    world.check_guarantees(&sent);
-    world.rig.wait_until_idle();
-    let process = world.status()["process"].clone();
+    fixture.check_guarantees(&sent);
+    fixture.rig.wait_until_idle();
+    let process = fixture.status()["process"].clone();
 
-    switch.read_only();
+    faults.read_only();
     for number in 0..10 {
-        assert_reason(&world.trigger(&mut sent, &format!("refused-{number}")));
+        assert_reason(&fixture.trigger(&mut sent, &format!("refused-{number}")));
     }
-    world.rig.wait_until("the health check says why", LIMIT, || {
-        let (status, why_not) = world.health();
+    fixture.rig.wait_until("the health check says why", LIMIT, || {
+        let (status, why_not) = fixture.health();
         status == 503 && why_not.contains("read-only")
     });
-    // The server knows it by now, without another attempt to write.
-    assert_reason(&world.trigger(&mut sent, "refused-10"));
-    world.reads_still_work();
-    // Commands are refused with the same reason, and change nothing.
-    let first = world.incidents().into_iter().find(|it| it["incident_key"] == "before-0").unwrap();
+    // By now the server knows that the disk is read-only without attempting another write.
+    assert_reason(&fixture.trigger(&mut sent, "refused-10"));
+    fixture.reads_still_work();
+    // Commands are rejected for the same reason, and change nothing.
+    let first =
+        fixture.incidents().into_iter().find(|incident| incident["incident_key"] == "before-0").unwrap();
     let path = format!("/incidents/{}", first["id"].as_str().unwrap());
     let body = json!({"incident": {"type": "incident_reference", "status": "acknowledged"}}).to_string();
-    assert_reason(&world.rig.request("PUT", &path, Some(body.as_bytes())).unwrap());
-    let output = world.rig.pd(&["ack", "before-0"]);
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(!output.status.success() && said.contains("read-only"), "{output:?}");
-    assert_eq!(world.rig.rest("GET", &path, None)["incident"]["status"], "triggered");
+    assert_reason(&fixture.rig.request("PUT", &path, Some(body.as_bytes())).unwrap());
+    let output = fixture.rig.pd(&["ack", "before-0"]);
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert!(!output.status.success() && stderr.contains("read-only"), "{output:?}");
+    assert_eq!(fixture.rig.rest("GET", &path, None)["incident"]["status"], "triggered");
 
-    // The disk works again under load: the server recovers by itself.
-    let load = world.load("load");
+    // When the disk becomes writable again under load, the server recovers automatically.
+    let load = fixture.load("load");
     std::thread::sleep(Duration::from_millis(500));
     assert_eq!(load.accepted(), 0, "accepted on a read-only disk");
-    switch.recover();
-    world.rig.wait_until("events are accepted again", LIMIT, || load.accepted() > 10);
+    faults.recover();
+    fixture.rig.wait_until("events are accepted again", LIMIT, || load.accepted() > 10);
     sent.extend(load.finish());
-    world.rig.wait_until("the health check is good again", LIMIT, || world.health().0 == 200);
-    assert_eq!(world.status()["process"], process, "the server was restarted");
-    world.rig.ok(&["ack", "before-0"]);
-    world.check_guarantees(&sent);
-    let keys = world.keys();
+    fixture.rig.wait_until("the health check is good again", LIMIT, || fixture.health().0 == 200);
+    assert_eq!(fixture.status()["process"], process, "the server was restarted");
+    fixture.rig.ok(&["ack", "before-0"]);
+    fixture.check_guarantees(&sent);
+    let keys = fixture.keys();
     let rejected = keys.iter().filter(|key| key.starts_with("refused")).collect::<Vec<_>>();
     assert!(rejected.is_empty(), "refused, but stored: {rejected:?}");
-    assert_eq!(world.rig.term(), Some(0));
-    world.rig.up();
-    world.check_guarantees(&sent);
-    assert_eq!(world.keys(), keys);
+    assert_eq!(fixture.rig.term(), Some(0));
+    fixture.rig.up();
+    fixture.check_guarantees(&sent);
+    assert_eq!(fixture.keys(), keys);
 }
 
 impl Fixture {
@@ -126,8 +127,8 @@ impl Fixture {
         assert!(shown.contains("First event for disk of before-7 is full"), "{shown}");
         assert!(!self.rig.ok(&["log", "before-7"]).is_empty());
         let output = self.rig.pd(&["status"]);
-        let said = String::from_utf8_lossy(&output.stdout).into_owned();
-        let store = said.lines().find(|line| line.starts_with("store intake"));
+        let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+        let store = stdout.lines().find(|line| line.starts_with("store intake"));
         assert!(store.is_some_and(|line| line.contains("read-only")), "{output:?}");
         assert_eq!(output.status.code(), Some(1), "pd status of a server that is not ready");
     }
@@ -136,84 +137,93 @@ impl Fixture {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
 fn a_disk_that_turns_read_only_under_load_loses_nothing() {
-    let mut chance = Rng::new(seed("read-only under load"));
-    let (mut world, switch) = start(Fixture::prepare(""));
-    let load = world.load("load");
-    // If the disk changes during a commit, its content is unknown and the server exits. The exit can come
-    // after the disk has recovered, so it is watched for during the whole wait.
+    let mut rng = Rng::new(seed("read-only under load"));
+    let (mut fixture, faults) = start(Fixture::prepare(""));
+    let load = fixture.load("load");
+    // If the disk turns read-only during a commit, the store's state is unknown and the server exits. That can
+    // happen after the disk has recovered, so check for an exit throughout the wait.
     let mut wait_for_an_event = || {
         let before = load.accepted();
         let is_accepted = poll(LIMIT, || {
-            if world.rig.wait_for_exit(Duration::ZERO).is_some() {
-                assert!(names_fatal_error(&world.rig.output()), "{}", world.rig.output());
-                world.rig.up();
-                load.redirect(&world.rig.context().address);
+            if fixture.rig.wait_for_exit(Duration::ZERO).is_some() {
+                assert!(names_fatal_error(&fixture.rig.output()), "{}", fixture.rig.output());
+                fixture.rig.up();
+                load.redirect(&fixture.rig.context().address);
             }
             load.accepted() > before
         });
-        assert!(is_accepted, "no event was accepted within {LIMIT:?}\n{}", world.rig.output());
+        assert!(is_accepted, "no event was accepted within {LIMIT:?}\n{}", fixture.rig.output());
     };
     for _ in 0..CHANGES {
         wait_for_an_event();
-        std::thread::sleep(Duration::from_millis(chance.below(400)));
-        switch.read_only();
-        std::thread::sleep(Duration::from_millis(100 + chance.below(900)));
-        switch.recover();
+        std::thread::sleep(Duration::from_millis(rng.below(400)));
+        faults.read_only();
+        std::thread::sleep(Duration::from_millis(100 + rng.below(900)));
+        faults.recover();
     }
     wait_for_an_event();
-    world.check_guarantees(&load.finish());
+    fixture.check_guarantees(&load.finish());
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn a_disk_that_fails_to_sync_ends_the_server() {
-    let (mut world, switch) = start(Fixture::prepare(""));
-    let load = world.load("load");
-    world.rig.wait_until("events are accepted", LIMIT, || load.accepted() > 20);
-    switch.fail_syncs();
-    let ended = world.rig.wait_for_exit(LIMIT).expect("the server keeps running after a failed sync");
-    assert_eq!(ended.signal(), Some(rustix::process::Signal::ABORT.as_raw()), "{}", world.rig.output());
-    assert!(poll(LIMIT, || names_fatal_error(&world.rig.output())), "no reason in {}", world.rig.output());
-    // It does not start while the disk fails.
-    let said = world.rig.try_up().expect_err("the server started on a disk that does not sync");
-    assert!(said.contains("Input/output error"), "no reason in {said}");
-    switch.recover();
-    world.rig.up();
-    load.redirect(&world.rig.context().address);
+fn sync_failure_aborts_the_server() {
+    let (mut fixture, faults) = start(Fixture::prepare(""));
+    let load = fixture.load("load");
+    fixture.rig.wait_until("events are accepted", LIMIT, || load.accepted() > 20);
+    faults.fail_syncs();
+    let exit_status = fixture.rig.wait_for_exit(LIMIT).expect("the server keeps running after a failed sync");
+    assert_eq!(
+        exit_status.signal(),
+        Some(rustix::process::Signal::ABORT.as_raw()),
+        "{}",
+        fixture.rig.output()
+    );
+    assert!(
+        poll(LIMIT, || names_fatal_error(&fixture.rig.output())),
+        "no reason in {}",
+        fixture.rig.output()
+    );
+    // The server does not start while syncs keep failing.
+    let error = fixture.rig.try_up().expect_err("the server started on a disk that does not sync");
+    assert!(error.contains("Input/output error"), "no reason in {error}");
+    faults.recover();
+    fixture.rig.up();
+    load.redirect(&fixture.rig.context().address);
     let before = load.accepted();
-    world.rig.wait_until("events are accepted again", LIMIT, || load.accepted() > before + 20);
-    world.check_guarantees(&load.finish());
+    fixture.rig.wait_until("events are accepted again", LIMIT, || load.accepted() > before + 20);
+    fixture.check_guarantees(&load.finish());
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn the_archive_outlives_a_read_only_disk() {
-    let mut world = Fixture::prepare("[retention]\nincidents = \"10s\"\n");
-    // The ten seconds pass only after the disk has become read-only.
-    world.rig.stop_clock_at(&(SystemClock::new().now().as_millis() / 1000).to_string());
-    world.rig.control_clock();
-    let (mut world, switch) = start(world);
+fn archiving_resumes_after_read_only_disk_recovers() {
+    let mut fixture = Fixture::prepare("[retention]\nincidents = \"10s\"\n");
+    // Control the clock so that the ten-second retention elapses only after the disk has become read-only.
+    fixture.rig.stop_clock_at(&(SystemClock::new().now().as_millis() / 1000).to_string());
+    fixture.rig.control_clock();
+    let (mut fixture, faults) = start(fixture);
     let mut sent = Vec::new();
-    assert_eq!(world.trigger(&mut sent, "kept").status, 202);
-    world.check_guarantees(&sent);
-    world.rig.ok(&["resolve", "kept"]);
-    let resolved = || world.status()["incidents"]["resolved"].clone();
-    world.rig.wait_until("it is resolved", LIMIT, || resolved() == 1);
-    world.rig.wait_until_idle();
-    let process = world.status()["process"].clone();
-    switch.read_only();
+    assert_eq!(fixture.trigger(&mut sent, "kept").status, 202);
+    fixture.check_guarantees(&sent);
+    fixture.rig.ok(&["resolve", "kept"]);
+    let resolved = || fixture.status()["incidents"]["resolved"].clone();
+    fixture.rig.wait_until("it is resolved", LIMIT, || resolved() == 1);
+    fixture.rig.wait_until_idle();
+    let process = fixture.status()["process"].clone();
+    faults.read_only();
     assert_eq!(resolved(), 1, "archived before it was due");
-    world.rig.advance_clock(Duration::from_secs(11));
-    world.rig.wait_until("the status names what the archive lacks", LIMIT, || {
-        let hints = world.status()["hints"].to_string();
+    fixture.rig.advance_clock(Duration::from_secs(11));
+    fixture.rig.wait_until("the status names what the archive lacks", LIMIT, || {
+        let hints = fixture.status()["hints"].to_string();
         hints.contains("`archiving` failed") && hints.contains("read-only")
     });
     assert_eq!(resolved(), 1);
-    assert!(world.rig.ok(&["show", "kept"]).contains("disk of kept is full"));
-    switch.recover();
-    world.rig.wait_until("it is archived", LIMIT, || resolved() == 0);
-    world.rig.wait_until("there are no hints", LIMIT, || world.status()["hints"] == json!([]));
-    assert_eq!(world.status()["process"], process, "the server was restarted");
-    assert!(world.rig.ok(&["show", "kept"]).contains("disk of kept is full"));
-    assert_eq!(world.rig.term(), Some(0));
+    assert!(fixture.rig.ok(&["show", "kept"]).contains("disk of kept is full"));
+    faults.recover();
+    fixture.rig.wait_until("it is archived", LIMIT, || resolved() == 0);
+    fixture.rig.wait_until("there are no hints", LIMIT, || fixture.status()["hints"] == json!([]));
+    assert_eq!(fixture.status()["process"], process, "the server was restarted");
+    assert!(fixture.rig.ok(&["show", "kept"]).contains("disk of kept is full"));
+    assert_eq!(fixture.rig.term(), Some(0));
 }

@@ -1,4 +1,5 @@
-//! A server with a user who has e-mail and a webhook, receivers for both, and load.
+//! The crash test fixture: a server, a user with email and webhook contact methods, mock receivers for both, and a
+//! load generator.
 
 use std::time::Duration;
 
@@ -8,12 +9,13 @@ use pd_kit::rig::load::{Load, SentEvent};
 use pd_kit::rig::rng::Rng;
 use serde_json::{Value, json};
 
-/// How often a test starts and ends the server.
+/// Number of times a test stops and restarts the server.
 pub(super) const RESTARTS: u64 = 20;
-/// How long the server runs each time: minimum and maximum.
+/// The minimum and maximum time that the server runs between restarts.
 const UPTIME_MS: (u64, u64) = (30, 700);
 const CLIENTS: usize = 4;
-/// Between two events of a sender: some dozens for each start, because this is no test of the receivers.
+/// The delay between a client's events. It limits each run to a few dozen events, because this is not a load test
+/// of the receivers.
 const PAUSE: Duration = Duration::from_millis(25);
 
 pub(super) struct Fixture {
@@ -23,9 +25,10 @@ pub(super) struct Fixture {
 }
 
 impl Fixture {
-    /// A server that is not started yet. `extra` is added to its configuration.
+    /// Prepares a server without starting it. `extra` is appended to its configuration.
     pub(super) fn prepare(extra: &str) -> Self {
-        let (email, hook) = (smtp::Server::start(), http::Server::start());
+        let email = smtp::Server::start();
+        let hook = http::Server::start();
         let config = format!(
             "[deliver.email]\nrelays = [\"smtp://{}\"]\nfrom = \"pd@example.com\"\ntimeout = \"5s\"\n\
              [deliver.webhook]\nallow = [\"127.0.0.0/8\"]\ntimeout = \"5s\"\n{extra}",
@@ -34,7 +37,7 @@ impl Fixture {
         Self { rig: Rig::prepare(&config), email, hook }
     }
 
-    /// Gives the first user an e-mail address and a webhook, used at once. The server must be running.
+    /// Gives the first user an email address and a webhook, both notified immediately. The server must be running.
     pub(super) fn add_contact_methods(&self) {
         let user = self.rig.list("/users", "users")[0]["id"].as_str().unwrap().to_owned();
         self.contact(&user, "email_contact_method", "ann@example.com");
@@ -43,37 +46,38 @@ impl Fixture {
 
     fn contact(&self, user: &str, kind: &str, address: &str) {
         let method = json!({"contact_method": {"type": kind, "address": address, "label": kind}});
-        let made = self.rig.rest("POST", &format!("/users/{user}/contact_methods"), Some(&method));
+        let created = self.rig.rest("POST", &format!("/users/{user}/contact_methods"), Some(&method));
         let rule = json!({"notification_rule": {
             "type": "assignment_notification_rule",
             "start_delay_in_minutes": 0,
             "urgency": "high",
-            "contact_method": {"id": made["contact_method"]["id"], "type": kind},
+            "contact_method": {"id": created["contact_method"]["id"], "type": kind},
         }});
         self.rig.rest("POST", &format!("/users/{user}/notification_rules"), Some(&rule));
     }
 
-    /// Starts the server with `begin` and ends it with `end` at a random moment, `RESTARTS` times under load. Afterwards
-    /// the server is running, and the load has ended.
+    /// Repeatedly stops the server at a random moment with `stop` and restarts it with `start`, while it is under
+    /// load. On return, the server is running and the load has stopped.
     pub(super) fn restart_under_load(
         &mut self,
-        chance: &mut Rng,
-        mut end: impl FnMut(&mut Rig, &mut Rng),
-        mut begin: impl FnMut(&mut Rig),
+        rng: &mut Rng,
+        mut stop: impl FnMut(&mut Rig, &mut Rng),
+        mut start: impl FnMut(&mut Rig),
     ) -> Vec<SentEvent> {
         let context = self.rig.context().clone();
         let load = Load::start(&context.address, &context.routing_key, "crash", CLIENTS, PAUSE);
-        for life in 0..RESTARTS {
+        for round in 0..RESTARTS {
             let before = load.accepted();
             let (least, most) = UPTIME_MS;
-            std::thread::sleep(Duration::from_millis(least + chance.below(most - least)));
-            // At least every third time, wait for an accepted event, however slow the machine is.
-            if life % 3 == 0 {
+            std::thread::sleep(Duration::from_millis(least + rng.below(most - least)));
+            // On every third round, wait for an accepted event, so that some are accepted however slow the machine
+            // is.
+            if round % 3 == 0 {
                 self.rig
                     .wait_until("an event is accepted", Duration::from_secs(30), || load.accepted() > before);
             }
-            end(&mut self.rig, chance);
-            begin(&mut self.rig);
+            stop(&mut self.rig, rng);
+            start(&mut self.rig);
             load.redirect(&self.rig.context().address);
         }
         load.finish()

@@ -1,4 +1,5 @@
-//! Compares what was promised with what the server and the receivers have.
+//! Checks the delivery guarantees by comparing the accepted events with the server's incidents and the messages
+//! received.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,12 +9,12 @@ use serde_json::Value;
 
 use super::fixture::Fixture;
 
-/// How long it may take to process everything after the last start: claims of dead processes must expire first.
+/// How long processing may take after the last start. The claims of dead processes must expire first.
 const SETTLE: Duration = Duration::from_secs(90);
 
 impl Fixture {
-    /// Waits until every accepted event has its incident and every incident its message. Then checks that there is no
-    /// second incident for a key, no repeated mail, and no repeated webhook with a different id.
+    /// Waits until every accepted event has an incident and every incident has a message. Then checks that no dedup
+    /// key has a second incident, no email was sent twice, and no webhook was repeated with a different ID.
     pub(super) fn check_guarantees(&self, sent: &[SentEvent]) {
         let accepted: BTreeSet<&str> =
             sent.iter().filter(|sent| sent.accepted()).map(|sent| sent.dedup_key.as_str()).collect();
@@ -29,7 +30,7 @@ impl Fixture {
         self.all_are_notified(&incidents);
     }
 
-    /// The incidents, once all accepted keys have one and nothing is pending for any.
+    /// Waits until every accepted key has an incident and no notifications are pending, then returns the incidents.
     fn settled(&self, accepted: &BTreeSet<&str>) -> Vec<Value> {
         let mut incidents = Vec::new();
         self.rig.wait_until("every accepted event has an incident", SETTLE, || {
@@ -37,26 +38,30 @@ impl Fixture {
             let keys: BTreeSet<&str> = incidents.iter().map(key).collect();
             accepted.iter().all(|key| keys.contains(key))
         });
-        let mut untold = Vec::new();
-        let quiet = pd_kit::rig::poll(SETTLE, || {
-            untold = self.unnotified(&incidents);
-            untold.is_empty()
+        let mut unnotified = Vec::new();
+        let is_settled = pd_kit::rig::poll(SETTLE, || {
+            unnotified = self.unnotified(&incidents);
+            unnotified.is_empty()
         });
-        assert!(quiet, "incidents without a message or a reason: {untold:#?}\n{}", self.rig.output());
+        assert!(
+            is_settled,
+            "incidents without a message or a reason: {unnotified:#?}\n{}",
+            self.rig.output()
+        );
         incidents
     }
 
     fn one_incident_per_key(&self, incidents: &[Value], sent: &[SentEvent]) {
         let mut count: BTreeMap<&str, usize> = BTreeMap::new();
-        // The server tells of a full disk by events of its own.
+        // Ignore the incidents that the server itself opens to report a full disk.
         for incident in incidents.iter().filter(|incident| !key(incident).starts_with("pd/disk")) {
             *count.entry(key(incident)).or_default() += 1;
         }
         let twice: Vec<_> = count.iter().filter(|(_, count)| **count > 1).collect();
         assert!(twice.is_empty(), "several incidents for one key: {twice:?}\n{}", self.rig.output());
         let known: BTreeSet<&str> = sent.iter().map(|sent| sent.dedup_key.as_str()).collect();
-        let foreign: Vec<_> = count.keys().filter(|key| !known.contains(*key)).collect();
-        assert!(foreign.is_empty(), "incidents without an event: {foreign:?}");
+        let unexpected: Vec<_> = count.keys().filter(|key| !known.contains(*key)).collect();
+        assert!(unexpected.is_empty(), "incidents without an event: {unexpected:?}");
         // Numbers are consecutive.
         let numbers: BTreeSet<u64> = incidents.iter().map(number).collect();
         assert_eq!(numbers.len(), incidents.len(), "a number is used twice");
@@ -71,7 +76,8 @@ impl Fixture {
         }
     }
 
-    /// A webhook may be repeated if its receiver can detect that: one incident and page has one id.
+    /// A webhook may be repeated as long as the receiver can deduplicate it, so every request for an incident's
+    /// page must have the same ID.
     fn repeated_webhooks_share_an_id(&self) {
         let mut ids: BTreeMap<u64, BTreeSet<String>> = BTreeMap::new();
         for request in self.hook.requests() {
@@ -93,16 +99,17 @@ impl Fixture {
         assert_eq!(self.unnotified(incidents), Vec::<String>::new());
     }
 
-    /// Incidents without an acknowledgement, a message at a receiver, or a timeline entry that says why not.
+    /// Returns the keys of triggered incidents for which no message was received and no timeline entry explains
+    /// why.
     fn unnotified(&self, incidents: &[Value]) -> Vec<String> {
-        let told: BTreeSet<u64> = self
+        let notified: BTreeSet<u64> = self
             .hook
             .requests()
             .iter()
             .filter_map(|request| request.json()["event"]["data"]["number"].as_u64())
             .collect();
         let silent = incidents.iter().filter(|incident| incident["status"] == "triggered");
-        let silent = silent.filter(|incident| !told.contains(&number(incident)));
+        let silent = silent.filter(|incident| !notified.contains(&number(incident)));
         silent
             .filter(|incident| !self.is_explained(incident))
             .map(|incident| key(incident).to_owned())

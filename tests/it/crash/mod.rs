@@ -1,4 +1,4 @@
-//! What remains after crashes: kills, power cuts, a full disk and a read-only disk, each under load.
+//! Durability under load when the server is killed, the power is cut, or the disk becomes full or read-only.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 pub(crate) mod disk;

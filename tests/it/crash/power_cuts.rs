@@ -1,4 +1,5 @@
-//! Twenty power cuts at random moments under load: only what was synced remains, and perhaps some of the rest.
+//! Cuts the power twenty times at random moments under load. Synced data survives a cut, and unsynced data may be
+//! lost or torn.
 
 use pd_kit::rig::power::Unsynced;
 use pd_kit::rig::rng::{Rng, seed};
@@ -7,16 +8,16 @@ use super::fixture::Fixture;
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn what_was_accepted_survives_power_cuts() {
-    let mut chance = Rng::new(seed("cuts"));
-    let mut world = Fixture::prepare("");
-    world.rig.enable_power_cuts();
-    world.rig.up();
-    world.add_contact_methods();
-    let sent = world.restart_under_load(
-        &mut chance,
-        |rig, chance| {
-            let torn = chance.coin().then(|| Unsynced::Torn { seed: chance.number() });
+fn accepted_events_survive_power_cuts() {
+    let mut rng = Rng::new(seed("cuts"));
+    let mut fixture = Fixture::prepare("");
+    fixture.rig.enable_power_cuts();
+    fixture.rig.up();
+    fixture.add_contact_methods();
+    let sent = fixture.restart_under_load(
+        &mut rng,
+        |rig, rng| {
+            let torn = rng.coin().then(|| Unsynced::Torn { seed: rng.number() });
             rig.cut_power(torn.unwrap_or(Unsynced::Lost));
         },
         |rig| {
@@ -24,22 +25,23 @@ fn what_was_accepted_survives_power_cuts() {
             rig.up();
         },
     );
-    world.check_guarantees(&sent);
+    fixture.check_guarantees(&sent);
 }
 
-/// The first start creates the data directory; a power cut during that must not leave one that cannot be opened.
+/// The first start creates the data directory. A power cut at that point must not leave a directory that cannot be
+/// opened.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
 fn the_first_start_survives_power_cuts() {
-    let mut chance = Rng::new(seed("first start"));
+    let mut rng = Rng::new(seed("first start"));
     for _ in 0..6 {
-        let mut world = Fixture::prepare("");
-        world.rig.enable_power_cuts();
-        world.rig.spawn();
-        std::thread::sleep(std::time::Duration::from_millis(chance.below(250)));
-        world.rig.cut_power(Unsynced::Torn { seed: chance.number() });
-        world.rig.enable_power_cuts();
-        world.rig.up();
-        assert_eq!(world.rig.trigger("after the cut").status, 202, "{}", world.rig.output());
+        let mut fixture = Fixture::prepare("");
+        fixture.rig.enable_power_cuts();
+        fixture.rig.spawn();
+        std::thread::sleep(std::time::Duration::from_millis(rng.below(250)));
+        fixture.rig.cut_power(Unsynced::Torn { seed: rng.number() });
+        fixture.rig.enable_power_cuts();
+        fixture.rig.up();
+        assert_eq!(fixture.rig.trigger("after the cut").status, 202, "{}", fixture.rig.output());
     }
 }

@@ -1,4 +1,5 @@
-//! The notification channels against mock servers: the outcome of an attempt, whatever the receiver does.
+//! Tests the notification channels against mock servers, checking the delivery outcome for each way a receiver can
+//! behave.
 
 mod gateway;
 mod notices;
@@ -22,17 +23,18 @@ fn clock() -> SharedClock {
     Arc::new(SystemClock::new())
 }
 
-/// A channel's timeout: short only where it is meant to be reached, else the longest that Slack's may be.
+/// Returns a channel timeout: a short one if the test expects to hit it, and otherwise the longest that Slack's
+/// channel allows.
 fn timeout(hangs: bool) -> Duration {
     Duration::from_secs(if hangs { 2 } else { 8 })
 }
 
-/// The same as a line of configuration.
+/// Returns the channel timeout as a configuration line.
 fn timeout_setting(hangs: bool) -> String {
     format!("timeout = \"{}s\"\n", timeout(hangs).as_secs())
 }
 
-/// The outcome in one word, and its text.
+/// Returns the kind of outcome as one word, along with its receipt or failure reason.
 fn outcome_text(outcome: &Outcome) -> (&'static str, String) {
     match outcome {
         Outcome::Sent { receipt, .. } => ("sent", receipt.clone()),

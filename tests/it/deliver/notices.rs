@@ -1,4 +1,5 @@
-//! Messages that page nobody, through the real program: posts in team channels, changes of status, shifts.
+//! Messages that do not page anyone, tested with the real binary: team channel posts, status changes, and shift
+//! notices.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::time::Duration;
@@ -23,7 +24,7 @@ fn assert_export_changes_nothing(rig: &Rig) {
 }
 
 #[test]
-fn a_post_pages_nobody_and_follows_its_incident() {
+fn channel_post_does_not_page_and_tracks_incident_status() {
     let chat = slack::Server::start();
     let mut rig = Rig::prepare("");
     let token = rig.secret_file("token", slack::TOKEN);
@@ -40,7 +41,7 @@ fn a_post_pages_nobody_and_follows_its_incident() {
             .contains("Posted to ops via Slack")
     );
 
-    // PagerDuty's clients send levels back without what they do not know.
+    // PagerDuty clients drop the fields that they do not know when they send levels back.
     let mut policy = rig.list("/escalation_policies", "escalation_policies").remove(0);
     assert_eq!(policy["escalation_rules"][0]["targets"].as_array().unwrap().len(), 1);
     policy["escalation_rules"][0].as_object_mut().unwrap().remove("channels").unwrap();
@@ -70,7 +71,7 @@ fn a_post_pages_nobody_and_follows_its_incident() {
 }
 
 #[test]
-fn a_pager_gets_short_mails_and_the_all_clear() {
+fn short_email_page_is_followed_by_resolution_email() {
     let relay = smtp::Server::start();
     let rig = Rig::start_with(&relay.config());
     rig.apply(&json!({
@@ -102,7 +103,7 @@ fn a_pager_gets_short_mails_and_the_all_clear() {
 }
 
 #[test]
-fn a_shift_is_announced_and_its_test_page_is_answered() {
+fn upcoming_shift_sends_test_page_and_handoff_notice() {
     let phones = twilio::Server::start();
     let mut rig = Rig::prepare("");
     rig.configure(&(phones.config(&rig.secret_file("token", twilio::TOKEN)) + "callbacks = true\n"));

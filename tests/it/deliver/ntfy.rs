@@ -1,4 +1,4 @@
-//! ntfy: what is published, what each answer means, and who sees topics and tokens.
+//! ntfy: what is published, how responses are interpreted, and who can see topics and tokens.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::io::{Read as _, Write as _};
@@ -32,7 +32,7 @@ fn outcomes(rig: &Rig, incident: u64) -> Vec<(String, String)> {
 }
 
 #[tokio::test]
-async fn what_an_answer_means() {
+async fn ntfy_response_determines_outcome() {
     let seconds = |n| Some(Duration::from_secs(n));
     for (failure, expected, after) in [
         (None, "sent", None),
@@ -47,10 +47,10 @@ async fn what_an_answer_means() {
         let server = Server::start();
         failure.into_iter().for_each(|failure| server.fail_once(failure));
         let outcome = send(&server, "oncall-x7", None, failure == Some(Failure::Hang)).await;
-        let (word, said) = outcome_text(&outcome);
-        assert_eq!(word, expected, "{failure:?}: {said}");
-        if let Outcome::Retry { after: wish, .. } = outcome {
-            assert_eq!(wish, after, "{failure:?}");
+        let (outcome_kind, detail) = outcome_text(&outcome);
+        assert_eq!(outcome_kind, expected, "{failure:?}: {detail}");
+        if let Outcome::Retry { after: retry_after, .. } = outcome {
+            assert_eq!(retry_after, after, "{failure:?}");
         }
         assert_eq!(server.requests().len(), 1, "{failure:?}");
     }
@@ -66,10 +66,10 @@ async fn what_an_answer_means() {
         (PROTECTED, None, "permanent"),
         (PROTECTED, Some("tk_wrong"), "permanent"),
     ] {
-        let (word, said) = outcome_text(&send(&server, topic, token, false).await);
-        assert_eq!(word, expected, "{token:?}: {said}");
+        let (outcome_kind, detail) = outcome_text(&send(&server, topic, token, false).await);
+        assert_eq!(outcome_kind, expected, "{token:?}: {detail}");
     }
-    // Nothing listens there any more.
+    // The temporary server is dropped, so nothing listens at this URL.
     let url = format!("{}/oncall-x7", Server::start().url());
     assert_eq!(outcome_text(&send(&server, &url, None, false).await).0, "retry");
 }
@@ -98,19 +98,19 @@ fn a_page_is_published_once() {
     assert!(sent["click"].as_str().unwrap().starts_with(&format!("{}/a/", rig.url())), "{sent}");
     rig.wait_until("it is sent", SOON, || outcomes(&rig, 1) == [("success".to_owned(), "200 OK".to_owned())]);
 
-    // It arrived, but the answer did not: it is not repeated.
+    // The message was published but the response was lost, so it is not retried.
     page_by(&rig, "bob", &format!("{}/bobs-phone", server.url()), None);
     server.fail_once(Failure::PublishedAndReset);
     assert_eq!(rig.trigger("second").status, 202);
     rig.wait_until("the outcome is known", SOON, || !outcomes(&rig, 2).is_empty());
     assert_eq!(outcomes(&rig, 2)[0].0, "unknown");
-    // It certainly did not arrive: it is sent again.
+    // The message was definitely not published, so it is retried.
     page_by(&rig, "cid", "cids-phone", None);
     server.fail_once(Failure::TooManyRequests(Some(1)));
     assert_eq!(rig.trigger("third").status, 202);
     rig.wait_until("the outcome is known", SOON, || !outcomes(&rig, 3).is_empty());
     assert_eq!(outcomes(&rig, 3)[0].0, "success");
-    let topics: Vec<_> = server.published().iter().map(|it| it["topic"].clone()).collect();
+    let topics: Vec<_> = server.published().iter().map(|message| message["topic"].clone()).collect();
     assert_eq!(topics, ["oncall-x7", "bobs-phone", "cids-phone"]);
     assert_eq!(server.requests().len(), 4);
 }
@@ -142,14 +142,15 @@ async fn a_long_page_reaches_an_iphone() {
     };
     let group = json!({"payload": {"custom_details": {"firing": (1..=13).map(alert).collect::<String>()}}});
     let mut about = fixture::about(8, "[FIRING:13] KubePodCrashLooping shop");
-    let (address, accepted_at) = (about.incident.alerts[0].latest, about.incident.created_at);
+    let address = about.incident.alerts[0].latest;
+    let accepted_at = about.incident.created_at;
     about.events = vec![StoredEvent { address, accepted_at, body: group.to_string().into() }];
     message.about_mut()[0] = about;
     assert_eq!(outcome_text(&ntfy.send(&message).await).0, "sent");
     assert!(server.published()[1]["message"].as_str().unwrap().contains("13 alerts firing"));
 }
 
-/// Presses a button as the web app does, and returns the whole reply.
+/// Presses a button as the ntfy web app does, and returns the raw HTTP response.
 fn press(rig: &Rig, action: &Value) -> String {
     let path = action["url"].as_str().unwrap().strip_prefix(&rig.url()).unwrap();
     let body = action["body"].as_str().unwrap();
@@ -159,9 +160,9 @@ fn press(rig: &Rig, action: &Value) -> String {
     );
     let mut stream = TcpStream::connect(&rig.context().address).unwrap();
     write!(stream, "{head}content-type: {kind}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
-    let mut reply = String::new();
-    stream.read_to_string(&mut reply).unwrap();
-    reply
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    response
 }
 
 #[test]
@@ -173,31 +174,34 @@ fn a_button_reports_whether_it_worked() {
     assert_eq!(rig.trigger("first").status, 202);
     server.wait_for(1, SOON);
     let actions = server.published()[0]["actions"].clone();
-    let replies = |action: &Value, code: u16| {
-        let reply = press(&rig, action);
-        assert!(reply.starts_with(&format!("HTTP/1.1 {code}")) && reply.contains(ANY_ORIGIN), "{reply}");
+    let assert_status = |action: &Value, code: u16| {
+        let response = press(&rig, action);
+        assert!(
+            response.starts_with(&format!("HTTP/1.1 {code}")) && response.contains(ANY_ORIGIN),
+            "{response}"
+        );
     };
-    // There is no other level.
-    replies(&actions[1], 409);
-    replies(&actions[0], 200);
+    // Escalating fails because the policy has no further level.
+    assert_status(&actions[1], 409);
+    assert_status(&actions[0], 200);
     assert_eq!(status(&rig, 1), "acknowledged");
-    replies(&actions[0], 200);
+    assert_status(&actions[0], 200);
 
-    // The button of an earlier release still works, and other origins can read no page.
+    // A button sent by an earlier release still works, and other origins cannot read any web page.
     let mut earlier = actions[0].clone();
     earlier["url"] = server.published()[0]["click"].clone();
-    let reply = press(&rig, &earlier);
-    assert!(reply.starts_with("HTTP/1.1 303") && !reply.contains(ANY_ORIGIN), "{reply}");
+    let response = press(&rig, &earlier);
+    assert!(response.starts_with("HTTP/1.1 303") && !response.contains(ANY_ORIGIN), "{response}");
     let path = actions[0]["url"].as_str().unwrap().strip_prefix(&rig.url()).unwrap();
     let page = Connection::open(&rig.context().address).unwrap().request("GET", path, "", None).unwrap();
     assert_eq!((page.status, page.header("access-control-allow-origin")), (200, ""));
 
     rig.ok(&["key", "revoke-links"]);
-    replies(&actions[0], 410);
+    assert_status(&actions[0], 410);
 }
 
 #[test]
-fn a_test_is_loud_and_its_page_says_whether_it_was_answered() {
+fn test_page_has_max_priority_and_can_be_confirmed() {
     let server = Server::start();
     let rig = Rig::start_with(&config(&server));
     page_by(&rig, "bob", "oncall-x7", None);
@@ -224,7 +228,7 @@ fn topics_and_tokens_stay_secret() {
     rig.set_env("PD_LOG", "trace");
     rig.up();
     let topic = format!("{PROTECTED}-nObOdYkNoWs");
-    // The configured token; one's own; and a wrong one, which is final.
+    // Try the configured token, the user's own token, and a wrong token, which fails permanently.
     for (n, (secret, status)) in
         (1..).zip([(None, "success"), (Some(TOKEN), "success"), (Some("tk_wRoNg0123456789"), "failed")])
     {
@@ -232,8 +236,8 @@ fn topics_and_tokens_stay_secret() {
         assert_eq!(rig.trigger(&n.to_string()).status, 202);
         rig.wait_until("the outcome is known", SOON, || !outcomes(&rig, n).is_empty());
         assert_eq!(outcomes(&rig, n)[0].0, status, "{secret:?}");
-        let made = json!({"token": {"label": "x", "role": "observer"}});
-        let other = rig.rest("POST", "/tokens", Some(&made))["token"]["token"].as_str().unwrap().to_owned();
+        let body = json!({"token": {"label": "x", "role": "observer"}});
+        let other = rig.rest("POST", "/tokens", Some(&body))["token"]["token"].as_str().unwrap().to_owned();
         let mut connection = Connection::open(&rig.context().address).unwrap();
         let path = format!("/users/{user}/contact_methods");
         let shown = connection.request("GET", &path, &other, None).unwrap().to_string();

@@ -1,4 +1,5 @@
-//! Every channel against a provider that fails in each way, with the real binary: who is paged, and what the status says.
+//! Tests every channel against each kind of provider failure, using the real binary. Checks who is paged and what
+//! `pd status` reports.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,13 +13,14 @@ use pd_kit::rig::{Rig, event, poll};
 use serde_json::{Value, json};
 
 const LIMIT: Duration = Duration::from_secs(150);
-/// While the test waits, the server's clock runs faster, which shortens the pauses between retries.
+/// After each check, the server's clock is advanced by `CLOCK_STEP`, which shortens the delays between retries.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 const CLOCK_STEP: Duration = Duration::from_secs(3);
-/// Longer than any page is retried.
+/// Longer than the retry period of any page.
 const LONG_OUTAGE: Duration = Duration::from_mins(12);
 
-/// Each failure, and a part of the cause that `pd status` must give for it. Providers word the others differently.
+/// Each failure, with text that `pd status` must include as its cause. The text is empty where the wording varies
+/// by provider.
 const FAILURES: [(Failure, &str); 5] = [
     (Failure::RefusesConnections, "refused"),
     (Failure::Returns5xx, ""),
@@ -39,7 +41,7 @@ fn every_channel_escalates_during_an_outage_and_pages_after_it() {
     });
 }
 
-/// How a channel's line in `pd status` begins, if the configuration names its provider.
+/// Returns the start of a channel's line in `pd status`, or `None` if the channel has no configured provider.
 fn status_line(channel: Channel) -> Option<&'static str> {
     match channel {
         Channel::Email => Some("provider smtp://"),
@@ -53,7 +55,8 @@ fn status_line(channel: Channel) -> Option<&'static str> {
     }
 }
 
-/// One server with all channels. Each has an incident with a second level that works, and one without.
+/// Runs one server with all channels. Each channel gets one incident with a working second level, and one with no
+/// second level.
 fn run_case(failure: Failure, cause: &str, outage: Duration) {
     let applies = |channel: &Channel| failure != Failure::ReportsUndelivered || channel.spec().reports;
     let channels: Vec<_> = CHANNELS.into_iter().filter(applies).collect();
@@ -85,7 +88,7 @@ fn run_case(failure: Failure, cause: &str, outage: Duration) {
         alone.iter().all(|name| case.has_paged(name))
     });
     case.wait_until("no incident is unreached", |case| case.unreached() == 0);
-    // A provider that accepts messages again has not yet shown that it delivers them.
+    // Accepting messages again does not prove that a provider delivers them.
     let expects_ok = failure != Failure::ReportsUndelivered;
     case.wait_until("the status shows the recovery", |case| {
         let status = case.status();
@@ -100,10 +103,11 @@ struct Case {
     rig: Rig,
     providers: Providers,
     second_level: http::Server,
-    /// Whether accepted messages are reported as undelivered, and for which that is done.
+    /// Whether to report accepted messages as undelivered.
     reports_failure: bool,
+    /// The messages that have already been reported as undelivered.
     reported: BTreeSet<(Channel, String)>,
-    /// The user of level 1 and the address, by the name that the user, service and alert share.
+    /// The level 1 user's ID, channel and address, keyed by the name that the user, service and alert share.
     responders: BTreeMap<String, (String, Channel, String)>,
 }
 
@@ -115,7 +119,8 @@ impl Case {
         rig.configure(&config);
         rig.control_clock();
         rig.up();
-        // The last resort must not end the escalation, and the server's own incidents must not be counted.
+        // Make the last resort unreachable so that it cannot end the escalation, and disable the server's own
+        // service so that its incidents are not counted.
         let admin = rig.list("/users", "users")[0]["id"].as_str().unwrap().to_owned();
         for list in ["notification_rules", "contact_methods"] {
             for item in rig.list(&format!("/users/{admin}/{list}"), list) {
@@ -135,15 +140,19 @@ impl Case {
         }
     }
 
-    /// Returns the names of the incidents with a second level, and of those without.
+    /// Opens the incidents. Returns the names of those with a second level and of those without one.
     fn open_incidents(&mut self, channels: &[Channel]) -> (Vec<String>, Vec<String>) {
         user(&self.rig, "backup", &[("webhook", &self.second_level.url(), 0)]);
         let level = |name: &str| json!({"delay": "2h", "targets": [{"user": format!("{name}@example.com")}]});
-        let (mut covered, mut alone) = (Vec::new(), Vec::new());
-        let (mut policies, mut services, mut triggers) = (Vec::new(), Vec::new(), Vec::new());
+        let mut covered = Vec::new();
+        let mut alone = Vec::new();
+        let mut policies = Vec::new();
+        let mut services = Vec::new();
+        let mut triggers = Vec::new();
         for &channel in channels {
             for (kind, names) in [("covered", &mut covered), ("alone", &mut alone)] {
-                let (name, n) = (format!("{}-{kind}", channel.name()), self.responders.len());
+                let name = format!("{}-{kind}", channel.name());
+                let n = self.responders.len();
                 let address = self.providers.address(channel, n);
                 let id = user(&self.rig, &name, &[(channel.name(), &address, 0)]);
                 let mut levels = vec![level(&name)];
@@ -218,7 +227,7 @@ impl Case {
         self.rig.get("/status").json()["status"]["incidents"]["unreached"].as_u64().unwrap()
     }
 
-    /// The command's exit code depends on the server's health.
+    /// Returns the output of `pd status`, ignoring the exit code because it depends on the server's health.
     fn status(&self) -> String {
         String::from_utf8_lossy(&self.rig.pd(&["status"]).stdout).into_owned()
     }

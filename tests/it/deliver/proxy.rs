@@ -1,4 +1,5 @@
-//! The proxy of the configuration and of the environment. The proxy passes nothing on, and every URL is on loopback.
+//! Outbound proxies set in the configuration or the environment. The mock proxy forwards nothing, and every URL is
+//! on loopback.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::sync::Arc;
@@ -13,18 +14,19 @@ use super::paging::{SOON, page_by, transports};
 use super::{outcome_text, timeout_setting};
 
 #[tokio::test]
-async fn what_the_proxy_has_not_passed_on_is_no_unknown_outcome() {
+async fn request_not_forwarded_by_proxy_is_retried() {
     for (scheme, reply, expected) in [
         ("http", Reply::Normal, "sent"),
         ("http", Reply::Status(407), "retry"),
-        // This may be the gateway's own answer.
+        // This response could have come from the gateway itself.
         ("http", Reply::Status(502), "unknown"),
         ("https", Reply::Status(407), "retry"),
         ("https", Reply::Status(502), "retry"),
         ("https", Reply::Reset, "retry"),
         ("https", Reply::Hang, "retry"),
     ] {
-        let (proxy, gateway) = (Server::start(), Server::start());
+        let proxy = Server::start();
+        let gateway = Server::start();
         proxy.reply_with(reply.clone());
         let config = format!(
             "[deliver]\nproxy = \"http://ann:s3cret@{}\"\nno_proxy = []\n\
@@ -56,7 +58,8 @@ async fn every_provider_is_reached_through_the_proxy() {
         (Channel::Slack, "slack", "", "U012AB3CD"),
         (Channel::Telegram, "telegram", "", "42"),
     ] {
-        let (proxy, provider) = (Server::start(), Server::start());
+        let proxy = Server::start();
+        let provider = Server::start();
         let config = format!(
             "[deliver]\nproxy = '{}'\nno_proxy = []\n[deliver.{section}]\nurl = 'http://{}'\ntoken_file = '{}'\n{more}",
             proxy.address(),
@@ -69,10 +72,10 @@ async fn every_provider_is_reached_through_the_proxy() {
     }
 }
 
-/// No receiver on loopback gets its request through the proxy, so only the time for checking names shows that these
-/// channels have it. The tests of `channels/receivers` have their requests.
+/// Requests to loopback receivers bypass the proxy, so the only sign that these channels use it is the extra time
+/// they allow for checking hostnames. The tests in `channels/receivers` cover the proxied requests.
 #[test]
-fn channels_to_receivers_have_the_proxy() {
+fn webhook_style_channels_use_the_proxy() {
     let proxy = Server::start();
     let [without, with] = ["none".to_owned(), proxy.address().to_string()]
         .map(|proxy| transports(&format!("[deliver]\nproxy = '{proxy}'")).by_channel);
@@ -82,8 +85,10 @@ fn channels_to_receivers_have_the_proxy() {
 }
 
 #[test]
-fn the_environment_names_the_proxy_and_allowed_receivers_are_reached_without_it() {
-    let (proxy, watcher, receiver) = (Server::start(), Server::start(), Server::start());
+fn proxy_from_environment_is_bypassed_for_allowed_receivers() {
+    let proxy = Server::start();
+    let watcher = Server::start();
+    let receiver = Server::start();
     let mut rig = Rig::prepare(&format!(
         "[deliver.webhook]\nallow = [\"127.0.0.1\"]\n[watch]\nheartbeat = \"{}\"\nheartbeat_every = \"1s\"\n",
         watcher.url()

@@ -1,4 +1,4 @@
-//! Pushover: a page rings until somebody confirms it on a phone, or answers anywhere else.
+//! Pushover: a page keeps ringing until the user confirms it on their phone or responds through any other channel.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use pd_domain::user::channel::Channel;
@@ -12,7 +12,7 @@ use super::paging::{SOON, outcomes, page_by, status, transports};
 
 const KIND: &str = "pushover_contact_method";
 
-/// With a file for the token.
+/// Returns a configuration that reads the token from the file `token`.
 fn config(server: &Server, token: &std::path::Path, more: &str) -> String {
     format!("[deliver.pushover]\nurl = \"{}\"\ntoken_file = \"{}\"\n{more}", server.url(), token.display())
 }
@@ -28,7 +28,7 @@ fn start(server: &Server) -> Rig {
 }
 
 #[tokio::test]
-async fn what_an_answer_means() {
+async fn pushover_response_determines_outcome() {
     let folder = tempfile::tempdir().unwrap();
     let [right, wrong] =
         [("right", TOKEN), ("wrong", "aWrongToken0000000000000000000")].map(|(name, token)| {
@@ -55,12 +55,13 @@ async fn what_an_answer_means() {
             transports(&config(&server, token, &super::timeout_setting(failure == Some(Failure::Hang))));
         let message = fixture::message_to(user);
         let outcome = transports.by_channel[&Channel::Pushover].send(&message).await;
-        let (word, said) = outcome_text(&outcome);
-        assert_eq!(word, expected, "{failure:?}: {said}");
-        assert!(!said.contains(user), "{said}");
+        let (outcome_kind, detail) = outcome_text(&outcome);
+        assert_eq!(outcome_kind, expected, "{failure:?}: {detail}");
+        assert!(!detail.contains(user), "{detail}");
         let problem = transports.providers[&Channel::Pushover].statuses().remove(0).problem;
-        let is_ours = token == &wrong || matches!(failure, Some(Failure::Quota | Failure::Blocked));
-        assert_eq!(problem.is_some_and(|it| it.todo.is_some()), is_ours, "{failure:?}");
+        let needs_admin_action =
+            token == &wrong || matches!(failure, Some(Failure::Quota | Failure::Blocked));
+        assert_eq!(problem.is_some_and(|problem| problem.todo.is_some()), needs_admin_action, "{failure:?}");
     }
 }
 
@@ -86,38 +87,39 @@ fn a_confirmation_on_the_phone_acknowledges() {
 }
 
 #[test]
-fn a_test_rings_until_it_is_confirmed_or_answered_elsewhere() {
+fn test_page_rings_until_confirmed_or_verified_by_code() {
     let server = Server::start();
     let rig = start(&server);
     let bob = page_by(&rig, KIND, "bob", &key("bob"), None);
     assert_eq!(rig.pd(&["user", "test", "bob", "--wait", "1s"]).status.code(), Some(1));
     assert_eq!((server.messages()[0]["priority"].as_str(), server.ringing()), ("2", 1));
     assert!(!rig.ok(&["user", "show", "bob"]).contains("test page acknowledged"));
-    // Its code is an answer, too.
+    // Entering the test page's code also counts as a reply.
     let code: String = server.messages()[0]["title"].chars().filter(char::is_ascii_digit).collect();
     rig.ok(&["user", "verify", &code, "--user", &bob]);
     rig.wait_until("it stops", SOON, || server.ringing() == 0);
     assert!(rig.ok(&["user", "show", "bob"]).contains("test page acknowledged"));
 
-    let told = std::thread::scope(|scope| {
+    let output = std::thread::scope(|scope| {
         scope.spawn(|| {
             server.wait_until_ringing(SOON);
             server.confirm();
         });
         rig.ok(&["user", "test", "bob", "--wait", "90s", "-o", "json"])
     });
-    assert_eq!(serde_json::from_str::<Value>(&told).unwrap()[0]["result"], "answered", "{told}");
+    assert_eq!(serde_json::from_str::<Value>(&output).unwrap()[0]["result"], "answered", "{output}");
     assert_eq!(server.violations(), Vec::<String>::new());
 }
 
 #[test]
-fn an_answer_elsewhere_stops_what_rings() {
+fn acknowledging_or_resolving_elsewhere_cancels_ringing() {
     let server = Server::start();
     let mut rig = start(&server);
     page_by(&rig, KIND, "ann", &key("ann"), None);
     assert_eq!(rig.trigger("first").status, 202);
     rig.wait_until("it is sent", SOON, || outcomes(&rig, "pushover", 1).len() == 1);
-    // Pushover fails, and so does this server: it goes on where it stopped.
+    // Pushover rejects the cancellation and then the server crashes. After the restart, the server retries the
+    // cancellation.
     server.reject_cancellations(true);
     rig.ok(&["ack", "1"]);
     rig.wait_until("it is tried", SOON, || server.cancellations() > 0);
@@ -127,7 +129,7 @@ fn an_answer_elsewhere_stops_what_rings() {
     rig.up();
     rig.wait_until("it stops", SOON, || server.ringing() == 0);
 
-    // Whether this one arrived is unknown, so there is no receipt for it.
+    // The outcome of this message is unknown, so there is no receipt for it.
     page_by(&rig, KIND, "bob", &key("bob"), None);
     server.fail_once(Failure::QueuedAndReset);
     assert_eq!(rig.trigger("second").status, 202);

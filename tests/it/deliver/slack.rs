@@ -1,4 +1,5 @@
-//! Slack: what its errors mean, buttons that answer, and messages that show how things stand.
+//! Slack: how API errors are interpreted, reply buttons, and messages that are updated to show the incident's
+//! status.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::path::{Path, PathBuf};
@@ -19,7 +20,7 @@ use super::paging::{SOON, outcomes, page_by, status, transports};
 
 const ANN: &str = "U012AB3CD";
 
-/// `secrets` are the settings that name a file, with its content.
+/// `secrets` lists the settings that refer to a file, each paired with that file's contents.
 fn config(server: &Server, folder: &Path, secrets: &[(&str, &str)]) -> String {
     let file = |(key, secret): &(&str, &str)| {
         let path: PathBuf = folder.join(key);
@@ -31,25 +32,25 @@ fn config(server: &Server, folder: &Path, secrets: &[(&str, &str)]) -> String {
 }
 
 #[tokio::test]
-async fn what_an_answer_means() {
+async fn slack_response_determines_outcome() {
     let folder = tempfile::tempdir().unwrap();
     for (failure, token, member, expected, todo) in [
         (None, TOKEN, ANN, "sent", ""),
-        // The address.
+        // Problems with the recipient's address.
         (None, TOKEN, DISABLED, "permanent", ""),
         (Some(Failure::Error("channel_not_found")), TOKEN, ANN, "permanent", ""),
         (Some(Failure::Error("user_not_found")), TOKEN, ANN, "permanent", ""),
         (Some(Failure::Error("not_in_channel")), TOKEN, ANN, "permanent", ""),
-        // What an administrator has to change.
+        // Problems that an administrator must fix.
         (None, "xoxb-wrong", ANN, "retry", "bot token"),
         (Some(Failure::Error("token_revoked")), TOKEN, ANN, "retry", "bot token"),
         (Some(Failure::Error("missing_scope")), TOKEN, ANN, "retry", "chat:write"),
         (Some(Failure::Error("messages_tab_disabled")), TOKEN, ANN, "retry", "Messages Tab"),
-        // What passes.
+        // Transient failures.
         (Some(Failure::Error("ratelimited")), TOKEN, ANN, "retry", ""),
         (Some(Failure::TooMany(7)), TOKEN, ANN, "retry", ""),
         (Some(Failure::Unavailable), TOKEN, ANN, "retry", ""),
-        // What may have arrived.
+        // Failures after which the message may have been delivered.
         (Some(Failure::Error("fatal_error")), TOKEN, ANN, "unknown", ""),
         (Some(Failure::SentAndFailed(500)), TOKEN, ANN, "unknown", ""),
         (Some(Failure::SentAndReset), TOKEN, ANN, "unknown", ""),
@@ -62,10 +63,10 @@ async fn what_an_answer_means() {
         let transports = transports(&config);
         let message = fixture::message_to(member);
         let outcome = transports.by_channel[&Channel::Slack].send(&message).await;
-        let (word, said) = outcome_text(&outcome);
-        assert_eq!(word, expected, "{failure:?} {member}: {said}");
+        let (outcome_kind, detail) = outcome_text(&outcome);
+        assert_eq!(outcome_kind, expected, "{failure:?} {member}: {detail}");
         if failure == Some(Failure::Error("not_in_channel")) {
-            assert!(said.contains("not_in_channel: add the Slack app"), "{said}");
+            assert!(detail.contains("not_in_channel: add the Slack app"), "{detail}");
         }
         if failure == Some(Failure::TooMany(7)) {
             assert!(matches!(outcome, Outcome::Retry { after: Some(after), .. } if after.as_secs() == 7));
@@ -77,7 +78,7 @@ async fn what_an_answer_means() {
 }
 
 #[tokio::test]
-async fn messages_keep_to_slacks_limits() {
+async fn messages_stay_within_slack_limits() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::start();
     let transports = transports(&config(&server, folder.path(), &[("token_file", TOKEN)]));
@@ -86,7 +87,7 @@ async fn messages_keep_to_slacks_limits() {
         let outcome = transports.by_channel[&Channel::Slack].send(&message).await;
         assert_eq!(outcome_text(&outcome).0, "sent");
     }
-    // One whose form is refused is sent as a short text.
+    // A message whose blocks are rejected is resent as short plain text.
     server.fail_once(Failure::Error("invalid_blocks"));
     let outcome = transports.by_channel[&Channel::Slack].send(&message).await;
     assert_eq!(outcome_text(&outcome).0, "sent");
@@ -121,7 +122,7 @@ async fn six_long_incidents_keep_their_buttons() {
     assert_eq!((count("\"Acknowledge\""), count("\"Resolve\"")), (0, 6));
     assert_eq!(server.rejected(), Vec::<String>::new());
 
-    // An update that is refused all the same leaves no old state behind.
+    // If Slack still rejects an update, the blocks are cleared so that no stale status remains.
     server.reject_update_once("msg_blocks_too_long");
     slack.update(&receipt, &message).await;
     assert_eq!(server.messages()[0]["blocks"], json!([]));
@@ -135,13 +136,13 @@ fn a_page_arrives_once() {
     rig.up();
     for (n, failure, status) in [
         (1, None, "success"),
-        // It arrived, but the answer did not: it is not repeated.
+        // The message was posted but the response was lost, so it is not retried.
         (2, Some(Failure::SentAndReset), "unknown"),
-        // It certainly did not arrive: it is sent again.
+        // The message was definitely not posted, so it is retried.
         (3, Some(Failure::TooMany(1)), "success"),
         (4, Some(Failure::Error("channel_not_found")), "failed"),
     ] {
-        // A second page for the same person would wait for others.
+        // Use a new user each time, because a second page to the same user would be delayed for bundling.
         page_by(&rig, "slack_contact_method", &format!("user-{n}"), &format!("{ANN}{n}"), None);
         failure.into_iter().for_each(|failure| server.fail_once(failure));
         assert_eq!(rig.trigger(&n.to_string()).status, 202);
@@ -150,14 +151,15 @@ fn a_page_arrives_once() {
     }
     let pages = server.messages();
     assert_eq!(pages.len(), 3);
-    // Nobody would receive what buttons choose, so there is only the link to the page that has them.
+    // Without a signing secret or app token, pd cannot receive button presses, so the message only links to a web
+    // page with the buttons.
     let buttons = pages[0]["blocks"].as_array().unwrap().last().unwrap()["elements"].clone();
     let reply_url = buttons[0]["url"].as_str().unwrap();
     assert!(buttons.as_array().unwrap().len() == 1 && reply_url.contains("/a/"), "{buttons}");
 }
 
 #[test]
-fn a_button_acknowledges_and_the_message_says_so() {
+fn button_press_acknowledges_incident_and_updates_message() {
     let server = Server::start();
     let mut rig = Rig::prepare("");
     let secrets = [("token_file", TOKEN), ("signing_secret_file", SIGNING_SECRET)];
@@ -175,23 +177,23 @@ fn a_button_acknowledges_and_the_message_says_so() {
     let acknowledge = server.button_payload(0, "Acknowledge");
     assert_eq!(call_back(&address, &acknowledge, "another secret", now), 403);
     assert_eq!(call_back(&address, &acknowledge, SIGNING_SECRET, Duration::from_secs(600)), 403);
-    // In a channel, anybody could have pressed it.
+    // A press in a channel is not accepted, because anyone could have made it.
     let mut shared = acknowledge.clone();
     shared["container"]["channel_id"] = json!("C012AB3CD");
     assert_eq!(call_back(&address, &shared, SIGNING_SECRET, now), 200);
     rig.wait_until("the reason is told", SOON, || server.replies().len() == 1);
     assert_eq!(status(&rig, 1), "triggered");
 
-    // Slack gets its answer once the choice is stored.
+    // The server responds to Slack only after the action is stored.
     assert_eq!(call_back(&address, &acknowledge, SIGNING_SECRET, now), 200);
     assert_eq!(status(&rig, 1), "acknowledged");
     let shown = || server.messages()[0]["blocks"].to_string();
     rig.wait_until("the message shows it", SOON, || shown().contains("cknowledged by ann"));
     assert!(!shown().contains("\"Acknowledge\""), "{}", shown());
-    // A link is opened by Slack itself, which reports it.
+    // Slack opens links itself, but still reports the button press.
     assert_eq!(call_back(&address, &server.button_payload(0, "Open"), SIGNING_SECRET, now), 200);
 
-    // Somebody else resolves it.
+    // The alert source resolves the incident.
     assert_eq!(
         rig.post_event(&pd_kit::rig::event(&rig.context().routing_key, "resolve", "first")).status,
         202
@@ -199,7 +201,7 @@ fn a_button_acknowledges_and_the_message_says_so() {
     rig.wait_until("the message shows it", SOON, || shown().contains("esolved by the alert source"));
     assert!(!shown().contains("\"Resolve\""), "{}", shown());
 
-    // Whoever presses an invalid button learns why nothing happens.
+    // A user who presses an invalid button gets an explanation.
     let mut invalid = acknowledge;
     invalid["actions"][0]["value"] = json!("aaaaaaaa");
     invalid["actions"][0]["action_ts"] = json!("1548426417.999999");
@@ -227,10 +229,10 @@ fn buttons_work_without_a_public_address() {
     rig.wait_until("the socket is open", SOON, || server.sockets() == 1);
     server.send_envelope("interactive", server.button_payload(0, "Acknowledge"));
     rig.wait_until("it is confirmed", SOON, || server.confirmed().len() == 1);
-    // Only what is stored is confirmed.
+    // An action is confirmed to Slack only after it is stored.
     assert_eq!(status(&rig, 1), "acknowledged");
 
-    // Slack renews the connection now and then.
+    // Slack periodically asks the client to reconnect.
     server.send_envelope("disconnect", Value::Null);
     rig.wait_until("there is a new socket", SOON, || server.sockets() == 2);
     server.send_envelope("interactive", server.button_payload(0, "Resolve"));
@@ -241,14 +243,14 @@ fn buttons_work_without_a_public_address() {
 }
 
 #[test]
-fn the_status_says_that_the_socket_cannot_be_opened() {
+fn status_reports_socket_connection_failure() {
     let server = Server::start();
     let mut rig = Rig::prepare("");
     rig.configure(&config(&server, rig.home(), &[("token_file", TOKEN), ("app_token_file", "xapp-wrong")]));
     rig.up();
-    let says_why =
+    let reports_cause =
         |line: &str| line.contains("provider slack (answers): ") && line.contains("`app_token_file`");
-    rig.wait_until("the status shows it", SOON, || rig.ok(&["status"]).lines().any(says_why));
+    rig.wait_until("the status shows it", SOON, || rig.ok(&["status"]).lines().any(reports_cause));
 }
 
 #[tokio::test]
@@ -263,7 +265,7 @@ async fn too_many_websockets_is_reported_and_reconnects_back_off() {
     for _ in 0..2 {
         transports.polled[0].next(&awaited).await;
     }
-    // At least half of one second, and then half of two.
+    // The two backoff delays are at least half of one second and half of two seconds.
     assert!(clock.monotonic() >= Duration::from_millis(1500), "{:?}", clock.monotonic());
     assert_eq!(server.sockets(), 2);
     let status = transports.statuses().pop().unwrap();

@@ -1,4 +1,4 @@
-//! Microsoft Teams: what an answer of a workflow means, and that a page is posted once.
+//! Microsoft Teams: how workflow responses are interpreted, and that a page is posted only once.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::paging::{SOON, outcomes, page_by, transports};
 const CONFIG: &str = "[deliver.teams]\nallow = [\"127.0.0.0/8\"]\n";
 
 #[tokio::test]
-async fn what_an_answer_means() {
+async fn workflow_response_determines_outcome() {
     for (failure, expected, part) in [
         (None, "sent", "202 Accepted by the workflow"),
         (Some(Failure::TooMany(7)), "retry", "429"),
@@ -32,9 +32,9 @@ async fn what_an_answer_means() {
             transports(&(CONFIG.to_owned() + &super::timeout_setting(failure == Some(Failure::Hang))));
         let message = fixture::message_to(server.url());
         let outcome = transports.by_channel[&Channel::Teams].send(&message).await;
-        let (word, said) = outcome_text(&outcome);
-        assert_eq!(word, expected, "{failure:?}: {said}");
-        assert!(said.contains(part) && !said.contains("sig="), "{failure:?}: {said}");
+        let (outcome_kind, detail) = outcome_text(&outcome);
+        assert_eq!(outcome_kind, expected, "{failure:?}: {detail}");
+        assert!(detail.contains(part) && !detail.contains("sig="), "{failure:?}: {detail}");
         if let Outcome::Retry { after, .. } = outcome {
             assert_eq!(after, Some(Duration::from_secs(7)));
         }
@@ -42,20 +42,21 @@ async fn what_an_answer_means() {
 }
 
 #[tokio::test]
-async fn a_card_that_is_accepted_is_small_enough_to_be_posted() {
+async fn long_card_is_truncated_to_fit_size_limit() {
     let server = Server::start();
     let long = "💥\"".repeat(1_000);
     let mut message = fixture::message_about((1..=6).map(|n| fixture::about(n, &long)).collect());
     message.to.address = server.url();
     for about in message.about_mut() {
-        (about.service_name, about.explanation) = (long.as_str().into(), Some(long.clone()));
+        about.service_name = long.as_str().into();
+        about.explanation = Some(long.clone());
     }
     transports(CONFIG).by_channel[&Channel::Teams].send(&message).await;
     assert!(server.cards()[0].to_string().contains("more: run `pd list`"));
 }
 
 #[tokio::test]
-async fn a_shared_room_gets_no_link_that_acts() {
+async fn shared_room_gets_no_action_links() {
     let server = Server::start();
     let message = fixture::message_to(server.url() + "#shared");
     transports(CONFIG).by_channel[&Channel::Teams].send(&message).await;
@@ -68,10 +69,10 @@ async fn a_shared_room_gets_no_link_that_acts() {
 fn a_page_is_posted_once() {
     let server = Server::start();
     let rig = Rig::start_with(CONFIG);
-    // It is accepted, but the answer is lost: it is not repeated.
+    // The card is accepted but the response is lost, so it is not retried.
     server.fail_once(Failure::PostedAndReset);
     for (n, status) in [(1, "unknown"), (2, "success")] {
-        // A second page for the same address would wait for others.
+        // Use a new address each time, because a second page to the same address would be delayed for bundling.
         let address = format!("{}&n={n}", server.url());
         page_by(&rig, "teams_contact_method", &format!("user-{n}"), &address, None);
         assert_eq!(rig.trigger(&n.to_string()).status, 202);
@@ -92,7 +93,8 @@ fn a_retired_url_gets_a_warning_when_it_is_added_changed_or_checked() {
         "https://prod-05.westeurope.logic.azure.com/workflows/6f/triggers/manual/paths/invoke?sig=x";
     let current =
         "https://default1a.environment.api.powerplatform.com/workflows/6f/triggers/manual/paths/invoke?sig=x";
-    // Nothing is sent to these hosts: no rule uses the contact method, and one that an admin adds gets no code.
+    // Nothing is sent to these hosts, because no rule uses the contact method and methods added by an admin get no
+    // verification code.
     let rig = Rig::start();
     let warns = |arguments: &[&str]| {
         let output = rig.pd(arguments);

@@ -1,4 +1,4 @@
-//! Telegram: messages with buttons, who may press them, and what the messages show afterwards.
+//! Telegram: messages with buttons, who may press them, and how the messages are updated afterward.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::sync::Arc;
@@ -38,7 +38,7 @@ async fn poll(bot: &Transports, position: Option<&str>) -> Poll {
     bot.polled[0].next(&Awaited { position, messages: &Vec::new }).await
 }
 
-/// A server that pages Ann by this bot, and has sent her the first incident.
+/// Starts a server that pages Ann through this bot, and waits until the first incident has been sent to her.
 fn paging_ann(server: &Server) -> Rig {
     let mut rig = Rig::prepare("");
     let token = rig.secret_file("telegram-token", TOKEN);
@@ -52,7 +52,7 @@ fn paging_ann(server: &Server) -> Rig {
 }
 
 #[tokio::test]
-async fn what_an_answer_means() {
+async fn telegram_response_determines_outcome() {
     let folder = tempfile::tempdir().unwrap();
     let [right, wrong] = [("right", TOKEN), ("wrong", "1:wrong")].map(|(name, token)| {
         let file = folder.path().join(name);
@@ -75,8 +75,8 @@ async fn what_an_answer_means() {
             transports(&config(&server, token, &super::timeout_setting(failure == Some(Failure::Hang))));
         let message = fixture::message_to(chat.to_string());
         let outcome = transports.by_channel[&Channel::Telegram].send(&message).await;
-        let (word, said) = outcome_text(&outcome);
-        assert_eq!(word, expected, "{failure:?}: {said}");
+        let (outcome_kind, detail) = outcome_text(&outcome);
+        assert_eq!(outcome_kind, expected, "{failure:?}: {detail}");
         if let (Outcome::Retry { after: got, .. }, Some(seconds)) = (&outcome, after) {
             assert_eq!(*got, Some(Duration::from_secs(seconds)));
         }
@@ -87,7 +87,7 @@ async fn what_an_answer_means() {
 }
 
 #[tokio::test]
-async fn a_button_names_any_incident() {
+async fn buttons_are_sent_for_any_incident_number() {
     let server = Server::start();
     let transports = bot(&server, TOKEN);
     for (n, number) in [1, 12_345, (1 << 38) - 1].into_iter().enumerate() {
@@ -115,7 +115,7 @@ fn a_button_acknowledges() {
     rig.configure(&config(&server, &token, ""));
     rig.set_env("PD_LOG", "trace");
     rig.up();
-    // The bot says which address to give.
+    // The bot replies with the chat ID to use as the contact address.
     server.write(ANN, "/start");
     rig.wait_until("the bot answers", SOON, || server.messages().len() == 1);
     assert!(server.messages()[0]["text"].as_str().unwrap().contains(&ANN.to_string()));
@@ -137,7 +137,7 @@ fn a_button_acknowledges() {
     assert!(!shown().contains("Acknowledge\""), "{}", shown());
     rig.wait_until("all is confirmed", SOON, || server.unconfirmed() == 0);
 
-    // What was pressed while the server was down is not lost, and nothing is done twice.
+    // A button pressed while the server is down is not lost, and nothing is processed twice.
     rig.kill9();
     server.press(ANN, 1, "Resolve");
     rig.up();
@@ -148,10 +148,10 @@ fn a_button_acknowledges() {
 }
 
 #[test]
-fn a_reply_is_about_its_message() {
+fn reply_applies_to_incident_of_quoted_message() {
     let server = Server::start();
     let rig = paging_ann(&server);
-    // The second page is not to wait for others.
+    // Advance the clocks so that the second page is not delayed for bundling.
     rig.advance_clock(Duration::from_secs(60));
     server.advance_clock(Duration::from_secs(62));
     assert_eq!(rig.trigger("second").status, 202);
@@ -164,7 +164,7 @@ fn a_reply_is_about_its_message() {
 }
 
 #[test]
-fn strangers_keep_no_answer_out() {
+fn flood_from_strangers_does_not_block_replies() {
     let server = Server::start();
     let mut rig = paging_ann(&server);
     rig.kill9();
@@ -176,11 +176,11 @@ fn strangers_keep_no_answer_out() {
     rig.up();
     rig.wait_until("all is confirmed", SOON, || server.unconfirmed() == 0);
     assert_eq!(status(&rig, 1), "acknowledged");
-    assert_eq!(server.messages().iter().filter(|it| it["chat"]["id"] != ANN).count(), 3);
+    assert_eq!(server.messages().iter().filter(|message| message["chat"]["id"] != ANN).count(), 3);
 }
 
 #[tokio::test]
-async fn a_poll_that_cannot_be_read_has_failed() {
+async fn malformed_poll_response_counts_as_failure() {
     let has_failed = async |body| {
         let server = Server::start();
         server.garble_updates(body);
@@ -191,7 +191,7 @@ async fn a_poll_that_cannot_be_read_has_failed() {
 }
 
 #[test]
-fn the_status_says_that_answers_cannot_be_read() {
+fn status_reports_malformed_poll_response() {
     let server = Server::start();
     server.garble_updates(json!({"ok": true}));
     let rig = paging_ann(&server);
@@ -201,15 +201,16 @@ fn the_status_says_that_answers_cannot_be_read() {
 }
 
 #[tokio::test]
-async fn another_bot_begins_anew() {
+async fn switching_bots_resets_offset_and_message_ids() {
     let server = Server::start();
-    let (old, new) = (bot(&server, TOKEN), bot(&server, OTHER_TOKEN));
+    let old = bot(&server, TOKEN);
+    let new = bot(&server, OTHER_TOKEN);
     let page = fixture::message_to(ANN.to_string());
     let (_, receipt) = outcome_text(&old.by_channel[&Channel::Telegram].send(&page).await);
     server.write(ANN, "ack");
     let first = poll(&old, None).await;
 
-    // The old offset would delete this unread, and the old id would make it a repetition.
+    // The old bot's offset would delete this message unread, and the old ID would make it look like a duplicate.
     server.reset_update_queue();
     server.write(ANN, "resolve");
     let second = poll(&new, first.position.as_deref()).await;
@@ -220,7 +221,7 @@ async fn another_bot_begins_anew() {
     };
     assert!(text == "resolve" && id != old_id, "{second:?}");
 
-    // The number of the old message is that of another one now.
+    // With the new bot, the old message ID refers to a different message, which must not be edited.
     new.by_channel[&Channel::Telegram].update(&receipt, &acknowledged(page)).await;
     assert!(!server.messages()[0]["text"].as_str().unwrap().contains("acknowledged"));
 }
@@ -238,8 +239,8 @@ async fn posts_in_topics_and_in_moved_groups_follow_their_incident() {
         let server = Server::start();
         let telegram = Arc::clone(&bot(&server, TOKEN).by_channel[&Channel::Telegram]);
         let message = fixture::message_to(&address);
-        let (word, receipt) = outcome_text(&telegram.send(&message).await);
-        assert_eq!(word, "sent", "{address}: {receipt}");
+        let (outcome_kind, receipt) = outcome_text(&telegram.send(&message).await);
+        assert_eq!(outcome_kind, "sent", "{address}: {receipt}");
         telegram.update(&receipt, &acknowledged(message)).await;
         let post = server.messages().remove(0);
         assert_eq!((post["chat"]["id"].as_i64(), post["message_thread_id"].as_i64()), (Some(MOVED), topic));
@@ -254,5 +255,9 @@ fn a_topic_can_be_named_on_the_command_line() {
     rig.ok(&["user", "contact", "add", "me", "telegram", "-1001234/14", "--label", "ops"]);
     rig.ok(&["channel", "create", "ops", "telegram", "-1001234/15"]);
     rig.ok(&["channel", "test", "ops"]);
-    assert!(server.messages().iter().any(|it| it["message_thread_id"] == 15), "{:?}", server.messages());
+    assert!(
+        server.messages().iter().any(|message| message["message_thread_id"] == 15),
+        "{:?}",
+        server.messages()
+    );
 }

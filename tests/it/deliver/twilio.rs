@@ -1,4 +1,4 @@
-//! Twilio: what each answer means, who is reached next, and what people answer by text and by key.
+//! Twilio: how API responses are interpreted, who is contacted next, and replies by SMS and keypad.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 mod polling;
@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 
 use super::{clock, outcome_text};
 
-/// How long something immediate may take on a busy machine.
+/// How long a normally instant operation may take on a busy machine.
 const SOON: Duration = Duration::from_secs(60);
 
 const BOB: &str = "+4917012345672";
@@ -42,7 +42,7 @@ fn start(server: &Server, more: &str) -> Rig {
     rig
 }
 
-/// Pages these users, each a level of its own, half an hour after the one before.
+/// Sets the escalation policy to one level per user, 30 minutes apart.
 fn page(rig: &Rig, users: &[String]) {
     let level = |user: &String| json!({"escalation_delay_in_minutes": 30, "targets": [{"id": user, "type": "user_reference"}]});
     let levels: Vec<_> = users.iter().map(level).collect();
@@ -56,11 +56,11 @@ fn statuses<const N: usize>(rig: &Rig, numbers: [u64; N]) -> [Value; N] {
 }
 
 #[tokio::test]
-async fn what_an_answer_means() {
+async fn twilio_response_determines_outcome() {
     let folder = tempfile::tempdir().unwrap();
     let token_file = folder.path().join("token");
     std::fs::write(&token_file, TOKEN).unwrap();
-    for (channel, to, failure, expected, said) in [
+    for (channel, to, failure, expected, expected_text) in [
         (Channel::Sms, ANN, None, "sent", "SM0"),
         (Channel::Phone, ANN, None, "sent", "CA0"),
         (Channel::Sms, ANN, Some(Failure::Reject(429, 20429)), "retry", "20429"),
@@ -83,21 +83,21 @@ async fn what_an_answer_means() {
             Transports::new(&Config::parse("pd.toml", &config).unwrap().deliver, &clock()).unwrap();
         let message = fixture::message_to(to);
         let outcome = transports.by_channel[&channel].send(&message).await;
-        let (word, text) = outcome_text(&outcome);
-        assert_eq!(word, expected, "{to} {failure:?}: {text}");
-        assert!(text.contains(said) && !text.contains(to), "{to} {failure:?}: {text}");
+        let (outcome_kind, text) = outcome_text(&outcome);
+        assert_eq!(outcome_kind, expected, "{to} {failure:?}: {text}");
+        assert!(text.contains(expected_text) && !text.contains(to), "{to} {failure:?}: {text}");
         assert_eq!(server.attempts(), usize::from(to.starts_with('+')), "{to} {failure:?}");
         if failure == Some(Failure::Reject(429, 20429)) {
             assert!(matches!(outcome, Outcome::Retry { after: Some(after), .. } if after.as_secs() == 1));
         }
         let problem = transports.providers[&channel].statuses().remove(0).problem;
-        let is_ours = matches!(failure, Some(Failure::Reject(400 | 403, _)));
-        assert_eq!(problem.and_then(|problem| problem.todo).is_some(), is_ours, "{failure:?}");
+        let needs_admin_action = matches!(failure, Some(Failure::Reject(400 | 403, _)));
+        assert_eq!(problem.and_then(|problem| problem.todo).is_some(), needs_admin_action, "{failure:?}");
     }
 }
 
 #[test]
-fn a_text_message_is_answered_by_a_digit() {
+fn sms_reply_with_digit_acknowledges_incident() {
     let server = Server::start();
     let rig = start(&server, "callbacks = true");
     let ann = user(&rig, "ann", &[("sms", ANN, 0)]);
@@ -106,44 +106,48 @@ fn a_text_message_is_answered_by_a_digit() {
     let sent = server.wait_for(ANN, 1, SOON);
     assert!(sent.get("Body").contains("disk of first is full"), "{sent:?}");
     assert!(sent.get("Body").ends_with("Reply 4 to acknowledge, 6 to resolve"), "{sent:?}");
-    rig.wait_until("it is sent", SOON, || outcomes(&rig, 1).first().is_some_and(|it| it.0 == "success"));
+    rig.wait_until("it is sent", SOON, || {
+        outcomes(&rig, 1).first().is_some_and(|outcome| outcome.0 == "success")
+    });
 
-    let (status, said) = post_inbound_sms(&rig.url(), "SM1", ANN, "6", "a forged signature");
-    assert_eq!((status, &incident(&rig, 1)["status"]), (403, &json!("triggered")), "{said}");
-    // Twilio repeats what was not answered in time.
+    let (status, twiml) = post_inbound_sms(&rig.url(), "SM1", ANN, "6", "a forged signature");
+    assert_eq!((status, &incident(&rig, 1)["status"]), (403, &json!("triggered")), "{twiml}");
+    // Twilio retries a callback if it gets no response in time.
     for _ in 0..2 {
-        let (status, said) = post_inbound_sms(&rig.url(), "SM2", ANN, "4", TOKEN);
-        assert_eq!(status, 200, "{said}");
-        assert!(said.contains("<Message>#1 ") && said.contains("acknowledged by you"), "{said}");
+        let (status, twiml) = post_inbound_sms(&rig.url(), "SM2", ANN, "4", TOKEN);
+        assert_eq!(status, 200, "{twiml}");
+        assert!(twiml.contains("<Message>#1 ") && twiml.contains("acknowledged by you"), "{twiml}");
     }
     assert_eq!(incident(&rig, 1)["status"], "acknowledged");
     assert_eq!(entries(&rig, 1, "acknowledge").len(), 1);
-    let (status, said) = post_inbound_sms(&rig.url(), "SM3", BOB, "6", TOKEN);
-    assert_eq!((status, &incident(&rig, 1)["status"]), (200, &json!("acknowledged")), "{said}");
+    let (status, twiml) = post_inbound_sms(&rig.url(), "SM3", BOB, "6", TOKEN);
+    assert_eq!((status, &incident(&rig, 1)["status"]), (200, &json!("acknowledged")), "{twiml}");
 }
 
-/// Returns a function that texts, and returns the TwiML of the reply.
+/// Returns a function that sends an SMS from `number` and returns the TwiML response.
 fn phone(number: &str) -> impl FnMut(&Rig, &str) -> String {
     let mut count = 0;
     move |rig, text| {
         count += 1;
-        let (status, said) = post_inbound_sms(&rig.url(), &format!("SM{number}{count}"), number, text, TOKEN);
-        assert_eq!(status, 200, "{said}");
-        said
+        let (status, twiml) =
+            post_inbound_sms(&rig.url(), &format!("SM{number}{count}"), number, text, TOKEN);
+        assert_eq!(status, 200, "{twiml}");
+        twiml
     }
 }
 
 #[test]
-fn texts_answer_several_pages_and_a_machine_gets_few_replies() {
+fn sms_replies_cover_several_pages_and_auto_responders_are_limited() {
     let server = Server::start();
     let rig = start(&server, "callbacks = true");
     user(&rig, "ann", &[("sms", "+52 55 1234 5678", 0)]);
     user(&rig, "bob", &[("sms", "+44 07700 900123", 0)]);
-    let (mut ann, mut bob) = (phone("+5215512345678"), phone("+447700900123"));
+    let mut ann = phone("+5215512345678");
+    let mut bob = phone("+447700900123");
 
     let pages = ["ann"; 2].map(|user| open_and_page(&rig, user));
-    let said = ann(&rig, "4");
-    assert!(said.contains("<Message>#2 ") && said.contains("Still unacknowledged: #1."), "{said}");
+    let twiml = ann(&rig, "4");
+    assert!(twiml.contains("<Message>#2 ") && twiml.contains("Still unacknowledged: #1."), "{twiml}");
     assert_eq!(statuses(&rig, pages), ["triggered", "acknowledged"]);
     assert!(ann(&rig, "4").contains("<Message>#1 "));
     assert_eq!(statuses(&rig, pages), ["acknowledged"; 2]);
@@ -161,7 +165,7 @@ fn texts_answer_several_pages_and_a_machine_gets_few_replies() {
 }
 
 #[test]
-fn the_next_level_reads_who_escalated_and_why() {
+fn escalated_page_says_who_escalated_and_why() {
     let server = Server::start();
     let rig = start(&server, "callbacks = true");
     page(&rig, &[user(&rig, "erin", &[("sms", ANN, 0)]), user(&rig, "bob", &[("sms", BOB, 0)])]);
@@ -173,7 +177,7 @@ fn the_next_level_reads_who_escalated_and_why() {
 }
 
 #[test]
-fn a_page_can_be_answered_after_a_kill_between_its_send_and_its_record() {
+fn reply_works_after_crash_between_sending_and_recording_page() {
     let server = Server::start();
     let mut rig = start(&server, "callbacks = true\ntimeout = '30s'");
     user(&rig, "ann", &[("sms", ANN, 0)]);
@@ -181,12 +185,12 @@ fn a_page_can_be_answered_after_a_kill_between_its_send_and_its_record() {
     let number = open(&rig, "ann");
     server.wait_for(ANN, 1, SOON);
     rig.restart();
-    let said = phone(ANN)(&rig, "4");
-    assert_eq!(statuses(&rig, [number]), ["acknowledged"], "{said}");
+    let twiml = phone(ANN)(&rig, "4");
+    assert_eq!(statuses(&rig, [number]), ["acknowledged"], "{twiml}");
 }
 
 #[test]
-fn whoever_texts_stop_is_told_and_shown_until_start() {
+fn stop_opt_out_warns_user_and_is_reported_until_start() {
     let server = Server::start();
     let rig = start(&server, "callbacks = true");
     let ann = user(&rig, "ann", &[("sms", ANN, 0), ("phone", ANN, 5)]);
@@ -196,11 +200,12 @@ fn whoever_texts_stop_is_told_and_shown_until_start() {
         let check: Value = serde_json::from_slice(&rig.get("/check").body).unwrap();
         let findings = check["check"]["findings"].as_array().unwrap().iter();
         findings
-            .filter(|it| it["type"] == "contact_method_opted_out")
-            .map(|it| it["severity"].clone())
+            .filter(|finding| finding["type"] == "contact_method_opted_out")
+            .map(|finding| finding["severity"].clone())
             .collect()
     };
-    let (mut ann, mut bob) = (phone(ANN), phone(BOB));
+    let mut ann = phone(ANN);
+    let mut bob = phone(BOB);
     assert!(ann(&rig, "Cancel").ends_with("<Response></Response>"));
     let call = server.wait_for(ANN, 1, SOON);
     assert!(call.get("Twiml").contains("cannot page you by SMS"), "{call:?}");
@@ -214,7 +219,7 @@ fn whoever_texts_stop_is_told_and_shown_until_start() {
 }
 
 #[test]
-fn a_call_is_answered_by_a_key() {
+fn keypress_during_call_acknowledges_incident() {
     let server = Server::start();
     let rig = start(&server, "callbacks = true");
     let ann = user(&rig, "ann", &[("phone", ANN, 0)]);
@@ -224,15 +229,15 @@ fn a_call_is_answered_by_a_key() {
     assert!(call.is_call() && call.get("Twiml").matches("disk of first is full").count() == 2, "{call:?}");
     let again = press(&call, call.get("Twiml"), "0");
     assert!(again.contains("not acknowledged"), "{again}");
-    let said = press(&call, &again, "4");
-    assert!(said.contains("acknowledged by you") && !said.contains("<Gather"), "{said}");
+    let twiml = press(&call, &again, "4");
+    assert!(twiml.contains("acknowledged by you") && !twiml.contains("<Gather"), "{twiml}");
     assert_eq!(incident(&rig, 1)["status"], "acknowledged");
     assert_eq!(report(&call, "completed", None), 200);
     assert_eq!(server.sent_to(ANN).len(), 1);
 }
 
 #[test]
-fn whoever_is_not_reached_is_called_and_then_the_next_level() {
+fn undelivered_sms_falls_back_to_call_then_next_level() {
     let server = Server::start();
     let rig = start(&server, "callbacks = true");
     let ann = user(&rig, "ann", &[("sms", ANN, 0), ("phone", ANN, 10)]);
@@ -242,14 +247,14 @@ fn whoever_is_not_reached_is_called_and_then_the_next_level() {
     let text = server.wait_for(ANN, 1, SOON);
     assert_eq!(report(&text, "sent", None), 200);
     assert_eq!(report(&text, "undelivered", Some(30003)), 200);
-    // Not ten minutes later.
+    // The call is placed immediately instead of after the rule's ten-minute delay.
     let call = server.wait_for(ANN, 2, SOON);
     assert!(call.is_call(), "{call:?}");
-    let said = outcomes(&rig, 1);
+    let recorded = outcomes(&rig, 1);
     let failed = ("undelivered".to_owned(), "not delivered: the phone is off or has no signal".to_owned());
-    assert!(said.contains(&failed), "{said:?}");
+    assert!(recorded.contains(&failed), "{recorded:?}");
     assert_eq!(report(&call, "no-answer", None), 200);
-    // Not half an hour later.
+    // The next level is paged immediately instead of after the 30-minute escalation delay.
     server.wait_for(BOB, 1, SOON);
     assert_eq!((server.sent_to(ANN).len(), server.sent_to(BOB).len()), (2, 1));
 }
@@ -261,19 +266,21 @@ fn no_message_is_lost_or_repeated() {
     let ann = user(&rig, "ann", &[("sms", ANN, 0)]);
     let bob = user(&rig, "bob", &[("sms", BOB, 0)]);
     page(&rig, &[ann, bob]);
-    // Certainly not accepted: it is sent later, once.
+    // Twilio definitely did not accept this message, so it is retried and sent exactly once.
     server.fail_once(Failure::Reject(429, 20429));
     assert_eq!(rig.trigger("first").status, 202);
     server.wait_for(ANN, 1, SOON);
-    rig.wait_until("it is sent", SOON, || outcomes(&rig, 1).first().is_some_and(|it| it.0 == "success"));
-    // Accepted, without an answer: the next level is paged instead.
+    rig.wait_until("it is sent", SOON, || {
+        outcomes(&rig, 1).first().is_some_and(|outcome| outcome.0 == "success")
+    });
+    // Twilio accepts this message but the response is lost, so the next level is paged instead of retrying.
     server.fail_once(Failure::AcceptAndReset);
     assert_eq!(rig.trigger("second").status, 202);
     server.wait_for(BOB, 1, SOON);
     rig.wait_until("both outcomes are known", SOON, || outcomes(&rig, 2).len() >= 2);
-    let mut words: Vec<_> = outcomes(&rig, 2).into_iter().map(|(status, _)| status).collect();
-    words.sort();
-    assert_eq!(words, ["success", "unknown"]);
+    let mut statuses: Vec<_> = outcomes(&rig, 2).into_iter().map(|(status, _)| status).collect();
+    statuses.sort();
+    assert_eq!(statuses, ["success", "unknown"]);
     for (to, title, count) in [(ANN, "first", 1), (ANN, "second", 1), (BOB, "first", 0), (BOB, "second", 1)] {
         let sent = server.sent_to(to);
         let about = sent.iter().filter(|sent| sent.get("Body").contains(&format!("disk of {title}")));

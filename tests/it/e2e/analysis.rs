@@ -14,9 +14,9 @@ fn parse_json(text: &[u8]) -> Value {
 /// Runs `pd`, checks its exit code, and returns its output.
 fn pd(rig: &Rig, args: &[&str], code: i32) -> Vec<u8> {
     let output = rig.pd(args);
-    let said = String::from_utf8_lossy(&output.stderr);
-    let told = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(output.status.code(), Some(code), "{args:?}: {said}{told}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(code), "{args:?}: {stderr}{stdout}");
     output.stdout
 }
 
@@ -27,27 +27,27 @@ fn assert_contains(text: &[u8], words: &[&str]) {
     }
 }
 
-/// Adds a webhook, and for each urgency a rule that uses it after so many minutes.
+/// Adds a webhook contact method, and a rule for each urgency that notifies it after `minutes`.
 fn add_webhook(rig: &Rig, hook: &http::Server, user: &str, minutes: u64) {
     let method =
         json!({"contact_method": {"type": "webhook_contact_method", "label": "hook", "address": hook.url()}});
-    let made = rig.rest("POST", &format!("/users/{user}/contact_methods"), Some(&method));
+    let created = rig.rest("POST", &format!("/users/{user}/contact_methods"), Some(&method));
     for urgency in ["high", "low"] {
         let rule = json!({"notification_rule": {"type": "assignment_notification_rule", "urgency": urgency,
             "start_delay_in_minutes": minutes,
-            "contact_method": {"id": made["contact_method"]["id"], "type": "webhook_contact_method"}}});
+            "contact_method": {"id": created["contact_method"]["id"], "type": "webhook_contact_method"}}});
         rig.rest("POST", &format!("/users/{user}/notification_rules"), Some(&rule));
     }
 }
 
 #[test]
-fn whom_pages_reach_is_proved_simulated_and_explained() {
+fn check_simulate_and_explain_report_who_is_paged() {
     let hook = http::Server::start();
     let rig = Rig::start_with("[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n");
-    // This server has neither a terminal nor a mail server: nobody can be reached.
-    let told = pd(&rig, &["check"], 9);
+    // This server has neither a terminal nor an email relay, so no one can be reached.
+    let report = pd(&rig, &["check"], 9);
     assert_contains(
-        &told,
+        &report,
         &[
             // On a slow machine the service `pd` may have an incident by now.
             "problem: policy default (services: ",
@@ -62,7 +62,7 @@ fn whom_pages_reach_is_proved_simulated_and_explained() {
     let bob = rig.rest("POST", "/users", Some(&user))["user"]["id"].as_str().unwrap().to_owned();
     assert_contains(&pd(&rig, &["check"], 0), &["ok: escalation policies always reach someone"]);
 
-    // A schedule that begins tomorrow, in a time zone to the east.
+    // A schedule in a time zone east of UTC, with a one-hour gap every day.
     let schedule = json!({"schedule": {"name": "Primary", "time_zone": "Asia/Tokyo", "schedule_layers": [
         {"name": "Days", "start": "2026-01-05T00:00:00Z", "rotation_virtual_start": "2026-01-05T00:00:00Z",
          "rotation_turn_length_seconds": 86_400, "users": [{"user": {"id": admin, "type": "user_reference"}}],
@@ -81,11 +81,12 @@ fn whom_pages_reach_is_proved_simulated_and_explained() {
         .as_array()
         .unwrap()
         .iter()
-        .find(|it| it["type"] == "policy_reaches_nobody")
+        .find(|finding| finding["type"] == "policy_reaches_nobody")
         .unwrap();
     let all = check["findings"].as_array().unwrap().iter();
-    let told = all.filter(|it| it["summary"].as_str().unwrap().contains("for schedule Primary")).count();
-    assert_eq!(told, 1, "neither of the level nor of the schedule as well: {check}");
+    let mentions =
+        all.filter(|finding| finding["summary"].as_str().unwrap().contains("for schedule Primary")).count();
+    assert_eq!(mentions, 1, "neither of the level nor of the schedule as well: {check}");
     assert!(!check.to_string().contains("schedule_gap"), "{check}");
     let span = &gap["spans"][0];
     assert!(
@@ -107,7 +108,7 @@ fn whom_pages_reach_is_proved_simulated_and_explained() {
     assert!(strict.contains("failed: ") && !strict.contains("ok: "), "{strict}");
     pd(&rig, &["check", "--weeks", "27"], 2);
 
-    // Tomorrow at noon in Tokyo, when admin is on call.
+    // Noon in Tokyo, when the admin is on call.
     let event = rig.home().join("event.json");
     let key = rig.context().routing_key.clone();
     let body = json!({"routing_key": key, "event_action": "trigger", "dedup_key": "disk",
@@ -115,33 +116,37 @@ fn whom_pages_reach_is_proved_simulated_and_explained() {
     std::fs::write(&event, body.to_string()).unwrap();
     let noon = "2099-06-01T03:00:00Z";
     assert_contains(&pd(&rig, &["simulate", event.to_str().unwrap(), "--at", noon], 1), &[]);
-    let told = pd(&rig, &["simulate", event.to_str().unwrap(), "--at", "24h"], 0);
+    let simulation = pd(&rig, &["simulate", event.to_str().unwrap(), "--at", "24h"], 0);
     assert_contains(
-        &told,
+        &simulation,
         &[
             "the event would open an incident",
             "> bob by webhook (hook); level 2; rule: after 5m",
             "nobody left to escalate to",
         ],
     );
-    let told = parse_json(&pd(&rig, &["simulate", "--summary", "disk full", "-o", "json"], 0));
-    assert_eq!((&told["end"], &told["route"]["outcome"]), (&json!("exhausted"), &json!("opens")));
+    let simulation = parse_json(&pd(&rig, &["simulate", "--summary", "disk full", "-o", "json"], 0));
+    assert_eq!((&simulation["end"], &simulation["route"]["outcome"]), (&json!("exhausted"), &json!("opens")));
     assert!(rig.list("/incidents", "incidents").is_empty(), "nothing was stored");
 
     pd(&rig, &["override", "create", "primary", "--user", &admin, "--for", "4h"], 0);
     assert_eq!(rig.post_event(&body).status, 202);
     rig.wait_until("the page is explained", Duration::from_secs(60), || {
         let output = rig.pd(&["explain", "disk"]);
-        let told = String::from_utf8_lossy(&output.stdout).into_owned();
-        told.contains("paged at level 1 because the incident was triggered")
-            && told.contains("(override)")
-            && told.contains("bob: not paged")
-            && told.contains("level 2 will be paged at ")
+        let explanation = String::from_utf8_lossy(&output.stdout).into_owned();
+        explanation.contains("paged at level 1 because the incident was triggered")
+            && explanation.contains("(override)")
+            && explanation.contains("bob: not paged")
+            && explanation.contains("level 2 will be paged at ")
     });
     pd(&rig, &["ack", "disk"], 0);
     let explained = parse_json(&pd(&rig, &["explain", "disk", "-o", "json"], 0));
-    let bob =
-        explained["people"].as_array().unwrap().iter().find(|it| it["user"]["summary"] == "bob").unwrap();
+    let bob = explained["people"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|person| person["user"]["summary"] == "bob")
+        .unwrap();
     assert_contains(
         bob["reasons"][0]["summary"].as_str().unwrap().as_bytes(),
         &["level 2 was not paged", "acknowledged at "],

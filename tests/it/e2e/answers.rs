@@ -1,4 +1,4 @@
-//! From a mail to its answer: the link, what scanners do with it, and the buttons of its page.
+//! Replying to an email notification: the reply link, how it handles link scanners, and the buttons on its page.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -8,7 +8,7 @@ use pd_kit::rig::Rig;
 
 use super::fixture::{ContactMethod, Fixture, SOON};
 
-/// Requests a page like a browser. Returns the status, and the response with its head.
+/// Requests a page as a browser would. Returns the status and the raw response, including headers.
 fn browse(rig: &Rig, method: &str, path: &str, headers: &str, form: &str) -> (u16, String) {
     let mut stream = TcpStream::connect(&rig.context().address).unwrap();
     stream.set_read_timeout(Some(SOON)).unwrap();
@@ -24,33 +24,34 @@ fn browse(rig: &Rig, method: &str, path: &str, headers: &str, form: &str) -> (u1
     (response.split(' ').nth(1).unwrap().parse().unwrap(), response)
 }
 
-/// The path of the first link in a mail that begins so.
-fn link(rig: &Rig, email: &str, start: &str) -> String {
-    let (_, rest) = email.split_once(&format!("{}{start}", rig.url())).unwrap();
-    format!("{start}{}", rest.split_whitespace().next().unwrap())
+/// Returns the path of the first link in an email that starts with the given prefix.
+fn link(rig: &Rig, email: &str, prefix: &str) -> String {
+    let (_, rest) = email.split_once(&format!("{}{prefix}", rig.url())).unwrap();
+    format!("{prefix}{}", rest.split_whitespace().next().unwrap())
 }
 
-/// The first incident's status, and whether another level will be paged.
+/// Returns the first incident's status, and whether an escalation is pending.
 fn escalation_state(rig: &Rig) -> (String, bool) {
     let incident = rig.list("/incidents", "incidents").remove(0);
-    let pending = incident["pending_actions"].as_array().unwrap().iter().any(|it| it["type"] == "escalate");
+    let pending =
+        incident["pending_actions"].as_array().unwrap().iter().any(|action| action["type"] == "escalate");
     (incident["status"].as_str().unwrap().to_owned(), pending)
 }
 
 #[test]
-fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
-    let mut world = Fixture::prepare("");
-    world.rig.set_env("PD_LOG", "trace");
-    world.rig.up();
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
-    let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
-    world.set_levels(&[(&ann, 60.0), (&bob, 60.0)]);
-    world.trigger("db1");
+fn email_link_acknowledges_for_a_person_but_not_a_scanner() {
+    let mut fixture = Fixture::prepare("");
+    fixture.rig.set_env("PD_LOG", "trace");
+    fixture.rig.up();
+    let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0)]);
+    let bob = fixture.create_user("bob", &[ContactMethod::Email(0)]);
+    fixture.set_levels(&[(&ann, 60.0), (&bob, 60.0)]);
+    fixture.trigger("db1");
 
-    let email = world.email.wait_for(1, SOON)[0].text();
-    let path = link(&world.rig, &email, "/a/");
+    let email = fixture.email.wait_for(1, SOON)[0].text();
+    let path = link(&fixture.rig, &email, "/a/");
     let token = path["/a/".len()..].to_owned();
-    let rig = &world.rig;
+    let rig = &fixture.rig;
 
     let damaged =
         format!("/a/{}", token.replacen(&token[3..4], if &token[3..4] == "b" { "c" } else { "b" }, 1));
@@ -65,7 +66,7 @@ fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
         let (status, response) = browse(rig, method, path, headers, "");
         assert_eq!(status, expected, "{method} {path}: {response}");
     }
-    // Some press buttons; but not those of the next page.
+    // Some scanners press buttons, but they do not go on to press those on the confirmation page.
     let (status, page) = browse(rig, "POST", &path, "", "choice=acknowledge");
     assert!(status == 200 && page.contains("Tap again to confirm"), "{page}");
     assert_eq!(escalation_state(rig), ("triggered".to_owned(), true));
@@ -76,10 +77,10 @@ fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
     assert_eq!(escalation_state(rig), ("acknowledged".to_owned(), false));
     let (_, page) = browse(rig, "GET", &path, "", "");
     assert!(page.contains("acknowledged by you at "), "{page}");
-    world.wait_for_log("1", &["Acknowledged by ann-smith", "ann-smith replied by email"]);
-    assert_eq!(world.email_recipients(), ["ann-smith@example.com"]);
+    fixture.wait_for_log("1", &["Acknowledged by ann-smith", "ann-smith replied by email"]);
+    assert_eq!(fixture.email_recipients(), ["ann-smith@example.com"]);
 
-    // The browser is known now, and a second time is no error.
+    // The cookie identifies the browser, so no confirmation is needed. Repeating an action is not an error.
     let cookie = response.lines().find_map(|line| line.strip_prefix("set-cookie: ")).unwrap();
     let cookie = format!("cookie: a=b; {}\r\n", cookie.split(';').next().unwrap());
     assert_eq!(browse(rig, "POST", &path, &cookie, "choice=acknowledge").0, 303);
@@ -92,27 +93,29 @@ fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
 }
 
 #[test]
-fn links_from_before_a_restore_do_not_reach_the_incident_that_has_their_number_now() {
-    let mut world = Fixture::prepare("");
-    world.rig.ignore_topology();
-    world.rig.up();
-    world.rig.keep_address();
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
-    world.set_levels(&[(&ann, 60.0)]);
-    let [data, copy] = [world.rig.data(), &world.rig.home().join("copy")].map(|it| it.display().to_string());
-    world.rig.ok(&["backup", "--data", &data, &copy]);
-    // The second restore begins an epoch with the same number as the first.
+fn links_from_before_restore_cannot_reach_reused_incident_number() {
+    let mut fixture = Fixture::prepare("");
+    fixture.rig.ignore_topology();
+    fixture.rig.up();
+    fixture.rig.keep_address();
+    let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0)]);
+    fixture.set_levels(&[(&ann, 60.0)]);
+    let [data, copy] =
+        [fixture.rig.data(), &fixture.rig.home().join("copy")].map(|path| path.display().to_string());
+    fixture.rig.ok(&["backup", "--data", &data, &copy]);
+    // Restore twice, because the second restore starts an epoch with the same number as the first.
     let mut earlier: Vec<String> = Vec::new();
     let mut lost_ids: Vec<String> = Vec::new();
     for round in 0..3 {
         if round > 0 {
-            world.rig.term();
-            world.rig.ok(&["restore", "--replace", "--data", &data, &copy]);
-            world.rig.up();
+            fixture.rig.term();
+            fixture.rig.ok(&["restore", "--replace", "--data", &data, &copy]);
+            fixture.rig.up();
         }
-        world.trigger(&format!("db{round}"));
-        let email = world.email.wait_for(round + 1, SOON)[round].text();
-        let (rig, links) = (&world.rig, ["/a/", "/i/1?"].map(|start| link(&world.rig, &email, start)));
+        fixture.trigger(&format!("db{round}"));
+        let email = fixture.email.wait_for(round + 1, SOON)[round].text();
+        let rig = &fixture.rig;
+        let links = ["/a/", "/i/1?"].map(|start| link(&fixture.rig, &email, start));
         for path in &earlier {
             let method = if path.starts_with("/a/") { "POST" } else { "GET" };
             let (status, page) = browse(rig, method, path, "", "choice=acknowledge&sure=yes");
@@ -129,7 +132,7 @@ fn links_from_before_a_restore_do_not_reach_the_incident_that_has_their_number_n
         let id = rig.rest("GET", "/incidents/1", None)["incident"]["id"].as_str().unwrap().to_owned();
         assert_eq!(rig.rest("GET", &format!("/incidents/{id}"), None)["incident"]["incident_number"], 1);
         lost_ids.push(id);
-        // Links have the time to the second, and those after a restore the next one.
+        // Link timestamps have one-second resolution, and links issued after a restore are dated one second later.
         std::thread::sleep(Duration::from_secs(2));
     }
 }

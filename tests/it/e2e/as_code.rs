@@ -1,4 +1,4 @@
-//! Configuration files and the import of an account, with the real binary and real servers.
+//! Configuration as code and account import, with the real binary and real servers.
 
 use std::fs;
 use std::time::Duration;
@@ -68,10 +68,10 @@ weekly = { time_zone = "Europe/Berlin", days = ["sunday"], start = "03:00", dura
 /// Runs `pd`, checks its exit code, and returns the output of both streams.
 fn pd(rig: &Rig, args: &[&str], code: i32) -> String {
     let output = rig.pd(args);
-    let said =
+    let text =
         format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert_eq!(output.status.code(), Some(code), "{args:?}: {said}");
-    said
+    assert_eq!(output.status.code(), Some(code), "{args:?}: {text}");
+    text
 }
 
 fn assert_contains(text: &str, words: &[&str]) {
@@ -91,9 +91,9 @@ fn a_file_is_planned_applied_and_exported() {
     let path = rig.home().join("oncall.toml");
     fs::write(&path, FILE).unwrap();
     let file = path.to_str().unwrap();
-    let said = pd(&rig, &["apply", "-f", file, "--dry-run"], 0);
+    let text = pd(&rig, &["apply", "-f", file, "--dry-run"], 0);
     assert_contains(
-        &said,
+        &text,
         &["+ user ann@example.org", "+ schedule primary", "+ service api", "to remove (dry run)"],
     );
     assert_contains(&pd(&rig, &["apply", "-f", file], 0), &["8 created, 0 changed, 0 removed"]);
@@ -138,13 +138,14 @@ fn a_file_is_planned_applied_and_exported() {
         &pd(&rig, &["apply", "-f", file], 0),
         &["would be removed by --prune", "maintenance window upgrade"],
     );
-    let asked = rig.pd(&["apply", "-f", file, "--prune"]);
-    assert_ne!(asked.status.code(), Some(0));
+    let unconfirmed = rig.pd(&["apply", "-f", file, "--prune"]);
+    assert_ne!(unconfirmed.status.code(), Some(0));
 }
 
 #[test]
-fn an_account_elsewhere_is_taken_over_and_its_shifts_are_the_same() {
-    let (source, target) = (Rig::start(), Rig::start());
+fn imported_account_has_same_shifts_as_source() {
+    let source = Rig::start();
+    let target = Rig::start();
     let path = source.home().join("oncall.toml");
     fs::write(&path, FILE).unwrap();
     pd(&source, &["apply", "-f", path.to_str().unwrap()], 0);
@@ -186,12 +187,13 @@ fn an_account_elsewhere_is_taken_over_and_its_shifts_are_the_same() {
     let range = format!("?since={}&until={}&time_zone=UTC", now.to_iso(), until.to_iso());
     let shifts = |rig: &Rig| -> Vec<String> {
         let shown = schedule(rig, &range);
-        let shift = |it: &Value| format!("{} {} {}", it["start"], it["end"], it["user"]["summary"]);
+        let shift =
+            |entry: &Value| format!("{} {} {}", entry["start"], entry["end"], entry["user"]["summary"]);
         shown["final_schedule"]["rendered_schedule_entries"].as_array().unwrap().iter().map(shift).collect()
     };
-    let theirs = shifts(&source);
-    assert!(theirs.len() > 50, "{theirs:?}");
-    assert_eq!(shifts(&target), theirs);
+    let source_shifts = shifts(&source);
+    assert!(source_shifts.len() > 50, "{source_shifts:?}");
+    assert_eq!(shifts(&target), source_shifts);
     let keys = |rig: &Rig| {
         let service = rig.list("/services?query=api&include[]=integrations", "services");
         service[0]["integrations"][0]["integration_key"].as_str().unwrap().to_owned()
@@ -202,19 +204,20 @@ fn an_account_elsewhere_is_taken_over_and_its_shifts_are_the_same() {
         let whole = pd(rig, &["export", "--only", "teams,schedules,escalation_policies", "-o", "json"], 0);
         let whole: Value = serde_json::from_str(&whole).unwrap();
         let primary = |kind: &str| {
-            let theirs = whole[kind].as_array().unwrap().iter().filter(|it| it["teams"] != json!([]));
-            theirs.map(|it| json!([it["name"], it["teams"]])).collect::<Value>()
+            let with_teams =
+                whole[kind].as_array().unwrap().iter().filter(|object| object["teams"] != json!([]));
+            with_teams.map(|object| json!([object["name"], object["teams"]])).collect::<Value>()
         };
         vec![whole["teams"].clone(), primary("schedules"), primary("escalation_policies")]
     };
-    let carried = teams(&target);
-    assert_eq!(carried, teams(&source));
+    let imported = teams(&target);
+    assert_eq!(imported, teams(&source));
     assert_eq!(
-        carried[0][1]["members"][1],
+        imported[0][1]["members"][1],
         json!({"user": "bob@example.org", "role": "responder"}),
-        "{carried:?}"
+        "{imported:?}"
     );
-    assert_eq!(carried[1..], [json!([["primary", ["web"]]]), json!([["web", ["db", "web"]]])]);
+    assert_eq!(imported[1..], [json!([["primary", ["web"]]]), json!([["web", ["db", "web"]]])]);
     let other = target.home().join("account.json");
     import(&["--save", other.to_str().unwrap()], 0);
     assert_contains(&pd(&target, &["apply", "-f", other.to_str().unwrap()], 0), &["nothing to do"]);

@@ -1,4 +1,4 @@
-//! Invalid input: the right status, an error that says what to do, and no effect on others.
+//! Invalid input gets the right status code and an actionable error, and does not affect other clients.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::raw::{RawConnection, status};
 
-/// PagerDuty's limit of an event.
+/// PagerDuty's size limit for an event.
 const EVENT_BYTES_MAX: usize = 524_288;
 const EVENT_BYTES_READ: usize = 8 << 20;
 
@@ -16,7 +16,7 @@ fn enqueue(rig: &Rig, body: &[u8]) -> Response {
     rig.request("POST", "/v2/enqueue", Some(body)).unwrap()
 }
 
-/// A valid event with one change.
+/// Returns a valid event with `change` applied.
 fn changed_event(rig: &Rig, change: impl FnOnce(&mut Value)) -> Value {
     let mut event = event(&rig.context().routing_key, "trigger", "k");
     change(&mut event);
@@ -24,11 +24,11 @@ fn changed_event(rig: &Rig, change: impl FnOnce(&mut Value)) -> Value {
 }
 
 #[test]
-fn events_that_can_never_be_accepted_are_told_why() {
+fn invalid_events_are_rejected_with_a_reason() {
     let rig = Rig::start();
     let key = &rig.context().routing_key;
     let unknown = "R0123456789ABCDEFGHIJKLMNOPQRSTU";
-    let of = |change: fn(&mut Value)| changed_event(&rig, change).to_string();
+    let body_with = |change: fn(&mut Value)| changed_event(&rig, change).to_string();
     let cases: Vec<(String, &str, &str)> = vec![
         (r#"{"routing_key": "#.into(), "unrecognized object", "JSON parse error"),
         ("\u{0}\u{1}garbage".into(), "unrecognized object", "JSON parse error"),
@@ -36,9 +36,13 @@ fn events_that_can_never_be_accepted_are_told_why() {
         ("[]".into(), "invalid event", "the event must be a JSON object, not an array"),
         ("null".into(), "invalid event", "must be a JSON object, not null"),
         ("[".repeat(200_000), "unrecognized object", "JSON parse error"),
-        (of(|e| e["event_action"] = json!("explode")), "invalid event", "'event_action' is invalid"),
-        (of(|e| e["routing_key"] = json!(null)), "invalid event", "'routing_key' is missing or blank"),
-        (of(|e| e["routing_key"] = json!("short")), "invalid event", "(should be 32 characters): got 5"),
+        (body_with(|e| e["event_action"] = json!("explode")), "invalid event", "'event_action' is invalid"),
+        (body_with(|e| e["routing_key"] = json!(null)), "invalid event", "'routing_key' is missing or blank"),
+        (
+            body_with(|e| e["routing_key"] = json!("short")),
+            "invalid event",
+            "(should be 32 characters): got 5",
+        ),
         (
             changed_event(&rig, |e| e["routing_key"] = json!(unknown)).to_string(),
             "invalid event",
@@ -60,19 +64,20 @@ fn events_that_can_never_be_accepted_are_told_why() {
     }
     // None of these events was stored.
     assert_eq!(rig.list("/incidents", "incidents"), Vec::<Value>::new());
-    // A summary that is too long is shortened rather than refused.
+    // A summary that is too long is truncated rather than rejected.
     let long = changed_event(&rig, |e| e["payload"]["summary"] = json!("y".repeat(5000)));
     assert_eq!(enqueue(&rig, long.to_string().as_bytes()).status, 202);
 }
 
 #[test]
-fn bodies_have_a_bound_however_they_are_sent() {
+fn body_size_limit_applies_to_chunked_and_fixed_length_requests() {
     let rig = Rig::start_alone("");
     let fill = |bytes: usize| {
         let base = changed_event(&rig, |e| e["payload"]["custom_details"] = json!("")).to_string().len();
         changed_event(&rig, |e| e["payload"]["custom_details"] = json!("z".repeat(bytes - base))).to_string()
     };
-    let (largest, larger) = (fill(EVENT_BYTES_MAX), fill(EVENT_BYTES_READ + 1));
+    let largest = fill(EVENT_BYTES_MAX);
+    let larger = fill(EVENT_BYTES_READ + 1);
     assert_eq!(enqueue(&rig, largest.as_bytes()).status, 202);
     let chunked = |body: &str| {
         let mut raw = RawConnection::open(&rig.context().address);
@@ -94,11 +99,11 @@ fn bodies_have_a_bound_however_they_are_sent() {
         rejected.contains("the event is too large: send only the last part of the details"),
         "{rejected}"
     );
-    // A client that sends everything before it reads gets the error, too.
+    // A client that sends the whole body before reading also gets the error.
     let rejected = enqueue(&rig, larger.as_bytes());
     assert_eq!(rejected.status, 413, "{rejected}");
     assert!(rejected.to_string().contains("`pd trigger -`"), "{rejected}");
-    // A body whose announced length is too large is refused before it is sent.
+    // If the declared length is too large, the request is rejected before the body is sent.
     let mut raw = RawConnection::open(&rig.context().address);
     raw.send("POST /v2/enqueue HTTP/1.1\r\nhost: pd\r\ncontent-length: 99999999999\r\n\r\n");
     let rejected = raw.read_until("bytes\"]");
@@ -111,7 +116,7 @@ fn bodies_have_a_bound_however_they_are_sent() {
 }
 
 #[test]
-fn a_long_event_loses_its_middle_rather_than_its_alarm() {
+fn oversized_event_is_truncated_and_still_opens_incident() {
     let rig = Rig::start();
     let log = format!("it began here {} and ended there", "and went on \u{1} ".repeat(250_000));
     let long = changed_event(&rig, |e| {
@@ -120,7 +125,7 @@ fn a_long_event_loses_its_middle_rather_than_its_alarm() {
     });
     assert!((4 << 20..EVENT_BYTES_READ).contains(&long.to_string().len()));
     assert_eq!(enqueue(&rig, long.to_string().as_bytes()).status, 202);
-    // A list instead of a text, in UTF-16, as some machines send it.
+    // Details that are a list instead of a string, encoded in UTF-16 as some hosts send them.
     let lines: Vec<String> = (0..100_000).map(|n| format!("line {n}")).collect();
     let many = changed_event(&rig, |e| {
         e["payload"]["custom_details"] = json!(lines);
@@ -133,7 +138,9 @@ fn a_long_event_loses_its_middle_rather_than_its_alarm() {
     });
     let details = |key: &str| {
         let incidents = rig.list("/incidents", "incidents");
-        let id = incidents.iter().find(|it| it["incident_key"] == key).unwrap()["id"].as_str().unwrap();
+        let id = incidents.iter().find(|incident| incident["incident_key"] == key).unwrap()["id"]
+            .as_str()
+            .unwrap();
         let log = rig.ok(&["log", id]).replace('\n', " ");
         assert!(log.contains("long strings were truncated"), "{log}");
         rig.list(&format!("/incidents/{id}/alerts"), "alerts")[0]["body"]["details"].clone()
@@ -145,10 +152,10 @@ fn a_long_event_loses_its_middle_rather_than_its_alarm() {
     let many = details("many");
     let text = many.as_str().unwrap();
     assert!(text.starts_with("[\"line 0\"") && text.ends_with("\"line 99999\"]"));
-    // A job's failure counts, whatever the request contains.
-    let made =
+    // A heartbeat failure is recorded, whatever the request contains.
+    let created =
         rig.ok(&["heartbeat", "create", "job", "--service", "default", "--period", "1d", "-o", "json"]);
-    let key = serde_json::from_str::<Value>(&made).unwrap()["key"].as_str().unwrap().to_owned();
+    let key = serde_json::from_str::<Value>(&created).unwrap()["key"].as_str().unwrap().to_owned();
     let path = format!("/heartbeat/{key}/fail?at=soon");
     assert_eq!(rig.request("POST", &path, Some(&vec![0; EVENT_BYTES_READ + 1])).unwrap().status, 200);
     rig.wait_until("it is known", Duration::from_secs(20), || {
@@ -157,9 +164,9 @@ fn a_long_event_loses_its_middle_rather_than_its_alarm() {
 }
 
 #[test]
-fn rest_says_what_is_wrong_with_a_request() {
+fn rest_errors_describe_the_problem() {
     let rig = Rig::start();
-    let ask = |method: &str, path: &str, token: &str, body: Option<&str>| {
+    let send = |method: &str, path: &str, token: &str, body: Option<&str>| {
         let mut connection = Connection::open(&rig.context().address).unwrap();
         connection.request(method, path, token, body.map(str::as_bytes)).unwrap()
     };
@@ -178,13 +185,13 @@ fn rest_says_what_is_wrong_with_a_request() {
         ("POST", "/users", token, Some(r#"{"name": "x"}"#), 400, "user"),
         ("PUT", "/escalation_policies/PNOPE00", token, Some(r#"{"escalation_policy": {}}"#), 404, "PNOPE00"),
     ] {
-        let response = ask(method, path, token, body);
+        let response = send(method, path, token, body);
         assert_eq!(response.status, status, "{method} {path} {body:?}: {response}");
-        let said = String::from_utf8_lossy(&response.body).into_owned();
-        assert!(said.contains(text), "{method} {path} {body:?}: {response}");
+        let message = String::from_utf8_lossy(&response.body).into_owned();
+        assert!(message.contains(text), "{method} {path} {body:?}: {response}");
     }
     let long = json!({"user": {"type": "user", "name": "n".repeat(10_000), "email": "n@example.com"}});
-    let response = ask("POST", "/users", token, Some(&long.to_string()));
+    let response = send("POST", "/users", token, Some(&long.to_string()));
     assert_eq!(response.status, 400, "{response}");
     assert!(response.to_string().contains("(maximum 100)"), "{response}");
     let policy = &rig.list("/escalation_policies", "escalation_policies")[0]["id"];
@@ -192,7 +199,7 @@ fn rest_says_what_is_wrong_with_a_request() {
     let delay = json!({"escalation_policy": {"escalation_rules": [
         {"escalation_delay_in_minutes": -1, "targets": [{"id": user, "type": "user_reference"}]},
     ]}});
-    let response = ask(
+    let response = send(
         "PUT",
         &format!("/escalation_policies/{}", policy.as_str().unwrap()),
         token,
@@ -203,37 +210,39 @@ fn rest_says_what_is_wrong_with_a_request() {
 }
 
 #[test]
-fn what_is_no_http_hurts_nobody() {
+fn malformed_http_does_not_affect_other_requests() {
     let rig = Rig::start_alone("");
     let address = &rig.context().address;
     let body = event(&rig.context().routing_key, "trigger", "good").to_string();
     let good =
         format!("POST /v2/enqueue HTTP/1.1\r\nhost: pd\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-    // Garbage after a valid request: the request gets its response, then the connection ends with an error.
+    // If garbage follows a valid request, the request gets its response and the connection is then closed with an
+    // error.
     let mut raw = RawConnection::open(address);
     raw.send(format!("{good}\u{1}\u{2} not a request\r\n\r\n"));
-    let heard = raw.read_all();
-    assert_eq!(status(&heard), Some(202), "{heard}");
-    assert!(heard.contains("HTTP/1.1 400"), "{heard}");
-    // Pipelined requests get their responses in order, also when no further request can follow.
+    let received = raw.read_all();
+    assert_eq!(status(&received), Some(202), "{received}");
+    assert!(received.contains("HTTP/1.1 400"), "{received}");
+    // Pipelined requests get their responses in order, even after the client has closed its side of the connection.
     let mut raw = RawConnection::open(address);
     raw.send(format!("{good}GET /health HTTP/1.1\r\nhost: pd\r\n\r\n{}", good.replace("trigger", "explode")));
     raw.close_write();
-    let heard = raw.read_all();
-    let order: Vec<_> = heard.match_indices("HTTP/1.1 ").map(|(at, _)| &heard[at + 9..at + 12]).collect();
-    assert_eq!(order, ["202", "200", "400"], "{heard}");
-    // A head that is too long, in one line and in many.
+    let received = raw.read_all();
+    let order: Vec<_> =
+        received.match_indices("HTTP/1.1 ").map(|(at, _)| &received[at + 9..at + 12]).collect();
+    assert_eq!(order, ["202", "200", "400"], "{received}");
+    // A request head that is too large, first as one long line and then as many headers.
     for head in [format!("GET /{} HTTP/1.1\r\n\r\n", "a".repeat(200_000)), many_headers()] {
         let mut raw = RawConnection::open(address);
         let _ = raw.try_send(head);
-        let heard = raw.read_all();
-        assert!(matches!(status(&heard), Some(414 | 431) | None), "{heard}");
+        let received = raw.read_all();
+        assert!(matches!(status(&received), Some(414 | 431) | None), "{received}");
     }
-    // Two lengths, or a length and chunks, are used for request smuggling.
+    // Two `Content-Length` headers, or one combined with chunked encoding, are a request smuggling technique.
     let mut raw = RawConnection::open(address);
     raw.send("POST /v2/enqueue HTTP/1.1\r\nhost: pd\r\ncontent-length: 3\r\ncontent-length: 4\r\n\r\nabcd");
     assert_eq!(status(&raw.read_all()), Some(400));
-    // TLS on a port without TLS.
+    // A TLS handshake on a plaintext port.
     let mut raw = RawConnection::open(address);
     raw.send([0x16, 0x03, 0x01, 0x02, 0x00, 0x01]);
     raw.close_write();
@@ -247,15 +256,15 @@ fn many_headers() -> String {
 }
 
 #[test]
-fn http2_is_spoken_to_those_who_begin_with_it() {
+fn http2_prior_knowledge_is_supported() {
     let rig = Rig::start_alone("");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let client = reqwest::Client::builder().http2_prior_knowledge().no_proxy().build().unwrap();
         let body = event(&rig.context().routing_key, "trigger", "h2").to_string();
-        let asked =
+        let requests =
             (0..20).map(|_| client.post(format!("{}/v2/enqueue", rig.url())).body(body.clone()).send());
-        for response in futures_util::future::join_all(asked).await {
+        for response in futures_util::future::join_all(requests).await {
             let response = response.unwrap();
             assert_eq!(response.version(), http::Version::HTTP_2);
             assert_eq!(response.status(), 202);
@@ -273,10 +282,10 @@ fn http2_is_spoken_to_those_who_begin_with_it() {
 }
 
 #[test]
-fn slow_senders_are_told_and_hold_nobody_up() {
+fn slow_clients_time_out_without_blocking_others() {
     let rig = Rig::start();
     let address = &rig.context().address;
-    // Bodies that are announced and never sent.
+    // Requests that declare a body but never finish sending it.
     let mut slow: Vec<RawConnection> = (0..50)
         .map(|_| {
             let mut raw = RawConnection::open(address);
@@ -284,7 +293,7 @@ fn slow_senders_are_told_and_hold_nobody_up() {
             raw
         })
         .collect();
-    // Heads that never end.
+    // Requests that never finish sending their headers.
     let mut heads: Vec<RawConnection> = (0..50)
         .map(|_| {
             let mut raw = RawConnection::open(address);
@@ -295,10 +304,10 @@ fn slow_senders_are_told_and_hold_nobody_up() {
     for n in 0..20 {
         assert_eq!(rig.trigger(&format!("fast-{n}")).status, 202);
     }
-    let heard = slow[0].read_until("within 10 s\"]");
-    assert_eq!(status(&heard), Some(408), "{heard}");
+    let received = slow[0].read_until("within 10 s\"]");
+    assert_eq!(status(&received), Some(408), "{received}");
     drop(slow);
-    // The timeout of a head is too long for a test; these connections are just open meanwhile.
+    // The header timeout is too long to wait for in a test, so only check that these connections are still usable.
     heads[0].send("d\r\ncontent-length: 2\r\n\r\n{}");
     assert_eq!(status(&heads[0].read_until("\r\n")), Some(400));
     assert_eq!(rig.trigger("after").status, 202);

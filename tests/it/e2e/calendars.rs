@@ -1,4 +1,5 @@
-//! Holidays and leave: from the files of other programs to the schedule.
+//! Importing holidays and time off from calendar files written by other applications, and their effect on
+//! schedules.
 
 use std::time::Duration;
 
@@ -9,12 +10,12 @@ use serde_json::{Value, json};
 
 use super::resources::{pd, run};
 
-/// Next year, since past absences are not kept.
+/// Returns next year. Tests use it because past absences are not kept.
 fn next_year() -> u16 {
     SystemClock::new().now().to_iso()[..4].parse::<u16>().unwrap() + 1
 }
 
-/// A user with this time zone.
+/// Creates a user in the given time zone and returns their ID.
 fn create_user(rig: &Rig, name: &str, zone: &str) -> Value {
     let body = json!({"user": {"name": name, "email": format!("{name}@example.org"), "time_zone": zone}});
     rig.rest("POST", "/users", Some(&body))["user"]["id"].clone()
@@ -27,16 +28,16 @@ fn write_calendar(rig: &Rig, name: &str, lines: &str) {
     std::fs::write(rig.home().join(name), text.replace("YYYY", &next_year().to_string())).unwrap();
 }
 
-/// The absences that an import has created, without the year.
-fn absences(made: &str) -> Vec<String> {
-    let made: Value = serde_json::from_str(made).unwrap();
+/// Returns the start and end of each absence in an import's JSON output, with the year removed.
+fn absences(imported: &str) -> Vec<String> {
+    let imported: Value = serde_json::from_str(imported).unwrap();
     let year = format!("{}-", next_year());
-    let at = |it: &Value, end: &str| it[end].as_str().unwrap().replace(&year, "");
-    made["absences"]
+    let at = |absence: &Value, field: &str| absence[field].as_str().unwrap().replace(&year, "");
+    imported["absences"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|it| format!("{} {}", at(it, "start"), at(it, "end")))
+        .map(|absence| format!("{} {}", at(absence, "start"), at(absence, "end")))
         .collect()
 }
 
@@ -56,19 +57,19 @@ const LEAVE: &str = "PRODID:-//example//leave//EN
     DTEND;TZID=\"Customized Time Zone\":YYYY0709T180000\nEND:VEVENT";
 
 #[test]
-fn what_other_programs_write_is_read_and_the_rest_is_told() {
+fn import_reads_third_party_calendars_and_reports_skipped_events() {
     let rig = Rig::start();
     create_user(&rig, "mia", "Europe/Berlin");
     create_user(&rig, "yui", "Asia/Tokyo");
     write_calendar(&rig, "holidays.ics", HOLIDAYS);
     write_calendar(&rig, "leave.ics", LEAVE);
-    let told = pd(&rig, "calendar import holidays.ics --name holidays --user mia");
+    let output = pd(&rig, "calendar import holidays.ics --name holidays --user mia");
     for part in [
         "1 event in holidays for mia",
         "New Moon has no duration, so it does not count as time off",
         "old custom stops recurring before its start date",
     ] {
-        assert!(told.contains(part), "no `{part}` in {told}");
+        assert!(output.contains(part), "no `{part}` in {output}");
     }
     let import = |file: &str, user: &str| {
         absences(&pd(&rig, &format!("calendar import {file} --name away --user {user} -o json")))
@@ -82,9 +83,9 @@ fn what_other_programs_write_is_read_and_the_rest_is_told() {
         "a time in a zone is the same for all"
     );
 
-    // The same file in encodings of Windows.
+    // The same file in the encodings that Windows applications use.
     let text = std::fs::read_to_string(rig.home().join("holidays.ics")).unwrap().replace("Labour", "Läbour");
-    let wide = |of: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(of).collect::<Vec<u8>>();
+    let wide = |to_bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(to_bytes).collect::<Vec<u8>>();
     for (name, bytes) in [
         ("bom", [b"\xef\xbb\xbf", text.as_bytes()].concat()),
         ("utf-16", [b"\xff\xfe".to_vec(), wide(u16::to_le_bytes)].concat()),
@@ -96,20 +97,21 @@ fn what_other_programs_write_is_read_and_the_rest_is_told() {
     }
 
     std::fs::write(rig.home().join("page.ics"), "<!DOCTYPE html><html>Sign in</html>").unwrap();
-    let (_, said, code) = run(&rig, "calendar import page.ics --name away --user mia");
-    assert!(code != 0 && said.contains("this is a web page"), "{said}");
+    let (_, stderr, code) = run(&rig, "calendar import page.ics --name away --user mia");
+    assert!(code != 0 && stderr.contains("this is a web page"), "{stderr}");
 }
 
-/// A layer has two users, whose days begin at different times. Both have the same holiday.
+/// The layer has two users in different time zones, who share the same holiday.
 #[test]
-fn when_everybody_is_off_it_is_told_who_stands_in() {
+fn import_warns_when_everyone_in_a_layer_is_off() {
     let rig = Rig::start();
     let users = [create_user(&rig, "mia", "Europe/Berlin"), create_user(&rig, "yui", "Asia/Tokyo")];
     let members: Vec<_> =
         users.iter().map(|id| json!({"user": {"id": id, "type": "user_reference"}})).collect();
     let day = SystemClock::new().now().plus(Duration::from_secs(10 * 86_400)).to_iso()[..10].to_owned();
     // The handoff is at the end of that day, so that one user is on call until then.
-    let (first, handoff) = ("2026-01-05T09:00:00Z", format!("{day}T23:30:00Z"));
+    let first = "2026-01-05T09:00:00Z";
+    let handoff = format!("{day}T23:30:00Z");
     let schedule = json!({"schedule": {"name": "Primary", "time_zone": "UTC", "schedule_layers": [
         {"name": "Days", "start": first, "rotation_virtual_start": handoff, "rotation_turn_length_seconds": 604_800,
          "users": members}]}});
@@ -129,15 +131,15 @@ fn when_everybody_is_off_it_is_told_who_stands_in() {
     );
     let import = "calendar import day.ics --name holidays --user mia --user yui";
     for _ in 0..2 {
-        let told = pd(&rig, import);
+        let output = pd(&rig, import);
         for part in [
             "1 event in holidays for mia\n",
             "1 event in holidays for yui\n",
             "everyone is on time off in Days of Primary",
         ] {
-            assert!(told.contains(part), "no `{part}` in {told}");
+            assert!(output.contains(part), "no `{part}` in {output}");
         }
-        assert!(told.contains("stays in the schedule, but is paged only if nobody else"), "{told}");
+        assert!(output.contains("stays in the schedule, but is paged only if nobody else"), "{output}");
     }
     assert_eq!(pd(&rig, "calendar list --columns name,users"), "holidays\tmia\nholidays\tyui\n");
 
@@ -154,9 +156,9 @@ fn when_everybody_is_off_it_is_told_who_stands_in() {
     assert!(found.contains("schedule Primary: everyone in layer Days is off at the same time; "), "{found}");
 }
 
-/// A text shorter than this line of code describes an endless event for every second.
+/// A very short recurrence rule can describe an event that repeats every second forever.
 #[test]
-fn a_short_file_cannot_take_the_memory_of_the_server() {
+fn recurrence_bomb_does_not_exhaust_server_memory() {
     let rig = Rig::start();
     create_user(&rig, "mia", "UTC");
     let all = |to: u8| (0..to).map(|n| n.to_string()).collect::<Vec<_>>().join(",");
@@ -168,8 +170,8 @@ fn a_short_file_cannot_take_the_memory_of_the_server() {
     let event = |lines: &str| format!("BEGIN:VEVENT\nSUMMARY:always\n{lines}\nEND:VEVENT\n");
     let always = event(&format!("DTSTART:20260101T000000Z\nDURATION:PT1S\nRRULE:{rule}"));
     write_calendar(&rig, "bomb.ics", &format!("{always}{}", event("DTSTART:YYYY0501")));
-    let told = pd(&rig, "calendar import bomb.ics --name away --user mia");
-    assert!(told.contains("always recurs too often: 86400 times a day"), "{told}");
+    let output = pd(&rig, "calendar import bomb.ics --name away --user mia");
+    assert!(output.contains("always recurs too often: 86400 times a day"), "{output}");
     if IS_LINUX {
         let kilobytes = pd_kit::bench::server::resident_peak(rig.pid()) / 1024;
         assert!(kilobytes < 1_000_000, "the server took {kilobytes} kB");

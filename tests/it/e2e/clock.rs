@@ -1,4 +1,4 @@
-//! Timers after a clock that was ahead is corrected, with the real binary.
+//! How timers behave when a clock that was running ahead is corrected, tested with the real binary.
 
 use std::time::Duration;
 
@@ -57,7 +57,8 @@ fn check_correction(correct_clock: impl FnOnce(&mut Rig)) {
     rig.wait_until("level 2 is paged", TIMEOUT, || !second_level.requests().is_empty());
 }
 
-/// Returns when both stages have seen the new time. A command makes them decide, and changes no incident.
+/// Advances the clock and waits until both stages have seen the new time. Creating a team makes them run without
+/// changing any incident.
 fn pass_minutes(rig: &Rig, minutes: u64) {
     rig.advance_clock(Duration::from_mins(minutes));
     let team =

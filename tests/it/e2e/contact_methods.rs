@@ -1,4 +1,4 @@
-//! `pd user test`, codes that confirm new addresses, the health of providers, and the contact card.
+//! `pd user test`, verification codes for new addresses, provider health, and the contact card.
 
 use std::process::Output;
 
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::fixture::SOON;
 
-/// E-mail and ntfy, and a gateway for text messages that has no balance.
+/// Starts a server with email, ntfy, and an SMS gateway that always fails for lack of credit.
 fn start(email: &smtp::Server, ntfy: &ntfy::Server) -> Rig {
     let config = format!(
         "[deliver.email]\nrelays = [\"smtp://{}\"]\nfrom = \"pd <pd@example.com>\"\n\
@@ -29,7 +29,7 @@ fn add(rig: &Rig, user: &str, kind: &str, address: &str) {
     rig.rest("POST", &format!("/users/{user}/contact_methods"), Some(&method));
 }
 
-/// Standard output, standard error and the exit code.
+/// Returns stdout, stderr and the exit code.
 fn split_output(output: &Output) -> (String, String, Option<i32>) {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (text(&output.stdout), text(&output.stderr), output.status.code())
@@ -37,19 +37,20 @@ fn split_output(output: &Output) -> (String, String, Option<i32>) {
 
 fn findings(rig: &Rig, kind: &str) -> Vec<String> {
     let check: Value = serde_json::from_slice(&rig.pd(&["check", "-o", "json"]).stdout).unwrap();
-    let of_kind = check["findings"].as_array().unwrap().iter().filter(|it| it["type"] == kind);
-    of_kind.map(|it| it["summary"].as_str().unwrap().to_owned()).collect()
+    let of_kind = check["findings"].as_array().unwrap().iter().filter(|finding| finding["type"] == kind);
+    of_kind.map(|finding| finding["summary"].as_str().unwrap().to_owned()).collect()
 }
 
 #[test]
-fn a_test_says_what_came_of_each_contact_method() {
-    let (email, ntfy) = (smtp::Server::start(), ntfy::Server::start());
+fn user_test_reports_outcome_for_each_contact_method() {
+    let email = smtp::Server::start();
+    let ntfy = ntfy::Server::start();
     let rig = start(&email, &ntfy);
     let me = rig.rest("GET", "/users/me", None)["user"]["id"].as_str().unwrap().to_owned();
     add(&rig, &me, "email_contact_method", "ann@example.com");
     add(&rig, &me, "sms_contact_method", "+49 170 1234567");
     add(&rig, &me, "phone_contact_method", "+49 170 1234567");
-    // Whoever adds a push address gets its code at once.
+    // Adding a push address immediately sends a verification code to it.
     add(&rig, &me, "ntfy_contact_method", "oncall-x7");
     ntfy.wait_for(1, SOON);
     assert_eq!(ntfy.published()[0]["priority"], 3, "a code wakes nobody");
@@ -67,8 +68,8 @@ fn a_test_says_what_came_of_each_contact_method() {
     assert!(!findings(&rig, "contact_method_unverified")[0].contains("ntfy"));
 
     ntfy.fail_once(ntfy::Failure::PublishedAndReset);
-    let (told, error, exit) = split_output(&rig.pd(&["user", "test"]));
-    assert_eq!(exit, Some(0), "{told}{error}");
+    let (stdout, error, exit) = split_output(&rig.pd(&["user", "test"]));
+    assert_eq!(exit, Some(0), "{stdout}{error}");
     for line in [
         "sent        email ann@example.com (mine)",
         "unconfirmed ntfy oncall-x7 (mine): ",
@@ -76,26 +77,30 @@ fn a_test_says_what_came_of_each_contact_method() {
         "failed      phone ",
         "failed      console: the server is not running in a terminal",
     ] {
-        assert!(told.lines().any(|it| it.starts_with(line)), "{line}: {told}");
+        assert!(stdout.lines().any(|printed| printed.starts_with(line)), "{line}: {stdout}");
     }
-    assert!(told.contains("no balance") && told.contains("no provider is configured for Phone"), "{told}");
+    assert!(
+        stdout.contains("no balance") && stdout.contains("no provider is configured for Phone"),
+        "{stdout}"
+    );
     let text = email.wait_for(1, SOON)[0].text();
     assert!(text.contains("Test message: pd can reach you here"), "{text}");
-    // Again at once: the same results are new ones, and sent beside the first.
-    let (told, _, exit) = split_output(&rig.pd(&["user", "test", "-o", "json"]));
-    let results: Vec<Value> = serde_json::from_str(&told).unwrap();
-    let sent: Vec<_> = results.iter().filter(|it| it["result"] == "sent").map(|it| &it["type"]).collect();
-    assert_eq!((sent.len(), exit), (2, Some(0)), "{told}");
+    // An immediate second test sends new messages and reports fresh results.
+    let (stdout, _, exit) = split_output(&rig.pd(&["user", "test", "-o", "json"]));
+    let results: Vec<Value> = serde_json::from_str(&stdout).unwrap();
+    let sent: Vec<_> =
+        results.iter().filter(|result| result["result"] == "sent").map(|result| &result["type"]).collect();
+    assert_eq!((sent.len(), exit), (2, Some(0)), "{stdout}");
     assert_eq!((email.emails().len(), ntfy.requests().len()), (2, 3));
     let shown = rig.ok(&["user", "show", "me"]);
     assert!(shown.contains("sent successfully") && shown.contains("no balance"), "{shown}");
 
-    // Whom nothing reaches.
+    // A user whom no contact method can reach.
     let bob = json!({"user": {"type": "user", "name": "bob", "email": "bob@example.com"}});
     let bob = rig.rest("POST", "/users", Some(&bob))["user"]["id"].as_str().unwrap().to_owned();
     email.set_behavior(smtp::Phase::Rcpt, smtp::Behavior::Reply("550 5.1.1 no such user"));
-    let (told, _, exit) = split_output(&rig.pd(&["user", "test", "bob"]));
-    assert!(exit == Some(1) && told.starts_with("failed      email bob@example.com"), "{told}");
+    let (stdout, _, exit) = split_output(&rig.pd(&["user", "test", "bob"]));
+    assert!(exit == Some(1) && stdout.starts_with("failed      email bob@example.com"), "{stdout}");
     assert!(findings(&rig, "contact_methods_fail")[0].contains("user bob"));
     // Each server allows five tests, and one has been sent.
     let send_test =
@@ -106,33 +111,36 @@ fn a_test_says_what_came_of_each_contact_method() {
 }
 
 #[test]
-fn a_provider_that_needs_an_administrator_is_shown_and_an_incident() {
-    let (email, ntfy) = (smtp::Server::start(), ntfy::Server::start());
+fn blocked_provider_appears_in_status_and_opens_incident() {
+    let email = smtp::Server::start();
+    let ntfy = ntfy::Server::start();
     let rig = start(&email, &ntfy);
     let status = rig.ok(&["status"]);
     assert!(status.contains("provider pager (sms): ok"), "{status}");
     assert!(status.contains(&format!("provider smtp://{} (email): ok", email.address())), "{status}");
     let me = rig.rest("GET", "/users/me", None)["user"]["id"].as_str().unwrap().to_owned();
     add(&rig, &me, "sms_contact_method", "+49 170 1234567");
-    let shows = "provider pager (sms): exit code 78: no balance; run this gateway's program manually";
+    let expected = "provider pager (sms): exit code 78: no balance; run this gateway's program manually";
     rig.wait_until("every server's status shows the problem", SOON, || {
         (0..rig.server_count()).all(|_| rig.get("/status").to_string().contains("no balance"))
     });
-    assert!(rig.ok(&["status"]).contains(shows));
+    assert!(rig.ok(&["status"]).contains(expected));
     let doctor: Value = serde_json::from_slice(&rig.pd(&["doctor", "-o", "json"]).stdout).unwrap();
-    let found = doctor["findings"].as_array().unwrap().iter().find(|it| it["what"] == "provider").unwrap();
+    let found =
+        doctor["findings"].as_array().unwrap().iter().find(|finding| finding["what"] == "provider").unwrap();
     assert_eq!(found["state"], "fail", "it is the only one for text messages: {found}");
     rig.wait_until("there is an incident of the service pd", SOON, || {
         let incidents = rig.list("/incidents", "incidents");
-        incidents
-            .iter()
-            .any(|it| it["incident_key"] == "pd/blocked/sms/pager" && it["service"]["summary"] == "pd")
+        incidents.iter().any(|incident| {
+            incident["incident_key"] == "pd/blocked/sms/pager" && incident["service"]["summary"] == "pd"
+        })
     });
 }
 
 #[test]
-fn a_telephone_opens_the_contact_card_without_a_token() {
-    let (email, ntfy) = (smtp::Server::start(), ntfy::Server::start());
+fn signed_link_opens_contact_card_without_a_token() {
+    let email = smtp::Server::start();
+    let ntfy = ntfy::Server::start();
     let rig = start(&email, &ntfy);
     let (card, note, exit) = split_output(&rig.pd(&["user", "card"]));
     assert!(exit == Some(0) && note.contains("/contact_card.vcf?s="), "{note}");
@@ -147,11 +155,11 @@ fn a_telephone_opens_the_contact_card_without_a_token() {
         Connection::open(&rig.context().address).unwrap().request("GET", &path, token, None).unwrap()
     };
     let opened = open(path, "none");
-    // The card names the address by which it was requested.
+    // Ignore the `URL:` line, because it contains the address that the card was requested from.
     let lines =
         |card: &str| card.lines().filter(|line| !line.starts_with("URL:")).map(str::to_owned).collect();
-    let (shown, printed): (Vec<String>, Vec<String>) =
-        (lines(&String::from_utf8_lossy(&opened.body)), lines(&card));
+    let shown: Vec<String> = lines(&String::from_utf8_lossy(&opened.body));
+    let printed: Vec<String> = lines(&card);
     assert_eq!((opened.status, shown), (200, printed));
     assert_eq!(open(&path.replace('.', "0."), "none").status, 403);
     assert_eq!(open("", "none").status, 403);
@@ -161,7 +169,7 @@ fn a_telephone_opens_the_contact_card_without_a_token() {
 }
 
 #[test]
-fn a_webhook_that_the_server_may_not_reach_is_reported_before_any_page() {
+fn disallowed_webhook_url_is_reported_before_any_page() {
     let rig = Rig::start();
     let (_, warning, code) =
         split_output(&rig.pd(&["user", "contact", "add", "me", "webhook", "http://127.0.0.1:9/hook"]));

@@ -1,4 +1,4 @@
-//! `pd demo`: the story runs to its end, and leaves nothing behind.
+//! `pd demo` runs its scenario to completion and cleans up afterward.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use serde_json::Value;
 
 const SOON: Duration = Duration::from_secs(60);
 
-/// A demo whose temporary files are in the home directory.
+/// Returns a `pd demo` command that keeps its temporary files in the rig's home directory.
 fn demo(rig: &Rig, arguments: &[&str]) -> Command {
     let mut command = rig.command();
     command.arg("demo").args(arguments).env("TMPDIR", rig.home());
@@ -20,7 +20,7 @@ fn demo(rig: &Rig, arguments: &[&str]) -> Command {
     command
 }
 
-/// The temporary directories of demos.
+/// Returns the temporary directories created by demos.
 fn demo_dirs(rig: &Rig) -> Vec<PathBuf> {
     let files = std::fs::read_dir(rig.home()).unwrap().map(|file| file.unwrap().path());
     files.filter(|path| path.file_name().unwrap().to_string_lossy().starts_with("pd-demo-")).collect()
@@ -41,23 +41,28 @@ fn wait(child: &mut Child) -> Option<i32> {
 }
 
 #[test]
-fn the_story_happens_on_a_server_that_is_gone_afterwards() {
+fn demo_runs_scenario_and_cleans_up_on_interrupt() {
     let rig = Rig::prepare("");
     let mut child = demo(&rig, &["--no-tui", "--speed", "20"]).spawn().unwrap();
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
-    let told = lines.find(|line| line.contains("PD_CONFIG=")).unwrap();
-    let config = told.split_once("PD_CONFIG=").unwrap().1.split(' ').next().unwrap().to_owned();
+    let config_line = lines.find(|line| line.contains("PD_CONFIG=")).unwrap();
+    let config = config_line.split_once("PD_CONFIG=").unwrap().1.split(' ').next().unwrap().to_owned();
     let last = lines.find(|line| line.contains("postmortem draft is ready"));
     assert!(last.is_some(), "the story does not come to its end");
 
     let list =
         rig.command().args(["list", "--all", "-o", "json"]).env("PD_CONFIG", &config).output().unwrap();
     let incidents: Vec<Value> = serde_json::from_slice(&list.stdout).unwrap();
-    let text = |it: &Value| it.as_str().unwrap_or_default().to_owned();
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let mut states: Vec<_> = incidents
         .iter()
-        .map(|it| {
-            (text(&it["title"]), text(&it["status"]), text(&it["urgency"]), text(&it["service"]["summary"]))
+        .map(|incident| {
+            (
+                text(&incident["title"]),
+                text(&incident["status"]),
+                text(&incident["urgency"]),
+                text(&incident["service"]["summary"]),
+            )
         })
         .collect();
     states.sort();
@@ -113,7 +118,7 @@ fn the_story_happens_on_a_server_that_is_gone_afterwards() {
 }
 
 #[test]
-fn on_a_terminal_it_is_told_beside_the_list() {
+fn demo_narrates_scenario_in_the_tui() {
     let rig = Rig::prepare("");
     let mut screen = Screen::with_size(&demo(&rig, &["--speed", "20"]), 120, 40);
     screen.wait_for_text("you are ann");
@@ -125,37 +130,37 @@ fn on_a_terminal_it_is_told_beside_the_list() {
 }
 
 #[test]
-fn it_ends_with_its_story_if_asked_and_says_it_in_json() {
+fn demo_with_exit_flag_prints_json_steps_and_exits() {
     let rig = Rig::prepare("");
     let output = demo(&rig, &["--speed", "50", "--exit", "-o", "jsonl"]).output().unwrap();
     assert!(output.status.success(), "{output:?}");
-    let told = String::from_utf8(output.stdout).unwrap();
-    let steps: Vec<Value> = told.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    assert!(steps.len() > 10, "{told}");
+    let stdout = String::from_utf8(output.stdout).unwrap();
+    let steps: Vec<Value> = stdout.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    assert!(steps.len() > 10, "{stdout}");
     assert!(steps.windows(2).all(|pair| pair[0]["at_seconds"].as_u64() <= pair[1]["at_seconds"].as_u64()));
     assert!(demo_dirs(&rig).is_empty());
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "depends on the number of files that are open on Linux")]
-fn a_server_that_does_not_start_is_told_of_in_its_own_words() {
+fn demo_shows_server_error_when_startup_fails() {
     let rig = Rig::prepare("");
     // With so few open files, the server cannot open its stores.
     let script = format!("ulimit -n 14; export TMPDIR={}; pd demo --no-tui --exit", rig.home().display());
     let output = rig.shell(&script);
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("the demo server exited") && said.contains("open files"), "{said}");
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert_eq!(output.status.code(), Some(1), "{stderr}");
+    assert!(stderr.contains("the demo server exited") && stderr.contains("open files"), "{stderr}");
     assert!(demo_dirs(&rig).is_empty());
 }
 
 #[test]
-fn a_terminal_that_is_closed_ends_it_too() {
+fn demo_exits_and_cleans_up_on_sighup() {
     let rig = Rig::prepare("");
     let mut child = demo(&rig, &["--no-tui"]).spawn().unwrap();
     let mut stdout = child.stdout.take().unwrap();
-    let mut some = [0; 16];
-    assert!(stdout.read(&mut some).unwrap() > 0);
+    let mut buffer = [0; 16];
+    assert!(stdout.read(&mut buffer).unwrap() > 0);
     let folder = demo_dirs(&rig).remove(0);
     let pid = rustix::process::Pid::from_raw(i32::try_from(child.id()).unwrap()).unwrap();
     rustix::process::kill_process(pid, rustix::process::Signal::HUP).unwrap();

@@ -11,13 +11,15 @@ fn report(rig: &Rig, arguments: &[&str]) -> (Option<i32>, Value, String) {
 
 fn state<'a>(report: &'a Value, what: &str) -> (&'a str, &'a str) {
     let findings = report["findings"].as_array().unwrap();
-    let found =
-        findings.iter().find(|it| it["what"] == what).unwrap_or_else(|| panic!("no {what} in {report}"));
+    let found = findings
+        .iter()
+        .find(|finding| finding["what"] == what)
+        .unwrap_or_else(|| panic!("no {what} in {report}"));
     (found["state"].as_str().unwrap(), found["says"].as_str().unwrap())
 }
 
 #[test]
-fn a_server_that_is_well_is_said_to_be_and_nothing_secret() {
+fn doctor_reports_healthy_server_without_leaking_secrets() {
     let rig = Rig::start_on_terminal();
     let (code, report, text) = report(&rig, &[]);
     for what in
@@ -32,12 +34,12 @@ fn a_server_that_is_well_is_said_to_be_and_nothing_secret() {
     for secret in [&context.token, &context.routing_key] {
         assert!(!text.contains(secret.as_str()), "{text}");
     }
-    let told = String::from_utf8(rig.command().arg("doctor").output().unwrap().stdout).unwrap();
-    assert!(told.contains("ok    token") && !told.contains(&context.token), "{told}");
+    let stdout = String::from_utf8(rig.command().arg("doctor").output().unwrap().stdout).unwrap();
+    assert!(stdout.contains("ok    token") && !stdout.contains(&context.token), "{stdout}");
 }
 
 #[test]
-fn what_is_wrong_is_told_with_what_to_do() {
+fn doctor_reports_problems_with_suggested_fixes() {
     let mut rig = Rig::start();
     std::fs::set_permissions(
         rig.home().join("config/pd/config.toml"),
@@ -49,12 +51,14 @@ fn what_is_wrong_is_told_with_what_to_do() {
     let (code, wrong, _) = report(&rig, &["--token-file", token.to_str().unwrap()]);
     assert_eq!((code, state(&wrong, "token").0), (Some(1), "fail"), "{wrong}");
     assert_eq!(state(&wrong, "config").0, "warn", "{wrong}");
-    let todo = wrong["findings"].as_array().unwrap().iter().find(|it| it["what"] == "config").unwrap();
+    let todo =
+        wrong["findings"].as_array().unwrap().iter().find(|finding| finding["what"] == "config").unwrap();
     assert!(todo["todo"].as_str().unwrap().starts_with("chmod 600 "), "{todo}");
     let (code, signed_out, text) = report(&rig, &["--url", &rig.url()]);
     assert_eq!((code, state(&signed_out, "token")), (Some(1), ("fail", "no token is configured")));
     assert!(!text.contains("rejected the token"), "{text}");
-    // Users have only the console, which this server does not have: `pd check` and `pd doctor` both report it.
+    // Users can be paged only on the console, and this server has no terminal. Both `pd check` and `pd doctor`
+    // report that.
     let (_, unreached, _) = report(&rig, &[]);
     let check = rig.command().args(["check", "-o", "json"]).output().unwrap();
     let check: Value = serde_json::from_slice(&check.stdout).unwrap();
@@ -63,5 +67,5 @@ fn what_is_wrong_is_told_with_what_to_do() {
     rig.kill9();
     let (code, down, _) = report(&rig, &["--timeout", "2s"]);
     assert_eq!((code, state(&down, "server").0), (Some(1), "fail"), "{down}");
-    assert!(down["findings"].as_array().unwrap().iter().all(|it| it["what"] != "ready"), "{down}");
+    assert!(down["findings"].as_array().unwrap().iter().all(|finding| finding["what"] != "ready"), "{down}");
 }

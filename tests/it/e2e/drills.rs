@@ -10,8 +10,8 @@ const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Starts a drill and returns its id.
 fn start_drill(rig: &Rig, drill: &Value) -> String {
-    let made = rig.rest("POST", "/drills", Some(&json!({ "drill": drill })));
-    made["drill"]["id"].as_str().unwrap().to_owned()
+    let created = rig.rest("POST", "/drills", Some(&json!({ "drill": drill })));
+    created["drill"]["id"].as_str().unwrap().to_owned()
 }
 
 fn drill(rig: &Rig, id: &str) -> Value {
@@ -22,15 +22,18 @@ fn wait_for_phase(rig: &Rig, id: &str, phase: &str) {
     rig.wait_until(&format!("the drill comes to `{phase}`"), TIMEOUT, || drill(rig, id)["phase"] == *phase);
 }
 
-/// Waits for the end of a drill, which must have passed, and returns it.
+/// Waits for a drill to end, asserts that it passed, and returns it.
 fn wait_until_passed(rig: &Rig, id: &str) -> Value {
     wait_for_phase(rig, id, "ended");
     let drill = drill(rig, id);
     assert_eq!(drill["verdict"], "passed", "{drill:#}\n{}", rig.output());
     for phase in ["before", "during", "after"] {
-        let it = &drill[phase];
-        assert!(it["accepted"].as_u64().unwrap() > 0 && it["reached"] == it["accepted"], "{drill:#}");
-        assert_eq!((&it["lost"], &it["late"], &it["repeated"]), (&json!(0), &json!(0), &json!(0)));
+        let stats = &drill[phase];
+        assert!(
+            stats["accepted"].as_u64().unwrap() > 0 && stats["reached"] == stats["accepted"],
+            "{drill:#}"
+        );
+        assert_eq!((&stats["lost"], &stats["late"], &stats["repeated"]), (&json!(0), &json!(0), &json!(0)));
     }
     drill
 }
@@ -39,22 +42,22 @@ fn metrics(rig: &Rig) -> String {
     String::from_utf8_lossy(&rig.get("/metrics").body).into_owned()
 }
 
-/// The longest time in seconds from a canary of this phase to its message.
+/// Returns the longest time, in seconds, between a canary event in this phase and its message.
 fn max_wait(drill: &Value, phase: &str) -> f64 {
     drill[phase]["page_seconds"]["max"].as_f64().unwrap()
 }
 
-/// No incident of a drill stays open, and only the drill's own user was notified.
+/// Asserts that no drill incident is still open.
 fn assert_nothing_open(rig: &Rig) {
     let open = rig.list("/incidents?statuses[]=triggered&statuses[]=acknowledged", "incidents");
-    let of_drills = open.iter().filter(|incident| incident["service"]["summary"] == "pd drill");
-    assert_eq!(of_drills.count(), 0, "{open:#?}");
+    let drill_incidents = open.iter().filter(|incident| incident["service"]["summary"] == "pd drill");
+    assert_eq!(drill_incidents.count(), 0, "{open:#?}");
 }
 
 #[test]
-fn a_slow_store_and_input_that_comes_twice() {
+fn slow_store_and_duplicate_input_drills_pass() {
     let rig = Rig::start_alone("");
-    // With the command line: it prints the report, and its exit code is the result.
+    // Run the drill from the CLI, which prints the report and reflects the verdict in its exit code.
     let report = rig.ok(&["drill", "run", "slow-store", "--by", "300ms", "--for", "3s"]);
     assert!(report.contains("drill slow-store on") && report.contains(": passed"), "{report}");
     let slow = rig.list("/drills", "drills")[0].clone();
@@ -72,15 +75,15 @@ fn a_slow_store_and_input_that_comes_twice() {
     wait_until_passed(&rig, &id);
     assert!(!metrics(&rig).contains("pd_drill{"), "the failure is still active");
     let incidents = rig.list("/incidents", "incidents");
-    let of_mine: Vec<_> = incidents.iter().filter(|it| it["incident_key"] == "twice").collect();
-    assert_eq!(of_mine.len(), 1, "{incidents:#?}");
-    let number = of_mine[0]["incident_number"].as_u64().unwrap().to_string();
+    let matching: Vec<_> = incidents.iter().filter(|incident| incident["incident_key"] == "twice").collect();
+    assert_eq!(matching.len(), 1, "{incidents:#?}");
+    let number = matching[0]["incident_number"].as_u64().unwrap().to_string();
     assert!(rig.ok(&["log", &number]).contains("Triggered once more"), "it was stored twice");
     assert_nothing_open(&rig);
     let listed = rig.ok(&["drill", "report"]);
     assert_eq!(listed.lines().count(), 2, "{listed}");
     assert!(rig.ok(&["drill", "report", &id]).contains("is stored twice"));
-    // What drills have created is exported, and applying it changes nothing.
+    // The objects that drills create are exported, and applying the export changes nothing.
     std::fs::write(rig.home().join("all.toml"), rig.ok(&["export"])).unwrap();
     let file = rig.home().join("all.toml").display().to_string();
     let again = rig.pd(&["apply", "-f", &file, "--error-unchanged"]);
@@ -88,13 +91,13 @@ fn a_slow_store_and_input_that_comes_twice() {
 }
 
 #[test]
-fn stages_that_stand_still_and_a_drill_that_a_crash_cuts_short() {
+fn node_drill_passes_and_crash_interrupts_a_drill() {
     let mut rig = Rig::start_alone("");
     let rejected = rig.pd(&["drill", "run", "node", "--for", "31s"]);
-    let said = String::from_utf8_lossy(&rejected.stderr).into_owned();
+    let stderr = String::from_utf8_lossy(&rejected.stderr).into_owned();
     assert!(
-        rejected.status.code() == Some(1) && said.contains("no other process is available to take over"),
-        "{said}"
+        rejected.status.code() == Some(1) && stderr.contains("no other process is available to take over"),
+        "{stderr}"
     );
     let rejected = rig.pd(&["drill", "run", "datacenter"]);
     assert_eq!(rejected.status.code(), Some(1));
@@ -107,22 +110,22 @@ fn stages_that_stand_still_and_a_drill_that_a_crash_cuts_short() {
     // The announcement is in the incident's timeline before the drill begins.
     let number = node["incident_number"].as_u64().unwrap().to_string();
     let log = rig.ok(&["log", &number]);
-    for said in ["drill node on", "announced", "fault injected: ", "ended as planned", "passed"] {
-        assert!(log.contains(said), "{said}: {log}");
+    for expected in ["drill node on", "announced", "fault injected: ", "ended as planned", "passed"] {
+        assert!(log.contains(expected), "{expected}: {log}");
     }
 
     let id = start_drill(&rig, &json!({"kind": "clock", "seconds": 120, "by_ms": 50_000}));
     wait_for_phase(&rig, &id, "during");
     rig.kill9();
     rig.up();
-    let cut = drill(&rig, &id);
+    let interrupted = drill(&rig, &id);
     rig.wait_until("the next start knows", TIMEOUT, || drill(&rig, &id)["verdict"] == "interrupted");
-    assert!(clock_offset(&rig).abs() < 15_000, "the failure outlived the process: {cut:#}");
+    assert!(clock_offset(&rig).abs() < 15_000, "the failure outlived the process: {interrupted:#}");
     rig.wait_until("its alerts are resolved", TIMEOUT, || {
         let open = rig.list("/incidents?statuses[]=triggered", "incidents");
         !open.iter().any(|incident| incident["service"]["summary"] == "pd drill")
     });
-    // Another drill can start now, and be stopped by hand.
+    // Another drill can now be started, and stopped manually.
     let id = start_drill(&rig, &json!({"kind": "duplicate-input", "seconds": 120}));
     wait_for_phase(&rig, &id, "during");
     rig.ok(&["drill", "stop"]);
@@ -132,7 +135,7 @@ fn stages_that_stand_still_and_a_drill_that_a_crash_cuts_short() {
     assert_eq!(rig.pd(&["drill", "stop"]).status.code(), Some(5));
 }
 
-/// How many milliseconds the server's clock is ahead.
+/// Returns how far ahead the server's clock is, in milliseconds.
 fn clock_offset(rig: &Rig) -> i64 {
     let status = rig.rest("GET", "/status", None);
     let now = pd_base::time::Timestamp::parse(status["status"]["now"].as_str().unwrap()).unwrap();
@@ -140,7 +143,7 @@ fn clock_offset(rig: &Rig) -> i64 {
 }
 
 #[test]
-fn a_provider_that_is_down_and_a_clock_that_is_wrong() {
+fn provider_outage_and_clock_skew_drills_pass() {
     let rig = Rig::start_alone("");
     let id = start_drill(&rig, &json!({"kind": "provider", "seconds": 3}));
     let provider = wait_until_passed(&rig, &id);

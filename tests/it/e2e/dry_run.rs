@@ -1,4 +1,4 @@
-//! `--dry-run`: it prints the changes and makes none.
+//! `--dry-run` prints the changes that a command would make, without making them.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::resources::{pd, run};
 
-/// Everything that the commands below could change.
+/// Returns a dump of everything that the commands below could change.
 fn whole_state(rig: &Rig) -> Vec<String> {
     let lists = [
         "list --all -o json",
@@ -28,7 +28,7 @@ fn whole_state(rig: &Rig) -> Vec<String> {
 }
 
 #[test]
-fn what_would_be_done_is_said_and_nothing_is() {
+fn dry_run_describes_changes_without_making_them() {
     let rig = Rig::start();
     let bob = json!({"user": {"name": "bob", "email": "bob@example.org", "time_zone": "UTC"}});
     let bob = rig.rest("POST", "/users", Some(&bob))["user"]["id"].as_str().unwrap().to_owned();
@@ -53,11 +53,13 @@ fn what_would_be_done_is_said_and_nothing_is() {
     let feed = pd(&rig, "feed list -q");
     let before = whole_state(&rig);
 
-    let (cover, window) = (cover.trim(), window.trim());
-    let (calendar, feed) = (calendar.trim(), feed.trim());
+    let cover = cover.trim();
+    let window = window.trim();
+    let calendar = calendar.trim();
+    let feed = feed.trim();
     let would = |line: &str, expected: &str| {
-        let said = pd(&rig, &format!("{line} --dry-run"));
-        assert!(said.starts_with(expected), "{line}: {said}");
+        let stdout = pd(&rig, &format!("{line} --dry-run"));
+        assert!(stdout.starts_with(expected), "{line}: {stdout}");
     };
     would("trigger 'disk full'", "would trigger disk full");
     would("merge 2 --into 1", "would merge #2 into #1 ");
@@ -96,8 +98,8 @@ fn what_would_be_done_is_said_and_nothing_is() {
     would("rule add second --drop --first", "second\t");
     would("context add lab --url http://127.0.0.1:1", "would add lab to ");
     would("drill run provider --channel console --for 5s", "would run provider for 5 s");
-    let (said, _, code) = run(&rig, "rule remove flood --dry-run");
-    assert_eq!((said.as_str(), code), ("", 0), "no rule would be left");
+    let (stdout, _, code) = run(&rig, "rule remove flood --dry-run");
+    assert_eq!((stdout.as_str(), code), ("", 0), "no rule would be left");
     for (line, what) in [
         ("merge 2 --into 77", "incident 77 not found"),
         ("calendar delete P1A2B3C", "P1A2B3C"),
@@ -105,11 +107,11 @@ fn what_would_be_done_is_said_and_nothing_is() {
         ("maintenance end P1A2B3C", "P1A2B3C"),
         ("maintenance delete P1A2B3C", "P1A2B3C"),
     ] {
-        let (_, said, code) = run(&rig, &format!("{line} --dry-run"));
-        assert!(code == 5 && said.contains(what), "what is named must be there: {line}: {said}");
+        let (_, stderr, code) = run(&rig, &format!("{line} --dry-run"));
+        assert!(code == 5 && stderr.contains(what), "what is named must be there: {line}: {stderr}");
     }
-    let (_, said, code) = run(&rig, "feed create");
-    assert!(code == 2 && said.contains("<--user <USER>|--schedule <SCHEDULE>|--board <TEAM>>"), "{said}");
+    let (_, stderr, code) = run(&rig, "feed create");
+    assert!(code == 2 && stderr.contains("<--user <USER>|--schedule <SCHEDULE>|--board <TEAM>>"), "{stderr}");
     let event: serde_json::Value =
         serde_json::from_str(&pd(&rig, "trigger x -k y --dry-run -o json")).unwrap();
     assert_eq!((event["payload"]["summary"].as_str(), event["dedup_key"].as_str()), (Some("x"), Some("y")));

@@ -1,4 +1,4 @@
-//! Text in unusual encodings, spellings and lengths: in events, command output, files and pings.
+//! Text with unusual encodings, spellings and lengths in events, command output, files and heartbeat pings.
 
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -11,14 +11,14 @@ use serde_json::{Value, json};
 
 const SOON: Duration = Duration::from_secs(30);
 
-/// Encodes these letters in windows-1252, in which they are the same as in Latin-1.
+/// Encodes text as Latin-1, which is the same as windows-1252 for the letters that these tests use.
 fn to_latin1(text: &str) -> Vec<u8> {
     text.chars().map(|c| u8::try_from(u32::from(c)).unwrap()).collect()
 }
 
-fn to_utf16(text: &str, little: bool) -> Vec<u8> {
+fn to_utf16(text: &str, little_endian: bool) -> Vec<u8> {
     text.encode_utf16()
-        .flat_map(|unit| if little { unit.to_le_bytes() } else { unit.to_be_bytes() })
+        .flat_map(|unit| if little_endian { unit.to_le_bytes() } else { unit.to_be_bytes() })
         .collect()
 }
 
@@ -27,7 +27,7 @@ fn incident(rig: &Rig, key: &str) -> Value {
     let mut found = Value::Null;
     rig.wait_until(&format!("{key} is an incident"), SOON, || {
         let mut open = rig.list("/incidents", "incidents").into_iter();
-        found = open.find(|it| it["incident_key"] == key).unwrap_or_default();
+        found = open.find(|incident| incident["incident_key"] == key).unwrap_or_default();
         !found.is_null()
     });
     found
@@ -48,9 +48,9 @@ fn output_text(output: &Output) -> String {
 }
 
 #[test]
-fn an_alarm_is_readable_in_whatever_encoding_it_comes() {
+fn events_are_decoded_from_common_encodings() {
     let rig = Rig::start();
-    let of = |key: &str| {
+    let event_json = |key: &str| {
         let mut event = event(&rig.context().routing_key, "trigger", key);
         event["payload"]["summary"] = json!("Straße 5: Kühlung ausgefallen");
         event["payload"]["custom_details"] = json!({"Gerät": "Kühler"});
@@ -59,12 +59,12 @@ fn an_alarm_is_readable_in_whatever_encoding_it_comes() {
     };
     let marked = |mark: &[u8], rest: Vec<u8>| [mark, &rest].concat();
     for (key, body, assumed) in [
-        ("mark", marked(b"\xef\xbb\xbf", of("mark").into_bytes()), "UTF-8 with a byte-order mark"),
-        ("latin", to_latin1(&of("latin")), "windows-1252"),
-        ("wide", marked(b"\xff\xfe", to_utf16(&of("wide"), true)), "UTF-16LE with a byte-order mark"),
-        ("big", marked(b"\xfe\xff", to_utf16(&of("big"), false)), "UTF-16BE with a byte-order mark"),
-        ("wide-bare", to_utf16(&of("wide-bare"), true), "UTF-16LE"),
-        ("big-bare", to_utf16(&of("big-bare"), false), "UTF-16BE"),
+        ("mark", marked(b"\xef\xbb\xbf", event_json("mark").into_bytes()), "UTF-8 with a byte-order mark"),
+        ("latin", to_latin1(&event_json("latin")), "windows-1252"),
+        ("wide", marked(b"\xff\xfe", to_utf16(&event_json("wide"), true)), "UTF-16LE with a byte-order mark"),
+        ("big", marked(b"\xfe\xff", to_utf16(&event_json("big"), false)), "UTF-16BE with a byte-order mark"),
+        ("wide-bare", to_utf16(&event_json("wide-bare"), true), "UTF-16LE"),
+        ("big-bare", to_utf16(&event_json("big-bare"), false), "UTF-16BE"),
     ] {
         let response = rig.request("POST", "/v2/enqueue", Some(&body)).unwrap();
         assert_eq!((response.status, &response.json()["dedup_key"]), (202, &json!(key)), "{response}");
@@ -74,16 +74,16 @@ fn an_alarm_is_readable_in_whatever_encoding_it_comes() {
         assert_eq!(alerts[0]["body"]["details"], json!({"Gerät": "Kühler"}), "{key}");
         assert_eq!(alerts[0]["severity"], "critical", "{key}");
         let log = rig.ok(&["log", key]);
-        let told =
+        let expected =
             format!("the body was decoded as {assumed}; 'severity' \"Critical\" was treated as critical");
-        assert!(log.replace('\n', " ").contains(&told), "{key}: {log}");
+        assert!(log.replace('\n', " ").contains(&expected), "{key}: {log}");
     }
-    // An event without mistakes gets no remarks.
+    // A well-formed event gets no remarks in its timeline.
     assert_eq!(rig.trigger("plain").status, 202);
     incident(&rig, "plain");
     assert!(!rig.ok(&["log", "plain"]).contains("should be"));
 
-    // Texts are shortened one by one, in any script.
+    // Length limits apply to each field separately, in any script.
     let mut long = event(&rig.context().routing_key, "trigger", "long");
     let summary = "Ж".repeat(1_000);
     long["payload"]["summary"] = json!(summary);
@@ -98,7 +98,7 @@ fn an_alarm_is_readable_in_whatever_encoding_it_comes() {
 }
 
 #[test]
-fn what_a_command_printed_is_an_alarm_whatever_it_is() {
+fn any_piped_output_triggers_an_incident() {
     let rig = Rig::start();
     let long =
         format!("FAILED: backup\n{}\nno space left on device\n", "copied one more file\n".repeat(100_000));
@@ -126,7 +126,7 @@ fn what_a_command_printed_is_an_alarm_whatever_it_is() {
             details.len()
         );
     }
-    // Arguments may have another encoding, too.
+    // Command-line arguments can also be in another encoding.
     let mut command = rig.command();
     command
         .env("PD_URL", rig.url())
@@ -135,10 +135,10 @@ fn what_a_command_printed_is_an_alarm_whatever_it_is() {
     let sent = command.arg(OsString::from_vec(to_latin1("Kühlung fällt aus"))).output().unwrap();
     assert!(sent.status.success(), "{}", output_text(&sent));
     assert_eq!(incident(&rig, "words")["title"], "Kühlung fällt aus");
-    // A ping counts, whatever text it contains and however long.
-    let made =
+    // A ping is recorded regardless of its body's encoding or length.
+    let created =
         rig.ok(&["heartbeat", "create", "job", "--service", "default", "--period", "1d", "-o", "json"]);
-    let key = serde_json::from_str::<Value>(&made).unwrap()["key"].as_str().unwrap().to_owned();
+    let key = serde_json::from_str::<Value>(&created).unwrap()["key"].as_str().unwrap().to_owned();
     let ping = |body: &[u8]| rig.request("POST", &format!("/heartbeat/{key}"), Some(body)).unwrap().status;
     let detail = || {
         let shown: Value = serde_json::from_str(&rig.ok(&["heartbeat", "list", "-o", "json"])).unwrap();
@@ -154,7 +154,7 @@ fn what_a_command_printed_is_an_alarm_whatever_it_is() {
 }
 
 #[test]
-fn files_are_read_as_windows_saves_them_or_refused_with_the_cure() {
+fn windows_encoded_files_are_read_or_rejected_with_a_fix() {
     let rig = Rig::start();
     let file = |name: &str, bytes: &[u8]| {
         std::fs::write(rig.home().join(name), bytes).unwrap();
@@ -172,9 +172,9 @@ fn files_are_read_as_windows_saves_them_or_refused_with_the_cure() {
         assert!(planned.contains("Kühlung"), "{name}: {planned}");
     }
     let rejected = rig.pd(&["apply", "-f", &file("latin.toml", &to_latin1(service)), "--dry-run"]);
-    let cure = "line 1 is not valid UTF-8 (probably windows-1252); convert the file with: iconv -f windows-1252 -t UTF-8 latin.toml";
+    let hint = "line 1 is not valid UTF-8 (probably windows-1252); convert the file with: iconv -f windows-1252 -t UTF-8 latin.toml";
     assert!(
-        !rejected.status.success() && output_text(&rejected).contains(cure),
+        !rejected.status.success() && output_text(&rejected).contains(hint),
         "{}",
         output_text(&rejected)
     );

@@ -1,4 +1,4 @@
-//! Event details reach the responder: in the mail, on the incident's page, in webhooks and in the terminal.
+//! Event details reach the responder by email, on the incident's page, in webhooks and in the terminal.
 
 use serde_json::json;
 
@@ -35,11 +35,11 @@ fn alert_group(routing_key: &str) -> serde_json::Value {
 }
 
 #[test]
-fn a_group_of_alertmanager_is_read_by_whoever_is_paged() {
-    let world = Fixture::start();
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(0)]);
-    world.set_levels(&[(&ann, 60.0)]);
-    assert_eq!(world.rig.post_event(&alert_group(&world.rig.context().routing_key)).status, 202);
+fn alertmanager_group_details_are_rendered_everywhere() {
+    let fixture = Fixture::start();
+    let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(0)]);
+    fixture.set_levels(&[(&ann, 60.0)]);
+    assert_eq!(fixture.rig.post_event(&alert_group(&fixture.rig.context().routing_key)).status, 202);
 
     let lines = [
         "Alertmanager: https://alertmanager.example.org/#/alerts?receiver=pager",
@@ -52,41 +52,41 @@ fn a_group_of_alertmanager_is_read_by_whoever_is_paged() {
         "Graph: https://prometheus.example.org/graph?g0.expr=kube_node%3D%3D0&g0.tab=1",
         "  <script>alert(1)</script>[2J",
     ];
-    let holds = |text: &str, lines: &[&str]| {
+    let assert_has_lines = |text: &str, lines: &[&str]| {
         for line in lines {
-            assert!(text.lines().any(|it| it == *line), "no line `{line}` in:\n{text}");
+            assert!(text.lines().any(|actual| actual == *line), "no line `{line}` in:\n{text}");
         }
     };
-    let email = world.email.wait_for(1, SOON)[0].text();
+    let email = fixture.email.wait_for(1, SOON)[0].text();
     let (text, html) = email.split_once("<!DOCTYPE html>").unwrap();
-    holds(text, &lines);
+    assert_has_lines(text, &lines);
     let link = "Runbook: <a href=\"https://runbooks.example.org/kubenodenotready\">";
     assert!(html.contains(link) && !html.contains("<script>"), "{html}");
 
-    let told = world.webhook.wait_for(1, SOON)[0].json()["event"].take();
-    assert_eq!(told["client"], json!({"name": "Alertmanager"}));
-    assert_eq!(told["data"]["body"]["type"], "incident_body");
-    holds(told["data"]["body"]["details"].as_str().unwrap(), &lines);
+    let event = fixture.webhook.wait_for(1, SOON)[0].json()["event"].take();
+    assert_eq!(event["client"], json!({"name": "Alertmanager"}));
+    assert_eq!(event["data"]["body"]["type"], "incident_body");
+    assert_has_lines(event["data"]["body"]["details"].as_str().unwrap(), &lines);
 
-    let shown = world.rig.ok(&["show", "1"]);
-    holds(&shown, &lines.map(|line| format!("  {line}")).each_ref().map(String::as_str));
+    let shown = fixture.rig.ok(&["show", "1"]);
+    assert_has_lines(&shown, &lines.map(|line| format!("  {line}")).each_ref().map(String::as_str));
 
     let at = email.find("/i/1?s=").unwrap();
     let path: String = email[at..].chars().take_while(|c| !c.is_whitespace()).collect();
-    let page = world.rig.request("GET", &path, None).unwrap();
+    let page = fixture.rig.request("GET", &path, None).unwrap();
     let page = String::from_utf8(page.body).unwrap();
     assert!(page.contains(link) && page.contains("  node=eu1-b\n"), "{page}");
     assert!(!page.contains("<script>alert"), "{page}");
 }
 
 #[test]
-fn an_alert_of_alertmanagers_webhook_says_nothing_twice() {
-    let world = Fixture::start();
-    let path = format!("/integration/{}/enqueue", world.rig.add_integration(&["alertmanager"]));
+fn alertmanager_webhook_details_are_not_duplicated() {
+    let fixture = Fixture::start();
+    let path = format!("/integration/{}/enqueue", fixture.rig.add_integration(&["alertmanager"]));
     let group = include_bytes!("../../payloads/alertmanager.json");
-    assert_eq!(world.rig.request("POST", &path, Some(group)).unwrap().status, 202);
-    world.rig.wait_until("both are open", SOON, || world.rig.list("/incidents", "incidents").len() == 2);
-    let page = world.rig.ok(&["message", "preview", "1", "--channel", "telegram"]);
+    assert_eq!(fixture.rig.request("POST", &path, Some(group)).unwrap().status, 202);
+    fixture.rig.wait_until("both are open", SOON, || fixture.rig.list("/incidents", "incidents").len() == 2);
+    let page = fixture.rig.ok(&["message", "preview", "1", "--channel", "telegram"]);
     for once in ["Disk of db-1 is full", "https://wiki.example.org/disk", "alertname=DiskFull", "Graph: "] {
         assert_eq!(page.matches(once).count(), 1, "{once}: {page}");
     }

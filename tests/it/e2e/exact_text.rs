@@ -1,4 +1,4 @@
-//! Programs get texts exactly as they were written; a terminal gets them without control characters.
+//! Machine-readable output preserves text exactly, while terminal output has its control characters escaped.
 
 use pd_kit::rig::screen::Screen;
 use pd_kit::rig::{Rig, event};
@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use super::fixture::SOON;
 
-/// A formula, a mark that reverses the text after it, Persian, an emoji made of two, quotes and an incomplete escape.
+/// A title with a spreadsheet formula, a right-to-left override, Persian text, a joined emoji, quotes and an
+/// incomplete escape sequence.
 const TITLE: &str = "=1+2 \u{202e}x می\u{200c}خواهم 👩\u{200d}🚒 \"a\", \\u b";
 
 fn open(rig: &Rig) -> String {
@@ -18,7 +19,7 @@ fn open(rig: &Rig) -> String {
 }
 
 #[test]
-fn programs_read_back_what_somebody_wrote() {
+fn machine_readable_output_preserves_text_exactly() {
     let rig = Rig::start();
     let title = open(&rig);
     assert!(title.contains('\u{202e}') && title.contains('\u{200c}'), "{title:?}");
@@ -48,7 +49,7 @@ fn programs_read_back_what_somebody_wrote() {
 }
 
 #[test]
-fn a_terminal_is_not_steered_and_shows_how_people_write() {
+fn terminal_output_escapes_controls_but_keeps_non_latin_text() {
     let rig = Rig::start();
     open(&rig);
     for arguments in [

@@ -1,4 +1,5 @@
-//! A server, a mail server and a webhook receiver, and users with both contact methods.
+//! The end-to-end fixture: a server, a mock SMTP server, a webhook receiver, and helpers to create users who are
+//! paged through them.
 
 use std::time::Duration;
 
@@ -6,9 +7,9 @@ use pd_kit::mocks::{http, smtp};
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
-/// How long something immediate may take on a busy machine.
+/// How long a normally instant operation may take on a busy machine.
 pub(super) const SOON: Duration = Duration::from_secs(40);
-/// For receivers that answer: it is never reached.
+/// The delivery timeout for tests whose receivers respond, long enough never to be reached.
 pub(super) const TIMEOUT: &str = "20s";
 
 pub(super) struct Fixture {
@@ -17,7 +18,7 @@ pub(super) struct Fixture {
     pub(super) webhook: http::Server,
 }
 
-/// A contact method, and after how many minutes it is used.
+/// A contact method, with the delay in minutes before it is notified.
 pub(super) enum ContactMethod {
     Email(u64),
     Webhook(u64),
@@ -25,26 +26,27 @@ pub(super) enum ContactMethod {
 
 impl Fixture {
     pub(super) fn start() -> Self {
-        let mut world = Self::prepare("");
-        world.rig.up();
-        world
+        let mut fixture = Self::prepare("");
+        fixture.rig.up();
+        fixture
     }
 
-    /// Starts a server whose clock can be put forward. It waits for a receiver as long as `timeout` says.
+    /// Starts a server whose clock can be advanced. `timeout` is how long it waits for a receiver.
     pub(super) fn start_with_clock(timeout: &str) -> Self {
-        let mut world = Self::with_timeout(timeout, "");
-        world.rig.control_clock();
-        world.rig.up();
-        world
+        let mut fixture = Self::with_timeout(timeout, "");
+        fixture.rig.control_clock();
+        fixture.rig.up();
+        fixture
     }
 
-    /// Prepares a server with more configuration, without starting it.
+    /// Prepares a server with extra configuration, without starting it.
     pub(super) fn prepare(more: &str) -> Self {
         Self::with_timeout(TIMEOUT, more)
     }
 
     fn with_timeout(timeout: &str, more: &str) -> Self {
-        let (email, hook) = (smtp::Server::start(), http::Server::start());
+        let email = smtp::Server::start();
+        let hook = http::Server::start();
         let config = format!(
             "[deliver.email]\nrelays = [\"smtp://{}\"]\nfrom = \"pd@example.com\"\ntimeout = \"{timeout}\"\n\
              [deliver.webhook]\nallow = [\"127.0.0.0/8\"]\ntimeout = \"{timeout}\"\n{more}",
@@ -54,21 +56,21 @@ impl Fixture {
     }
 
     /// Creates a user with these contact methods and returns the id.
-    pub(super) fn create_user(&self, name: &str, ways: &[ContactMethod]) -> String {
+    pub(super) fn create_user(&self, name: &str, methods: &[ContactMethod]) -> String {
         let user = json!({"user": {"type": "user", "name": name, "email": format!("{name}@example.com")}});
-        let made = self.rig.rest("POST", "/users", Some(&user));
-        let user = made["user"]["id"].as_str().unwrap().to_owned();
-        // Removes the contact methods and rules that a new user has.
-        for (list, one) in
+        let created = self.rig.rest("POST", "/users", Some(&user));
+        let user = created["user"]["id"].as_str().unwrap().to_owned();
+        // Remove the default contact methods and rules of a new user.
+        for (list, key) in
             [("notification_rules", "notification_rules"), ("contact_methods", "contact_methods")]
         {
-            for it in self.rig.list(&format!("/users/{user}/{list}"), one) {
-                let id = it["id"].as_str().unwrap();
+            for item in self.rig.list(&format!("/users/{user}/{list}"), key) {
+                let id = item["id"].as_str().unwrap();
                 self.rig.rest("DELETE", &format!("/users/{user}/{list}/{id}"), None);
             }
         }
-        for way in ways {
-            match way {
+        for method in methods {
+            match method {
                 ContactMethod::Email(after) => {
                     self.add_contact_method(
                         &user,
@@ -90,17 +92,18 @@ impl Fixture {
         if kind.starts_with("webhook") {
             method["contact_method"]["secret"] = json!("s3cret");
         }
-        let made = self.rig.rest("POST", &format!("/users/{user}/contact_methods"), Some(&method));
+        let created = self.rig.rest("POST", &format!("/users/{user}/contact_methods"), Some(&method));
         let rule = json!({"notification_rule": {
             "type": "assignment_notification_rule",
             "start_delay_in_minutes": after,
             "urgency": "high",
-            "contact_method": {"id": made["contact_method"]["id"], "type": kind},
+            "contact_method": {"id": created["contact_method"]["id"], "type": kind},
         }});
         self.rig.rest("POST", &format!("/users/{user}/notification_rules"), Some(&rule));
     }
 
-    /// Replaces the levels of the default policy. Each has a user, and the minutes until the next level.
+    /// Replaces the levels of the default policy. Each level is a user ID and the delay in minutes before the next
+    /// level.
     pub(super) fn set_levels(&self, levels: &[(&str, f64)]) {
         let rules: Vec<Value> = levels
             .iter()
@@ -121,20 +124,20 @@ impl Fixture {
         assert_eq!(response.status, 202, "{response}");
     }
 
-    /// The recipients of all accepted mails, in order.
+    /// Returns the recipients of all accepted emails, in order.
     pub(super) fn email_recipients(&self) -> Vec<String> {
         self.email.emails().into_iter().flat_map(|email| email.to).collect()
     }
 
-    /// Waits until `pd log` of this incident contains all these texts.
+    /// Waits until the incident's `pd log` output contains all of `texts`.
     pub(super) fn wait_for_log(&self, incident: &str, texts: &[&str]) {
         let mut log = String::new();
-        let said = pd_kit::rig::poll(SOON, || {
-            // JSON, since a table wraps long lines.
+        let found = pd_kit::rig::poll(SOON, || {
+            // Use JSON, because table output wraps long lines.
             log = self.rig.ok(&["log", incident, "-o", "json"]);
             texts.iter().all(|text| log.contains(text))
         });
         let missing: Vec<_> = texts.iter().filter(|text| !log.contains(**text)).collect();
-        assert!(said, "pd log does not say {missing:?}:\n{log}\n{}", self.rig.output());
+        assert!(found, "pd log does not say {missing:?}:\n{log}\n{}", self.rig.output());
     }
 }

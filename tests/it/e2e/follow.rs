@@ -1,4 +1,5 @@
-//! Commands that follow changes, with the real binary: while incidents change, and while the server is unavailable.
+//! Commands that follow changes, tested with the real binary while incidents change and while the server is
+//! unavailable.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Stdio};
@@ -46,17 +47,17 @@ impl RunningCommand {
         self.err.lock().unwrap().join("\n")
     }
 
-    /// Waits until this text is in exactly `count` lines of the output.
+    /// Waits until `text` appears in `count` lines of the output, and asserts that it appears in no more.
     fn wait_for_lines(&self, text: &str, count: usize) {
         let found = || self.out().iter().filter(|line| line.contains(text)).count();
-        let said = poll(SOON, || found() >= count);
-        assert!(said, "{}: not {count} times {text:?} in {:#?}\n{}", self.name, self.out(), self.err());
+        let appeared = poll(SOON, || found() >= count);
+        assert!(appeared, "{}: not {count} times {text:?} in {:#?}\n{}", self.name, self.out(), self.err());
         assert_eq!(found(), count, "{}: {text:?} in {:#?}", self.name, self.out());
     }
 
     fn wait_for_error_text(&self, text: &str) {
-        let said = poll(SOON, || self.err().contains(text));
-        assert!(said, "{}: no {text:?} in {}", self.name, self.err());
+        let appeared = poll(SOON, || self.err().contains(text));
+        assert!(appeared, "{}: no {text:?} in {}", self.name, self.err());
     }
 
     fn exit_code(&mut self) -> Option<i32> {
@@ -80,10 +81,10 @@ impl Drop for RunningCommand {
 
 fn collect_lines(stream: impl std::io::Read + Send + 'static) -> Lines {
     let lines = Lines::default();
-    let kept = Arc::clone(&lines);
+    let sink = Arc::clone(&lines);
     std::thread::spawn(move || {
         for line in BufReader::new(stream).lines().map_while(Result::ok) {
-            kept.lock().unwrap().push(line);
+            sink.lock().unwrap().push(line);
         }
     });
     lines
@@ -105,13 +106,13 @@ fn trigger(rig: &Rig, key: &str) -> Value {
 }
 
 #[test]
-fn what_follows_goes_on_across_a_restart() {
+fn following_commands_resume_after_server_restart() {
     let mut rig = Rig::start();
     rig.keep_address();
     trigger(&rig, "before");
     let list = RunningCommand::start(&rig, &["list", "--watch"]);
     let log = RunningCommand::start(&rig, &["log", "-f", "-o", "jsonl"]);
-    let of_one = RunningCommand::start(&rig, &["log", "before", "--follow"]);
+    let incident_log = RunningCommand::start(&rig, &["log", "before", "--follow"]);
     let watch = RunningCommand::start(
         &rig,
         &["watch", "--exec", "cat > told-$PD_INCIDENT_NUMBER; echo done; exit 3"],
@@ -120,7 +121,11 @@ fn what_follows_goes_on_across_a_restart() {
         RunningCommand::start(&rig, &["wait", "before", "--for", "acknowledged", "--timeout", "10m"]);
     list.wait_for_lines("disk of before is full", 1);
     log.wait_for_lines("trigger_log_entry", 1);
-    assert!(poll(SOON, || of_one.out().iter().any(|line| line.contains("\t#1\t"))), "{}", of_one.err());
+    assert!(
+        poll(SOON, || incident_log.out().iter().any(|line| line.contains("\t#1\t"))),
+        "{}",
+        incident_log.err()
+    );
     watch.wait_for_error_text("watching for changes; 1 open incident");
 
     trigger(&rig, "one");
@@ -130,11 +135,11 @@ fn what_follows_goes_on_across_a_restart() {
     watch.wait_for_error_text("#2: command failed: exit status: 3");
     // The output of the hook goes to standard error, so standard output has only `pd`'s own lines.
     watch.wait_for_error_text("done");
-    let told = std::fs::read_to_string(rig.home().join("told-2")).unwrap();
-    assert_eq!(serde_json::from_str::<Value>(&told).unwrap()["incident_key"], "one");
+    let hook_input = std::fs::read_to_string(rig.home().join("told-2")).unwrap();
+    assert_eq!(serde_json::from_str::<Value>(&hook_input).unwrap()["incident_key"], "one");
 
     rig.kill9();
-    for running in [&list, &log, &of_one, &watch, &wait] {
+    for running in [&list, &log, &incident_log, &watch, &wait] {
         running.wait_for_error_text("offline since ");
     }
     rig.up();
@@ -148,7 +153,7 @@ fn what_follows_goes_on_across_a_restart() {
     assert_eq!(wait.exit_code(), Some(0), "{}", wait.err());
     wait.wait_for_lines("\tAcknowledged by ", 1);
     wait.wait_for_error_text("#1 disk of before is full is acknowledged");
-    of_one.wait_for_lines("Acknowledged by ", 1);
+    incident_log.wait_for_lines("Acknowledged by ", 1);
     watch.wait_for_lines("\tacknowledged\t", 2);
     list.wait_for_lines("#1\tacknowledged\t", 1);
     rig.ok(&["resolve", "two"]);
@@ -158,9 +163,9 @@ fn what_follows_goes_on_across_a_restart() {
 
     // Each timeline entry was printed once.
     let ids = || {
-        let of =
+        let id_of =
             |line: &String| serde_json::from_str::<Value>(line).unwrap()["id"].as_str().unwrap().to_owned();
-        let mut ids: Vec<String> = log.out().iter().map(of).collect();
+        let mut ids: Vec<String> = log.out().iter().map(id_of).collect();
         ids.sort();
         ids
     };
@@ -173,13 +178,13 @@ fn what_follows_goes_on_across_a_restart() {
     };
     let same = poll(SOON, || ids() == all());
     assert!(same, "{:#?}\n{:#?}", ids(), all());
-    for mut running in [list, log, of_one, watch] {
+    for mut running in [list, log, incident_log, watch] {
         assert_eq!(running.interrupt(), Some(130), "{}", running.name);
     }
 }
 
 #[test]
-fn waiting_ends_with_the_time_or_at_once() {
+fn wait_exits_on_timeout_or_when_status_is_reached() {
     let rig = Rig::start();
     trigger(&rig, "k");
     let mut late = RunningCommand::start(&rig, &["wait", "k", "--for", "acknowledged", "--timeout", "1s"]);
@@ -198,15 +203,15 @@ fn waiting_ends_with_the_time_or_at_once() {
 }
 
 #[test]
-fn who_listens_does_not_keep_the_server_from_ending() {
+fn open_streams_do_not_block_server_shutdown() {
     let mut rig = Rig::start_alone("[limits]\nrequests = 2\nstreams = 5\n");
-    let one = |_| {
+    let start_watcher = |_| {
         let running = RunningCommand::start(&rig, &["watch"]);
         running.wait_for_error_text("watching for changes; 0 open incidents");
         running
     };
-    let listening: Vec<_> = (0..5).map(one).collect();
-    // Streams do not count towards the limit of requests.
+    let listening: Vec<_> = (0..5).map(start_watcher).collect();
+    // Streams do not count toward the request limit.
     trigger(&rig, "k");
     for running in &listening {
         running.wait_for_lines("\topened\t#1\t", 1);
@@ -226,7 +231,7 @@ fn who_listens_does_not_keep_the_server_from_ending() {
 }
 
 #[test]
-fn what_is_watched_can_be_narrowed() {
+fn watch_filters_by_service_and_urgency() {
     let rig = Rig::start();
     let service = serde_json::json!({"service": {"type": "service", "name": "database",
         "escalation_policy": {"id": rig.list("/escalation_policies", "escalation_policies")[0]["id"], "type": "escalation_policy_reference"}}});
@@ -235,7 +240,8 @@ fn what_is_watched_can_be_narrowed() {
     let all = RunningCommand::start(&rig, &["watch"]);
     let low = RunningCommand::start(&rig, &["list", "-w", "--urgency", "low", "-q"]);
     all.wait_for_error_text("watching for changes; 0 open incidents");
-    // A command without output is connected once others that were started later are.
+    // Some of these commands print nothing when they connect. Once a command that started later has connected, they
+    // have too.
     RunningCommand::start(&rig, &["watch"]).wait_for_error_text("watching for changes; 0 open incidents");
     let first = trigger(&rig, "k");
     let id = first["id"].as_str().unwrap();

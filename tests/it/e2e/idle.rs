@@ -1,4 +1,4 @@
-//! Ten thousand idle connections, and an idle server.
+//! Resource usage of an idle server, and of one with ten thousand idle connections.
 
 use std::io::{ErrorKind, Write as _};
 use std::net::TcpStream;
@@ -12,12 +12,12 @@ use rusqlite::{Connection, OpenFlags};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 const CONNECTIONS: u64 = 10_000;
-/// Server memory that an idle connection may use.
+/// Maximum server memory per idle connection, in KiB.
 const KIB_PER_CONNECTION: u64 = 32;
-/// File descriptors for all other tests.
+/// File descriptors reserved for the other tests.
 const RESERVED_FDS: u64 = 2_000;
 
-/// A value from `/proc/PID/status`, in KiB.
+/// Reads a value from `/proc/PID/status`, in KiB.
 fn status_kib(pid: u32, name: &str) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
     let line = status.lines().find(|line| line.starts_with(name)).unwrap();
@@ -26,14 +26,14 @@ fn status_kib(pid: u32, name: &str) -> u64 {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
-fn ten_thousand_idle_connections_cost_little_and_hurt_nobody() {
+fn idle_connections_use_little_memory_and_do_not_block_events() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
-    let count = maximum.map_or(CONNECTIONS, |most| CONNECTIONS.min(most.saturating_sub(RESERVED_FDS)));
+    let count = maximum.map_or(CONNECTIONS, |limit| CONNECTIONS.min(limit.saturating_sub(RESERVED_FDS)));
     assert!(count >= 1_000, "the limit of open files is too low to try this: {maximum:?}");
 
     let rig = Rig::start_alone("[limits]\nclient_timeout = \"10m\"\n");
-    // Creates threads and caches before the first measurement.
+    // Warm up threads and caches before the first measurement.
     for n in 0..50 {
         assert_eq!(rig.trigger(&format!("before-{n}")).status, 202);
     }
@@ -41,30 +41,32 @@ fn ten_thousand_idle_connections_cost_little_and_hurt_nobody() {
     let connections: Vec<TcpStream> = (0..count)
         .map(|n| {
             let mut stream = TcpStream::connect(&rig.context().address).unwrap();
-            // Some have sent half a request line.
+            // Some clients send half of a request line.
             if n % 3 == 0 {
                 stream.write_all(b"POST /v2/enqueue HTT").unwrap();
             }
             stream
         })
         .collect();
-    // Connections are accepted in order: once a later one is, all are.
+    // Connections are accepted in order, so once a later one succeeds, all of the idle ones have been accepted.
     for n in 0..20 {
         assert_eq!(rig.trigger(&format!("meanwhile-{n}")).status, 202);
     }
-    // The events did not have to wait for the end of these.
+    // The idle connections are still open, so the events did not have to wait for them to close.
     for stream in &connections {
         stream.set_nonblocking(true).unwrap();
         assert_eq!(stream.peek(&mut [0]).map_err(|error| error.kind()), Err(ErrorKind::WouldBlock));
     }
-    let grown = status_kib(rig.pid(), "VmRSS:").saturating_sub(before);
-    assert!(grown < count * KIB_PER_CONNECTION, "{count} idle connections take {grown} KiB");
+    let growth = status_kib(rig.pid(), "VmRSS:").saturating_sub(before);
+    assert!(growth < count * KIB_PER_CONNECTION, "{count} idle connections take {growth} KiB");
     drop(connections);
     assert_eq!(rig.trigger("after").status, 202);
 }
 
-/// The kernel charges the first reader after a write for two updates: the file's access time, and SQLite's read mark
-/// in the memory-mapped `-shm` file. Later readers change neither.
+/// Reads every store file once, so that later reads do not count as writes.
+///
+/// The kernel charges the first reader after a write for two updates: the file's access time, and SQLite's read
+/// mark in the memory-mapped `-shm` file. Later readers change neither.
 fn read_stores(rig: &Rig) {
     for file in list_files(rig.data()) {
         let path = rig.data().join(file);
@@ -78,22 +80,26 @@ fn read_stores(rig: &Rig) {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
-fn an_idle_server_writes_nothing_and_hardly_runs() {
+fn idle_server_writes_nothing_and_rarely_wakes_up() {
     let rig = Rig::start_alone("");
     assert_eq!(rig.trigger("one").status, 202);
     rig.wait_until_idle();
-    // Nobody can be reached here, so the incident would be retried.
+    // No one can be reached in this setup, so the incident would be retried unless it is acknowledged.
     rig.ok(&["ack", "1"]);
     rig.wait_until_idle();
     std::thread::sleep(Duration::from_secs(5));
     let modified = || {
         let mut files: Vec<_> = std::fs::read_dir(rig.data())
             .unwrap()
-            .map(|it| it.unwrap())
-            // Its time is the last sign of life, which is renewed once a minute.
-            .filter(|it| it.file_name() != "alive")
-            .map(|it| {
-                (it.file_name(), it.metadata().unwrap().modified().unwrap(), it.metadata().unwrap().len())
+            .map(|entry| entry.unwrap())
+            // The liveness file's modification time is updated once a minute.
+            .filter(|entry| entry.file_name() != "alive")
+            .map(|entry| {
+                (
+                    entry.file_name(),
+                    entry.metadata().unwrap().modified().unwrap(),
+                    entry.metadata().unwrap().len(),
+                )
             })
             .collect();
         files.sort();
@@ -103,13 +109,13 @@ fn an_idle_server_writes_nothing_and_hardly_runs() {
     read_stores(&rig);
     let bytes = written(rig.pid());
     let files = modified();
-    // Its timers cause about 25 wakeups per second.
+    // The server's timers cause about 25 wakeups per second.
     assert_idle(rig.pid(), Duration::from_secs(12), 100);
     assert_eq!(written(rig.pid()), bytes, "something was written");
     assert_eq!(modified(), files, "something was written");
     let resident = status_kib(rig.pid(), "VmRSS:");
     assert!(resident < 120 * 1024, "{resident} KiB");
-    // Most of that is the code of the unoptimized binary.
+    // Most of the resident memory is the code of the unoptimized binary.
     let allocated = status_kib(rig.pid(), "RssAnon:");
     assert!(allocated < 24 * 1024, "{allocated} KiB");
 }

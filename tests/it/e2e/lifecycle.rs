@@ -1,4 +1,4 @@
-//! Start, shutdown, and the errors when something prevents a start.
+//! Startup, shutdown, and the errors reported when the server cannot start.
 
 use std::time::Duration;
 
@@ -10,20 +10,20 @@ use super::raw::{RawConnection, status};
 
 const SOON: Duration = Duration::from_secs(30);
 
-/// Sends a part of a request's body. Returns the connection and the rest of the body.
+/// Sends a request with only part of its body. Returns the connection and the rest of the body.
 fn send_partial(rig: &Rig, key: &str) -> (RawConnection, String) {
     let body = event(&rig.context().routing_key, "trigger", key).to_string();
     let mut raw = RawConnection::open(&rig.context().address);
-    let (some, rest) = body.split_at(20);
+    let (prefix, rest) = body.split_at(20);
     raw.send(format!(
-        "POST /v2/enqueue HTTP/1.1\r\nhost: pd\r\ncontent-length: {}\r\n\r\n{some}",
+        "POST /v2/enqueue HTTP/1.1\r\nhost: pd\r\ncontent-length: {}\r\n\r\n{prefix}",
         body.len()
     ));
     (raw, rest.to_owned())
 }
 
 #[test]
-fn sigterm_lets_what_was_begun_come_to_its_end() {
+fn sigterm_drains_in_flight_requests() {
     let mut rig = Rig::start_alone("");
     let (mut raw, rest) = send_partial(&rig, "last");
     assert_eq!(rig.trigger("first").status, 202);
@@ -38,14 +38,17 @@ fn sigterm_lets_what_was_begun_come_to_its_end() {
     rig.up();
     let keys = || {
         let incidents = rig.list("/incidents", "incidents");
-        incidents.iter().map(|it| it["incident_key"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
+        incidents
+            .iter()
+            .map(|incident| incident["incident_key"].as_str().unwrap().to_owned())
+            .collect::<Vec<_>>()
     };
     rig.wait_until("both are incidents", SOON, || keys().len() == 2);
     assert!(keys().contains(&"last".to_owned()));
 }
 
 #[test]
-fn a_second_signal_ends_at_once() {
+fn second_signal_exits_immediately() {
     let mut rig = Rig::start_alone("");
     let (_raw, _) = send_partial(&rig, "never");
     // Connections are accepted in order, so after this the server has the partial request to wait for.
@@ -59,32 +62,32 @@ fn a_second_signal_ends_at_once() {
 }
 
 #[test]
-fn a_data_folder_is_used_by_one_process() {
+fn second_server_cannot_share_data_directory_or_address() {
     let rig = Rig::start();
     let mut second = rig.command();
     second.arg("serve").arg("--data").arg(rig.data()).args(["--listen", "127.0.0.1:0"]);
     let output = second.output().unwrap();
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(1), "{said}");
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert_eq!(output.status.code(), Some(1), "{stderr}");
     let expected = format!("in use by another process ({})", rig.pid());
-    assert!(said.contains(&expected) && said.contains("choose another with --data"), "{said}");
-    // The same for a listen address.
+    assert!(stderr.contains(&expected) && stderr.contains("choose another with --data"), "{stderr}");
+    // A listen address that is already in use is also an error.
     let mut second = rig.command();
     let other = rig.home().join("other");
     second.arg("serve").arg("--data").arg(&other).args(["--listen", &rig.context().address]);
     let output = second.output().unwrap();
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(1), "{said}");
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert_eq!(output.status.code(), Some(1), "{stderr}");
     assert!(
-        said.contains(&rig.context().address) && said.contains("another process is using that address"),
-        "{said}"
+        stderr.contains(&rig.context().address) && stderr.contains("another process is using that address"),
+        "{stderr}"
     );
     assert_eq!(rig.trigger("unharmed").status, 202);
 }
 
 #[test]
-fn a_wrong_configuration_is_told_with_its_place() {
-    for (text, line, says) in [
+fn config_error_reports_file_and_line() {
+    for (text, line, expected) in [
         ("node = \"a\"\nlissten = \"127.0.0.1:0\"\n", 2, "`listen`"),
         ("[deliver.webhok]\nallow = []\n", 1, "`webhook`"),
         ("\n\n[limits]\nconnections = \"many\"\n", 4, "connections"),
@@ -97,24 +100,24 @@ fn a_wrong_configuration_is_told_with_its_place() {
         let mut serve = rig.command();
         serve.arg("serve").arg("--data").arg(rig.data()).arg("--config").arg(&path);
         let output = serve.output().unwrap();
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(output.status.code(), Some(2), "{text:?}: {said}");
-        let place = format!("{}:{line}", path.display());
-        assert!(said.contains(&place) && said.contains(says), "{text:?}: {said}");
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert_eq!(output.status.code(), Some(2), "{text:?}: {stderr}");
+        let location = format!("{}:{line}", path.display());
+        assert!(stderr.contains(&location) && stderr.contains(expected), "{text:?}: {stderr}");
         assert!(!rig.data().exists(), "the server started all the same");
     }
 }
 
 #[test]
-fn a_key_is_good_as_soon_as_it_is_known() {
+fn new_integration_key_works_immediately() {
     let rig = Rig::start();
     let service = rig.list("/services", "services")[0]["id"].as_str().unwrap().to_owned();
     for n in 0..10 {
         let integration = json!({"integration": {
             "type": "events_api_v2_inbound_integration", "name": format!("new {n}"),
         }});
-        let made = rig.rest("POST", &format!("/services/{service}/integrations"), Some(&integration));
-        let key = made["integration"]["integration_key"].as_str().unwrap();
+        let created = rig.rest("POST", &format!("/services/{service}/integrations"), Some(&integration));
+        let key = created["integration"]["integration_key"].as_str().unwrap();
         let response = rig.post_event(&event(key, "trigger", &format!("k{n}")));
         assert_eq!(response.status, 202, "{response}");
     }
@@ -122,7 +125,7 @@ fn a_key_is_good_as_soon_as_it_is_known() {
 }
 
 #[test]
-fn a_second_server_leaves_the_current_context() {
+fn second_server_does_not_change_current_context() {
     let mut rig = Rig::start_alone("");
     assert!(rig.output().contains("pd trigger \"hello\"\n"), "{}", rig.output());
     assert_eq!(rig.term(), Some(0));
@@ -136,7 +139,7 @@ fn a_second_server_leaves_the_current_context() {
         String::from_utf8(output.stdout).unwrap()
     };
     assert_eq!(current(), "local\n");
-    // A context that is current only because there is no other stays current, too.
+    // A context that is current only because it is the only one also stays current.
     assert!(rig.command().args(["context", "remove", "local-2"]).status().unwrap().success());
     let file = rig.home().join("config/pd/config.toml");
     let text = std::fs::read_to_string(&file).unwrap().replace("current = \"local\"\n", "");
@@ -147,11 +150,11 @@ fn a_second_server_leaves_the_current_context() {
 }
 
 #[test]
-fn a_second_start_finds_everything_as_it_was() {
+fn restart_preserves_state_and_credentials() {
     let mut rig = Rig::start();
     assert!(rig.output().contains("first start"), "{}", rig.output());
     let first = rig.ok(&["context", "list", "-o", "json"]);
-    let known = rig.context().clone();
+    let context = rig.context().clone();
     assert_eq!(rig.trigger("kept").status, 202);
     assert_eq!(rig.term(), Some(0));
     rig.up();
@@ -160,10 +163,13 @@ fn a_second_start_finds_everything_as_it_was() {
     let mut bare = rig.command();
     let shown = bare.args(["context", "show", "-o", "json"]).output().unwrap().stdout;
     let shown: serde_json::Value = serde_json::from_slice(&shown).unwrap();
-    assert_eq!((&shown["token"], &shown["routing_key"]), (&known.token.into(), &known.routing_key.into()));
+    assert_eq!(
+        (&shown["token"], &shown["routing_key"]),
+        (&context.token.into(), &context.routing_key.into())
+    );
     for (path, name, count) in [
         ("/users", "users", 1),
-        // The default service, and the one of `pd` itself.
+        // The default service and the service that `pd` uses for self-monitoring.
         ("/services", "services", 2),
         ("/escalation_policies", "escalation_policies", 1),
         ("/tokens", "tokens", 1),

@@ -1,14 +1,14 @@
-//! Input that could expand without limit is refused early: everything works under a memory limit.
+//! Input that could expand without bound is rejected early, so everything works under a memory limit.
 
 use std::os::unix::fs::PermissionsExt as _;
 
 use pd_kit::rig::{Rig, event};
 use serde_json::{Value, json};
 
-/// Address space of a process in KiB: more than normal work needs, less than unlimited expansion took.
+/// Address space limit for a process, in KiB. It is enough for normal work, but not for unbounded expansion.
 const CAP_KIB: u64 = 3_000_000;
 
-/// A server under this limit.
+/// Starts a server whose address space is limited to `CAP_KIB`.
 fn limited_server() -> Rig {
     limited_server_with("")
 }
@@ -26,43 +26,44 @@ pub(super) fn limited_server_with(config: &str) -> Rig {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "only Linux enforces ulimit -v")]
-fn filters_and_templates_end_with_a_sentence() {
+fn runaway_filters_and_templates_fail_with_clear_errors() {
     let rig = Rig::start();
-    let many = |text: &str, count: usize| text.repeat(count);
+    let repeat = |text: &str, count: usize| text.repeat(count);
     let cases = [
         ("--jq", r#""abc" * 1000000000"#.to_owned(), "exceeded the 1024 MiB memory limit"),
         ("--jq", "def f: 1 + f; f".to_owned(), "or the recursion limit"),
-        ("--jq", format!("{}1{}", many("(", 30_000), many(")", 30_000)), "exceeds 20000 characters"),
-        ("--jq", format!("{}1{}", many("(", 2_000), many(")", 2_000)), ""),
+        ("--jq", format!("{}1{}", repeat("(", 30_000), repeat(")", 30_000)), "exceeds 20000 characters"),
+        ("--jq", format!("{}1{}", repeat("(", 2_000), repeat(")", 2_000)), ""),
         (
             "--template",
             "{% set x = namespace(y='ab') %}{% for i in range(60) %}{% set x.y = x.y ~ x.y %}{% endfor %}"
                 .to_owned(),
             "exceeded the 1024 MiB memory limit",
         ),
-        ("--template", format!("{{{{ {}1 }}}}", many("-", 50_000)), ""),
+        ("--template", format!("{{{{ {}1 }}}}", repeat("-", 50_000)), ""),
     ];
     for (option, text, expected) in cases {
         let script = format!("ulimit -v {CAP_KIB}; timeout 40 pd service list \"$@\"");
         let output = rig.shell(&format!("set -- {option} '{}'; {script}", text.replace('\'', r"'\''")));
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
         let code = output.status.code();
         let start = &text[..text.len().min(60)];
-        assert_eq!(code, Some(if expected.is_empty() { 0 } else { 2 }), "{option} {start}: {said}");
-        // On a busy machine, the limit of time comes before that of memory.
-        let is_late = said.contains("timed out after");
-        assert!(is_late || said.contains(expected), "{option} {start}: {said}");
+        assert_eq!(code, Some(if expected.is_empty() { 0 } else { 2 }), "{option} {start}: {stderr}");
+        // On a busy machine, the time limit is reached before the memory limit.
+        let timed_out = stderr.contains("timed out after");
+        assert!(timed_out || stderr.contains(expected), "{option} {start}: {stderr}");
     }
     assert_eq!(rig.ok(&["service", "list", "--jq", "[.[] | select(.name == \"pd\")] | length"]), "1\n");
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "only Linux enforces ulimit -v")]
-fn large_events_do_not_add_up() {
+fn alert_list_size_is_bounded_for_large_events() {
     let rig = limited_server();
     let grouped =
         json!({"service": {"alert_grouping_parameters": {"type": "time", "config": {"timeout": 0}}}});
-    let service = rig.list("/services", "services").into_iter().find(|it| it["name"] == "default").unwrap();
+    let service =
+        rig.list("/services", "services").into_iter().find(|service| service["name"] == "default").unwrap();
     let path = format!("/services/{}", service["id"].as_str().unwrap());
     rig.rest("PUT", &path, Some(&grouped));
     let log = "all of \"it\" ".repeat(35_000);
@@ -76,20 +77,20 @@ fn large_events_do_not_add_up() {
     let response = rig.get("/incidents/1/alerts?limit=100");
     assert!(response.body.len() < 8 << 20, "{} bytes", response.body.len());
     let alerts = alerts();
-    let logged = |n: usize| alerts[n]["body"]["details"]["log"].as_str().unwrap().len();
-    let lengths: Vec<usize> = (0..12).map(logged).collect();
+    let log_length = |n: usize| alerts[n]["body"]["details"]["log"].as_str().unwrap().len();
+    let lengths: Vec<usize> = (0..12).map(log_length).collect();
     assert_eq!(lengths.iter().filter(|length| **length == log.len()).count(), 4, "{lengths:?}");
     for alert in &alerts {
         assert!(alert["body"]["details"]["host"].as_str().unwrap().starts_with("db"), "{}", alert["summary"]);
     }
     let last = alerts.iter().find(|alert| alert["body"]["details"]["log"] != json!(log)).unwrap();
-    let alone = rig.rest("GET", &format!("/incidents/1/alerts/{}", last["id"].as_str().unwrap()), None);
-    assert_eq!(alone["alert"]["body"]["details"]["log"], json!(log), "asked for alone, it is whole");
+    let single = rig.rest("GET", &format!("/incidents/1/alerts/{}", last["id"].as_str().unwrap()), None);
+    assert_eq!(single["alert"]["body"]["details"]["log"], json!(log), "asked for alone, it is whole");
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "only Linux enforces ulimit -v")]
-fn what_is_nested_deep_is_taken_and_shown() {
+fn deeply_nested_details_are_accepted_and_shown() {
     let rig = limited_server();
     for (n, depth) in [(1, 123), (2, 100_000)] {
         let event = event(&rig.context().routing_key, "trigger", &format!("deep-{depth}")).to_string();
@@ -118,7 +119,7 @@ fn what_is_nested_deep_is_taken_and_shown() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "only Linux enforces ulimit -v")]
-fn a_feed_of_the_shortest_shifts_has_the_next_ones() {
+fn calendar_feed_is_bounded_for_very_short_shifts() {
     let rig = limited_server();
     let users: Vec<Value> =
         (0..40).map(|n| json!({"email": format!("u{n}@example.org"), "name": format!("U{n}")})).collect();
@@ -128,8 +129,8 @@ fn a_feed_of_the_shortest_shifts_has_the_next_ones() {
     let all = json!({"users": users, "schedules": [{"name": "quick", "time_zone": "UTC", "layers": layers}]});
     std::fs::write(rig.home().join("all.json"), all.to_string()).unwrap();
     rig.ok(&["apply", "--yes", "-f", "all.json"]);
-    let made = rig.ok(&["feed", "create", "--schedule", "quick"]);
-    let path = made.lines().next().unwrap().split_once("/ical/").unwrap().1.to_owned();
+    let output = rig.ok(&["feed", "create", "--schedule", "quick"]);
+    let path = output.lines().next().unwrap().split_once("/ical/").unwrap().1.to_owned();
     let feed = String::from_utf8(rig.get(&format!("/ical/{path}")).body).unwrap();
     let events = feed.matches("BEGIN:VEVENT").count();
     assert!((50..20_000).contains(&events), "{events}");

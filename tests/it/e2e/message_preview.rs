@@ -1,50 +1,50 @@
-//! `pd message preview` shows what a message says, by the code that sends it; templates replace the texts.
+//! `pd message preview` renders a message with the same code that sends it. Templates override the default text.
 
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
 use super::fixture::{ContactMethod, Fixture, SOON};
 
-/// The previews for the owner of this token.
-fn previews(rig: &Rig, token: &str, more: &[&str]) -> Vec<Value> {
+/// Returns the message previews for the user who owns `token`.
+fn previews(rig: &Rig, token: &str, extra_args: &[&str]) -> Vec<Value> {
     let mut command = rig.command();
     command.env("PD_URL", rig.url()).env("PD_TOKEN", token);
-    let output = command.args(["message", "preview", "1", "-o", "json"]).args(more).output().unwrap();
+    let output = command.args(["message", "preview", "1", "-o", "json"]).args(extra_args).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-/// Without the signatures of links, which are new each time.
+/// Removes the signatures from links, because they differ on every render.
 fn strip_signatures(text: &str) -> String {
-    let word = |word: &str| {
+    let strip_word = |word: &str| {
         let end = ["/a/", "?s="].iter().find_map(|mark| Some(word.find(mark)? + mark.len()));
         word[..end.unwrap_or(word.len())].to_owned()
     };
     text.trim()
         .split(' ')
-        .map(|part| part.split('\n').map(word).collect::<Vec<_>>().join("\n"))
+        .map(|part| part.split('\n').map(strip_word).collect::<Vec<_>>().join("\n"))
         .collect::<Vec<_>>()
         .join(" ")
 }
 
 #[test]
-fn a_preview_is_what_arrives() {
-    let world = Fixture::start();
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
-    world.set_levels(&[(&ann, 60.0)]);
+fn preview_matches_delivered_message() {
+    let fixture = Fixture::start();
+    let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0)]);
+    fixture.set_levels(&[(&ann, 60.0)]);
     let token = json!({"token": {"label": "ann", "user": {"id": ann, "type": "user_reference"}}});
-    let made = world.rig.rest("POST", "/tokens", Some(&token));
-    world.trigger("db1/disk");
-    let email = world.email.wait_for(1, SOON)[0].text();
+    let created = fixture.rig.rest("POST", "/tokens", Some(&token));
+    fixture.trigger("db1/disk");
+    let email = fixture.email.wait_for(1, SOON)[0].text();
     let (_, text) = email.split_once("quoted-printable\n\n").unwrap();
     let (text, _) = text.split_once("\n--=_pd").unwrap();
-    let shown = previews(&world.rig, made["token"]["token"].as_str().unwrap(), &["--channel", "email"]);
+    let shown = previews(&fixture.rig, created["token"]["token"].as_str().unwrap(), &["--channel", "email"]);
     assert_eq!(strip_signatures(shown[0]["text"].as_str().unwrap()), strip_signatures(text));
     assert!(text.contains("/a/") && text.contains("Why: "), "{text}");
 }
 
 #[test]
-fn a_template_words_the_messages_of_a_channel() {
+fn template_overrides_text_for_its_channel_only() {
     let mut rig = Rig::prepare("");
     let file = rig.home().join("sms.txt");
     std::fs::write(&file, "{{ service }} is broken: {{ incidents[0].title }}\n{{ link }}\n").unwrap();
@@ -56,17 +56,18 @@ fn a_template_words_the_messages_of_a_channel() {
 
     let all = previews(&rig, &rig.context().token, &[]);
     for channel in ["email", "sms", "phone", "slack", "teams", "telegram", "pushover", "ntfy", "webhook"] {
-        let preview = all.iter().find(|it| it["channel"] == channel).unwrap_or_else(|| panic!("{channel}"));
+        let preview =
+            all.iter().find(|preview| preview["channel"] == channel).unwrap_or_else(|| panic!("{channel}"));
         let shown = format!("{}{}", preview["subject"], preview["text"]);
         assert!(channel == "phone" || shown.contains(&title), "{preview}");
         assert!(!preview["text"].as_str().unwrap().trim().is_empty(), "{preview}");
         let is_templated = preview["text"].as_str().unwrap().contains(" is broken: ");
         assert_eq!(is_templated, channel == "sms", "{preview}");
     }
-    let told = rig.ok(&["message", "preview", "1", "--channel", "sms"]);
-    assert!(told.starts_with("sms\n") && told.contains(" is broken: "), "{told}");
+    let output = rig.ok(&["message", "preview", "1", "--channel", "sms"]);
+    assert!(output.starts_with("sms\n") && output.contains(" is broken: "), "{output}");
 
-    // A mistake is found before anybody needs a message.
+    // An invalid template is detected at startup, not when a message has to be sent.
     std::fs::write(&file, "{{ titel }}").unwrap();
     rig.term();
     let error = rig.try_up().unwrap_err();

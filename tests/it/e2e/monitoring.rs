@@ -13,7 +13,7 @@ fn parse_json(text: &str) -> Value {
 }
 
 #[test]
-fn rules_are_tried_before_they_are_relied_on() {
+fn event_rules_can_be_tested_applied_and_replaced() {
     let rig = Rig::start();
     rig.ok(&["rule", "add", "tests", "--if", "source is matching('test-*')", "--drop"]);
     rig.ok(&[
@@ -26,19 +26,19 @@ fn rules_are_tried_before_they_are_relied_on() {
         "--service",
         "default",
     ]);
-    let told = rig.ok(&["route", "test", "disk full", "--source", "test-1", "--expect", "default"]);
-    assert!(told.contains("dropped") && told.contains("`tests`"), "{told}");
-    let told = rig.ok(&["route", "test", "disk full", "--source", "db-1", "-d", "env=lab", "-o", "json"]);
-    let told = parse_json(&told);
+    let output = rig.ok(&["route", "test", "disk full", "--source", "test-1", "--expect", "default"]);
+    assert!(output.contains("dropped") && output.contains("`tests`"), "{output}");
+    let output = rig.ok(&["route", "test", "disk full", "--source", "db-1", "-d", "env=lab", "-o", "json"]);
+    let output = parse_json(&output);
     assert_eq!(
-        (told["outcome"].as_str(), told["incident"]["hold"]["type"].as_str()),
+        (output["outcome"].as_str(), output["incident"]["hold"]["type"].as_str()),
         (Some("opens"), Some("suppressed"))
     );
     let wrong = rig.pd(&["route", "test", "disk full", "--expect", "elsewhere"]);
     assert_eq!(wrong.status.code(), Some(1));
     let rejected = rig.pd(&["rule", "add", "bad", "--if", "sorce == 'x'", "--drop"]);
-    let said = String::from_utf8_lossy(&rejected.stderr).into_owned();
-    assert!(rejected.status.code() == Some(1) && said.contains("did you mean `source`?"), "{said}");
+    let stderr = String::from_utf8_lossy(&rejected.stderr).into_owned();
+    assert!(rejected.status.code() == Some(1) && stderr.contains("did you mean `source`?"), "{stderr}");
 
     let key = rig.context().routing_key.clone();
     let event = |source: &str, env: &str| {
@@ -69,9 +69,9 @@ fn rules_are_tried_before_they_are_relied_on() {
 }
 
 #[test]
-fn maintenance_is_planned_and_ended_by_hand() {
+fn maintenance_window_holds_incidents_until_ended_manually() {
     let rig = Rig::start();
-    let made = parse_json(&rig.ok(&[
+    let created = parse_json(&rig.ok(&[
         "maintenance",
         "create",
         "upgrade",
@@ -82,7 +82,7 @@ fn maintenance_is_planned_and_ended_by_hand() {
         "-o",
         "json",
     ]));
-    let id = made["id"].as_str().unwrap().to_owned();
+    let id = created["id"].as_str().unwrap().to_owned();
     rig.trigger("db1");
     rig.wait_until("the incident is held", LONG, || rig.ok(&["list", "--held"]).contains("db1"));
     assert!(rig.ok(&["list", "--status", "held"]).contains("db1"));
@@ -96,10 +96,10 @@ fn maintenance_is_planned_and_ended_by_hand() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
-fn a_job_is_wrapped_and_its_heartbeat_told() {
+fn exec_wraps_a_job_and_pings_its_heartbeat() {
     let mut rig = Rig::start();
-    let made = ["heartbeat", "create", "job", "--service", "default", "--period", "1d", "-o", "json"];
-    let key = parse_json(&rig.ok(&made))["key"].as_str().unwrap().to_owned();
+    let create_args = ["heartbeat", "create", "job", "--service", "default", "--period", "1d", "-o", "json"];
+    let key = parse_json(&rig.ok(&create_args))["key"].as_str().unwrap().to_owned();
     let status = |rig: &Rig| parse_json(&rig.ok(&["heartbeat", "list", "-o", "json"]))[0].clone();
 
     for (method, path) in [("GET", ""), ("POST", "/start"), ("POST", "/0")] {
@@ -115,10 +115,10 @@ fn a_job_is_wrapped_and_its_heartbeat_told() {
     rig.wait_until("it is up", LONG, || status(&rig)["status"] == "up");
     assert_eq!(status(&rig)["last_ping"]["detail"], "all is well");
 
-    // Output and exit code are the command's; a failure opens an incident.
-    let ran = rig.pd(&["exec", "--heartbeat", &key, "--", "sh", "-c", "echo out; echo err >&2; exit 3"]);
-    assert_eq!((ran.status.code(), ran.stdout.as_slice()), (Some(3), b"out\n".as_slice()));
-    assert_eq!(String::from_utf8_lossy(&ran.stderr), "err\n");
+    // The command's output and exit code are passed through, and a failure opens an incident.
+    let output = rig.pd(&["exec", "--heartbeat", &key, "--", "sh", "-c", "echo out; echo err >&2; exit 3"]);
+    assert_eq!((output.status.code(), output.stdout.as_slice()), (Some(3), b"out\n".as_slice()));
+    assert_eq!(String::from_utf8_lossy(&output.stderr), "err\n");
     rig.wait_until("an incident is open", LONG, || {
         rig.ok(&["list"]).contains("heartbeat job failed with exit status 3")
     });
@@ -126,11 +126,11 @@ fn a_job_is_wrapped_and_its_heartbeat_told() {
     rig.wait_until("it is resolved", LONG, || {
         status(&rig)["status"] == "up" && !rig.ok(&["list"]).contains("job")
     });
-    let late = rig.pd(&["exec", "--heartbeat", &key, "--limit", "1s", "--", "sleep", "600"]);
-    assert_eq!(late.status.code(), Some(128 + 15));
+    let timed_out = rig.pd(&["exec", "--heartbeat", &key, "--limit", "1s", "--", "sleep", "600"]);
+    assert_eq!(timed_out.status.code(), Some(128 + 15));
     assert_eq!(rig.pd(&["exec", "--heartbeat", &key, "--", "/no/such/command"]).status.code(), Some(127));
 
-    // The signal is passed on to the command, whose exit code is returned.
+    // A signal is forwarded to the command, and the command's exit code is returned.
     let script = "trap 'exit 7' TERM; echo ready; while :; do sleep 0.1; done";
     let mut command = rig.command();
     command.env("PD_URL", rig.url());
@@ -140,12 +140,12 @@ fn a_job_is_wrapped_and_its_heartbeat_told() {
     std::io::BufRead::read_line(&mut std::io::BufReader::new(child.stdout.take().unwrap()), &mut line)
         .unwrap();
     assert_eq!(line, "ready\n");
-    // A signal that comes too early would end `pd` itself.
+    // Wait for the signal handlers to be installed. Any earlier, the signal would kill `pd` itself.
     let pid = rustix::process::Pid::from_raw(i32::try_from(child.id()).unwrap()).unwrap();
     rig.wait_until("it handles signals", LONG, || {
         let status = std::fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap();
         let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:")).unwrap();
-        // Signals count from 1, and SIGUSR2 is the last that it listens for.
+        // Signal numbers start at 1, and SIGUSR2 is the last signal that `pd` installs a handler for.
         u64::from_str_radix(caught.trim(), 16).unwrap() & (1 << (rustix::process::Signal::USR2.as_raw() - 1))
             != 0
     });
@@ -153,16 +153,17 @@ fn a_job_is_wrapped_and_its_heartbeat_told() {
     assert_eq!(child.wait().unwrap().code(), Some(7));
 
     // While the server is unavailable, pings are spooled; the exit code is still the command's.
-    let old = rig.url();
+    let old_url = rig.url();
     rig.term();
-    let ran = rig.pd(&["exec", "--heartbeat", &key, "--retry", "0s", "--", "sh", "-c", "exit 4"]);
-    assert_eq!(ran.status.code(), Some(4));
-    let waiting = rig.ok(&["spool", "list", "-o", "json"]);
-    assert!(waiting.contains("ping exit"), "{waiting}");
+    let output = rig.pd(&["exec", "--heartbeat", &key, "--retry", "0s", "--", "sh", "-c", "exit 4"]);
+    assert_eq!(output.status.code(), Some(4));
+    let spooled = rig.ok(&["spool", "list", "-o", "json"]);
+    assert!(spooled.contains("ping exit"), "{spooled}");
     rig.up();
-    // After the restart the server has another port, but spooled events are only sent to the URL that they are for.
+    // The server has a different port after the restart, and spooled events are only sent to their original URL, so
+    // rewrite the URL in the spool.
     let spool = format!(
-        "grep -rl '{old}' {home} | xargs sed -i 's#{old}#{new}#g'",
+        "grep -rl '{old_url}' {home} | xargs sed -i 's#{old_url}#{new}#g'",
         home = rig.home().display(),
         new = rig.url()
     );
@@ -171,7 +172,7 @@ fn a_job_is_wrapped_and_its_heartbeat_told() {
     rig.wait_until("the ping arrived", LONG, || status(&rig)["last_ping"]["exit_status"] == 4);
     assert!(!status(&rig)["due_at"].is_null());
     rig.ok(&["heartbeat", "delete", "job"]);
-    // Intake does not wait for the store, so a second server learns of the deletion with this read.
+    // Intake does not wait for the store, so this read makes sure that a second server has seen the deletion.
     rig.ok(&["heartbeat", "list"]);
     assert_eq!(rig.request("POST", &format!("/heartbeat/{key}"), None).unwrap().status, 404);
 }

@@ -1,4 +1,4 @@
-//! Names as users type them, in every command that takes one, and the errors when an object is in use.
+//! Name resolution in every command that accepts a name, and the errors for objects that are in use.
 
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
@@ -6,13 +6,13 @@ use serde_json::{Value, json};
 use super::fixture::SOON;
 use super::resources::{pd, run};
 
-/// Creates an object for which the command line has no command.
-fn create(rig: &Rig, collection: &str, one: &str, thing: &Value) -> String {
-    let response = rig.rest("POST", collection, Some(&json!({ one: thing })));
-    response[one]["id"].as_str().unwrap_or_else(|| panic!("{response}")).to_owned()
+/// Creates an object through the REST API and returns its ID. Used for objects that the CLI cannot create.
+fn create(rig: &Rig, collection: &str, key: &str, object: &Value) -> String {
+    let response = rig.rest("POST", collection, Some(&json!({ key: object })));
+    response[key]["id"].as_str().unwrap_or_else(|| panic!("{response}")).to_owned()
 }
 
-/// A server with two more users, and a schedule whose name looks like an id.
+/// Starts a server with two extra users, and a schedule whose name looks like an ID.
 fn server_with_users() -> Rig {
     let rig = Rig::start();
     for (name, email) in [("Ann Lee", "Ann.Lee@Example.org"), ("Anna Bo", "bo@example.org")] {
@@ -31,11 +31,11 @@ fn server_with_users() -> Rig {
 }
 
 #[test]
-fn a_user_is_me_or_a_beginning_or_an_address_everywhere() {
+fn user_resolves_from_me_prefix_or_email() {
     let rig = server_with_users();
     let me = pd(&rig, "user show me --jq .name").trim().trim_matches('"').to_owned();
-    let said = pd(&rig, "override create PRIMARY --user me --for 5m");
-    assert!(said.starts_with(&format!("{me} is on call in PRIMARY")), "{said}");
+    let stdout = pd(&rig, "override create PRIMARY --user me --for 5m");
+    assert!(stdout.starts_with(&format!("{me} is on call in PRIMARY")), "{stdout}");
     assert!(pd(&rig, "override create primary --user ANN.LEE@example.ORG --for 5m").starts_with("Ann Lee "));
     assert!(
         pd(&rig, "override create prim --user 'Ann Lee <ann.lee@example.org>' --for 5m").contains("Ann Lee")
@@ -49,47 +49,47 @@ fn a_user_is_me_or_a_beginning_or_an_address_everywhere() {
     assert!(pd(&rig, "assign x --to me").contains(&format!(" to {me}\n")));
     pd(&rig, "subscribe x --user me");
     pd(&rig, "responder add x --user bo@");
-    // The name is ambiguous: `pd` does not guess.
-    let (_, said, code) = run(&rig, "assign x --to an");
+    // `pd` does not guess when a name is ambiguous.
+    let (_, stderr, code) = run(&rig, "assign x --to an");
     assert!(
-        code == 2 && said.contains("is ambiguous (3 matches)") && said.contains("Ann.Lee@Example.org"),
-        "{said}"
+        code == 2 && stderr.contains("is ambiguous (3 matches)") && stderr.contains("Ann.Lee@Example.org"),
+        "{stderr}"
     );
 }
 
 #[test]
-fn what_begins_alike_is_not_removed_by_a_part_of_its_name() {
+fn deletion_requires_the_full_name() {
     let rig = server_with_users();
     let service = pd(&rig, "service list --columns name").lines().next().unwrap().to_owned();
     pd(&rig, &format!("heartbeat create backup --service '{service}' --period 1d"));
     pd(&rig, &format!("heartbeat create 'backup of db' --service '{service}' --period 1d"));
     pd(&rig, "heartbeat delete BACKUP");
-    let (_, said, code) = run(&rig, "heartbeat delete backup");
-    assert!(code == 2 && said.contains("only partially matches `backup of db`"), "{said}");
+    let (_, stderr, code) = run(&rig, "heartbeat delete backup");
+    assert!(code == 2 && stderr.contains("only partially matches `backup of db`"), "{stderr}");
     pd(&rig, "heartbeat delete 'Backup of DB'");
 
     pd(&rig, &format!("maintenance create 'new disk' --service '{service}' --for 1h"));
     assert!(pd(&rig, "maintenance end 'New disk'").starts_with("ended "));
     pd(&rig, "rule add 'test machines' --if 'source == \"x\"' --drop");
-    let (_, said, code) = run(&rig, "rule remove test");
-    assert!(code == 2 && said.contains("only partially matches `test machines`"), "{said}");
-    let (_, said, code) = run(&rig, "rule remove tests");
-    assert!(code == 5 && said.contains("event rule `tests` not found"), "{said}");
+    let (_, stderr, code) = run(&rig, "rule remove test");
+    assert!(code == 2 && stderr.contains("only partially matches `test machines`"), "{stderr}");
+    let (_, stderr, code) = run(&rig, "rule remove tests");
+    assert!(code == 5 && stderr.contains("event rule `tests` not found"), "{stderr}");
     pd(&rig, "rule remove 'TEST machines'");
 }
 
 #[test]
-fn an_event_finds_its_service_by_name_although_the_server_is_away() {
+fn service_name_resolves_even_while_server_is_down() {
     let mut rig = server_with_users();
     let policy = pd(&rig, "policy list --columns name").lines().next().unwrap().to_owned();
     pd(&rig, &format!("service create 'web shop' --policy '{policy}'"));
     pd(&rig, "trigger 'cart is empty' -k cart --service web");
-    let (_, said, code) = run(&rig, "trigger 'cart is empty' --service wep");
-    assert!(code == 5 && said.contains("service `wep` not found"), "{said}");
+    let (_, stderr, code) = run(&rig, "trigger 'cart is empty' --service wep");
+    assert!(code == 5 && stderr.contains("service `wep` not found"), "{stderr}");
     assert!(pd(&rig, "simulate --summary x --service 'WEB shop'").contains("web shop"));
     pd(&rig, "route test x --service web --expect web");
-    let (_, said, code) = run(&rig, "route test x --expect web");
-    assert!(code == 1 && said.contains("not web"), "{said}");
+    let (_, stderr, code) = run(&rig, "route test x --expect web");
+    assert!(code == 1 && stderr.contains("not web"), "{stderr}");
 
     rig.keep_address();
     rig.term();
@@ -102,7 +102,7 @@ fn an_event_finds_its_service_by_name_although_the_server_is_away() {
 }
 
 #[test]
-fn a_refusal_names_what_stands_in_the_way() {
+fn deleting_object_in_use_names_its_dependents() {
     let rig = server_with_users();
     let schedule = pd(&rig, "schedule list -q").trim().to_owned();
     let me = pd(&rig, "user show me -q").trim().to_owned();
@@ -111,15 +111,15 @@ fn a_refusal_names_what_stands_in_the_way() {
     let policy = json!({"type": "escalation_policy", "name": "shop", "escalation_rules": rules});
     create(&rig, "/escalation_policies", "escalation_policy", &policy);
     for line in ["schedule delete primary --confirm PRIMARY", "schedule delete primary --dry-run"] {
-        let (_, said, code) = run(&rig, line);
+        let (_, stderr, code) = run(&rig, line);
         assert!(
-            code == 1 && said.contains("`PRIMARY` is used by escalation policy `shop`, level 2"),
-            "{said}"
+            code == 1 && stderr.contains("`PRIMARY` is used by escalation policy `shop`, level 2"),
+            "{stderr}"
         );
     }
     pd(&rig, "service create till --policy shop");
-    let (_, said, code) = run(&rig, "policy delete shop --confirm shop");
-    assert!(code == 1 && said.contains("service `till`"), "{said}");
+    let (_, stderr, code) = run(&rig, "policy delete shop --confirm shop");
+    assert!(code == 1 && stderr.contains("service `till`"), "{stderr}");
     pd(&rig, "service delete till --confirm till");
     pd(&rig, "policy delete shop --confirm shop");
     pd(&rig, "schedule delete primary --confirm PRIMARY");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
-/// Runs `pd` with the words of a line. It must succeed.
+/// Runs `pd` with the space-separated arguments in `line`, and asserts that it succeeds.
 fn pd(rig: &Rig, line: &str) -> String {
     rig.ok(&line.split(' ').collect::<Vec<_>>())
 }
@@ -16,7 +16,7 @@ fn assert_contains(text: &str, words: &[&str]) {
     }
 }
 
-/// Creates the users `ann` and `bob` and the schedule `Primary` with Ann. Returns the schedule's id.
+/// Creates the users `ann` and `bob`, and the schedule `Primary` with Ann on call. Returns the schedule's ID.
 fn set_up(rig: &Rig) -> String {
     let user = |name: &str| {
         let body =
@@ -73,26 +73,34 @@ fn schedules_are_shown_and_overridden() {
         &["deleted the override"],
     );
     assert_contains(&pd(&rig, "undo"), &["restored the override: ann in Primary from "]);
-    let listed = "override list primary --since 2099-01-01 --until 2099-02-01";
-    assert_contains(&pd(&rig, listed), &["ann\t2099-01-01T09:00:00Z\t2099-01-01T10:00:00Z", later.trim()]);
+    let list_command = "override list primary --since 2099-01-01 --until 2099-02-01";
+    assert_contains(
+        &pd(&rig, list_command),
+        &["ann\t2099-01-01T09:00:00Z\t2099-01-01T10:00:00Z", later.trim()],
+    );
     pd(&rig, "override create primary --user bob --start 2099-01-02T10:00 --for 1h");
     assert_contains(&pd(&rig, "undo"), &["deleted the override: bob in Primary from "]);
-    assert!(!pd(&rig, listed).contains("bob"));
-    let again = format!("override delete primary {id}");
-    for (wrong, code) in [
-        (again.as_str(), 1),
+    assert!(!pd(&rig, list_command).contains("bob"));
+    let delete_again = format!("override delete primary {id}");
+    for (command, code) in [
+        (delete_again.as_str(), 1),
         ("override create primary --user ann@example.org --start 2020-01-01 --end 2020-01-02", 1),
         ("override create primary --user ann@example.org --start 2027-03-28T02:30 --for 1h", 2),
         ("override create primary --user nobody --for 1h", 5),
         ("schedule show secondary", 5),
     ] {
-        let output = rig.pd(&wrong.split(' ').collect::<Vec<_>>());
-        assert_eq!(output.status.code(), Some(code), "{wrong}: {}", String::from_utf8_lossy(&output.stderr));
+        let output = rig.pd(&command.split(' ').collect::<Vec<_>>());
+        assert_eq!(
+            output.status.code(),
+            Some(code),
+            "{command}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
     }
 }
 
 #[test]
-fn whoever_is_on_call_is_named_and_paged() {
+fn on_call_user_is_listed_and_paged() {
     let rig = Rig::start();
     let schedule = set_up(&rig);
     // On-call users are also listed for a schedule that no policy uses.
@@ -113,8 +121,8 @@ fn whoever_is_on_call_is_named_and_paged() {
     assert_eq!(rig.trigger("disk").status, 202);
     rig.wait_until("the story of the page", Duration::from_secs(60), || {
         let output = rig.pd(&["show", "disk"]);
-        let told = String::from_utf8_lossy(&output.stdout).into_owned();
-        told.contains("Level 1 paged bob") && told.contains("bob was on call for Primary (override)")
+        let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+        stdout.contains("Level 1 paged bob") && stdout.contains("bob was on call for Primary (override)")
     });
 
     let url = pd(&rig, "feed create --user ann@example.org");

@@ -1,4 +1,5 @@
-//! Every route rejects oversized and amplifying requests quickly, under a memory limit, while pages go on.
+//! Every route quickly rejects oversized and amplifying requests, under a memory limit and without interrupting
+//! paging.
 
 use pd_api::table;
 use pd_app::{page_table, public_table};
@@ -15,14 +16,14 @@ use super::memory_limits::limited_server_with;
 
 const JSON: &str = "application/json";
 const FORM: &str = "application/x-www-form-urlencoded";
-/// The largest error page is the sign-in form, with its styles.
+/// Maximum size of an error response. The largest error page is the sign-in form, which includes its styles.
 const RESPONSE_BYTES_MAX: usize = 32 << 10;
 
 fn server() -> Rig {
     limited_server_with("[deliver.webhook]\nallow = '127.0.0.1'")
 }
 
-/// Header lines with a token and a session of a new user.
+/// Creates a user with `role`, and returns header lines with that user's token and session cookie.
 fn credentials(rig: &Rig, role: &str) -> String {
     rig.ok(&["user", "create", &format!("{role}@example.org"), "--role", role]);
     let user = format!("{role}@example.org");
@@ -34,7 +35,7 @@ fn credentials(rig: &Rig, role: &str) -> String {
     format!("authorization: Bearer {}\r\ncookie: pd={}\r\n", token.trim(), browser.cookies["pd"])
 }
 
-/// Announces a body of `length` bytes, but sends only `body`.
+/// Sends a request that declares a body of `length` bytes but contains only `body`.
 fn send(rig: &Rig, (method, path): (&str, &str), headers: &str, length: usize, body: &str) -> Response {
     let head = format!(
         "{method} {path} HTTP/1.1\r\nhost: pd\r\nsec-fetch-site: same-origin\r\ncontent-length: {length}\r\n{headers}"
@@ -48,7 +49,8 @@ fn path_of(route: &Route) -> String {
     parts.collect::<Vec<_>>().join("/")
 }
 
-/// Bodies within the limit that invite the server to repeat or expand them.
+/// Returns bodies that fit within `bytes`, but would produce a large response if the server echoed or expanded
+/// them.
 fn amplifying_bodies(bytes: usize) -> [(&'static str, String); 3] {
     let quotes = "\"".repeat(bytes / 8);
     let numbers = "1,".repeat(bytes / 8);
@@ -66,8 +68,9 @@ fn amplifying_bodies(bytes: usize) -> [(&'static str, String); 3] {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "only Linux enforces ulimit -v")]
-fn every_route_bounds_its_request_and_its_error() {
-    let (rig, pager) = (server(), Server::start());
+fn every_route_limits_request_and_error_size() {
+    let rig = server();
+    let pager = Server::start();
     page_by_webhook(&rig, &pager.url());
     let callers = [String::new(), credentials(&rig, "observer"), credentials(&rig, "admin")];
     let routes = [table(), page_table(), public_table()].concat();
@@ -75,14 +78,15 @@ fn every_route_bounds_its_request_and_its_error() {
         if index == routes.len() / 2 {
             assert_eq!(rig.trigger("during the walk").status, 202);
         }
-        let (path, limit) = (path_of(route), route.body_limit.bytes());
+        let path = path_of(route);
+        let limit = route.body_limit.bytes();
         let target = (route.method, path.as_str());
         for caller in &callers {
             // The body is never sent, so any response shows that the server did not wait for it.
             let response = send(&rig, target, &format!("{caller}expect: 100-continue\r\n"), limit + 1, "");
-            let is_sent_to_sign_in = caller.is_empty() && response.header("location").starts_with("/login");
+            let redirects_to_sign_in = caller.is_empty() && response.header("location").starts_with("/login");
             assert!(
-                matches!(response.status, 401 | 403 | 413) || is_sent_to_sign_in,
+                matches!(response.status, 401 | 403 | 413) || redirects_to_sign_in,
                 "{target:?}: {response}"
             );
             if route.method == "GET" {
@@ -113,7 +117,8 @@ fn a_title_is_not_copied_for_each_selected_incident() {
     let rig = server();
     let form = |count| format!("act=rename&n={}1&text={}", "1,".repeat(count), "x".repeat(900_000));
     for (role, count, status) in [("observer", 20_000, 403), ("admin", 20_000, 413), ("user", 200, 413)] {
-        let (headers, body) = (format!("{}content-type: {FORM}\r\n", credentials(&rig, role)), form(count));
+        let headers = format!("{}content-type: {FORM}\r\n", credentials(&rig, role));
+        let body = form(count);
         assert_eq!(
             send(&rig, ("POST", "/app/incidents"), &headers, body.len(), &body).status,
             status,
@@ -148,7 +153,8 @@ fn oversized_addresses_and_secrets_are_rejected() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "only Linux enforces ulimit -v")]
 fn calendars_of_short_lines_are_read_in_bounded_memory() {
-    let (rig, provider) = (server(), Server::start());
+    let rig = server();
+    let provider = Server::start();
     let file =
         format!("BEGIN:VCALENDAR\nBEGIN:VEVENT\n{}END:VEVENT\nEND:VCALENDAR", "A:\n".repeat(1_000_000));
     provider.reply_with(Reply::Text(file.leak()));

@@ -1,4 +1,5 @@
-//! From an event to the responders: levels, acknowledgements, failures, unknown outcomes, restarts.
+//! Paging from the event to the responders: escalation levels, acknowledgments, failures, unknown outcomes and
+//! restarts.
 
 use std::time::Duration;
 
@@ -13,43 +14,49 @@ use sha2::Sha256;
 
 use super::fixture::{ContactMethod, Fixture, SOON, TIMEOUT};
 
-/// An escalation delay in minutes: 3 s, for which a test can wait.
+/// An escalation delay of 3 s, which is short enough for a test to wait for.
 const SHORT_DELAY_MINUTES: f64 = 0.05;
-/// One that passes only when a test puts the clock forward by [`LONG_DELAY`].
+/// An escalation delay that elapses only when a test advances the clock by [`LONG_DELAY`].
 const LONG_DELAY_MINUTES: f64 = 5.0;
 const LONG_DELAY: Duration = Duration::from_secs(5 * 60);
 
-/// Lets the long delay pass, and waits for the page of a second incident: all that was due comes before it.
-fn pass_long_delay(world: &Fixture) {
-    let then = SystemClock::new().now().plus(LONG_DELAY).whole_second();
-    world.rig.advance_clock(LONG_DELAY);
-    world.trigger("later");
-    world.rig.wait_until("there is a second incident", SOON, || world.rig.get("/incidents/2").status == 200);
-    world.wait_for_log("2", &["Notified ann-smith by email"]);
-    let later = world.rig.get("/incidents/2").json();
-    assert!(Timestamp::parse(later["incident"]["created_at"].as_str().unwrap()) >= Some(then), "{later}");
+/// Advances the clock past the long delay, then waits for a second incident to page. Anything that became due is
+/// sent before that page.
+fn pass_long_delay(fixture: &Fixture) {
+    let advanced_to = SystemClock::new().now().plus(LONG_DELAY).whole_second();
+    fixture.rig.advance_clock(LONG_DELAY);
+    fixture.trigger("later");
+    fixture
+        .rig
+        .wait_until("there is a second incident", SOON, || fixture.rig.get("/incidents/2").status == 200);
+    fixture.wait_for_log("2", &["Notified ann-smith by email"]);
+    let later = fixture.rig.get("/incidents/2").json();
+    assert!(
+        Timestamp::parse(later["incident"]["created_at"].as_str().unwrap()) >= Some(advanced_to),
+        "{later}"
+    );
 }
 
 #[test]
-fn the_second_level_is_paged_after_its_delay_and_nobody_after_an_ack() {
-    let world = Fixture::start_with_clock(TIMEOUT);
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(0)]);
-    let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
-    let eve = world.create_user("eve", &[ContactMethod::Email(0)]);
-    world.set_levels(&[(&ann, SHORT_DELAY_MINUTES), (&bob, LONG_DELAY_MINUTES), (&eve, 60.0)]);
-    world.trigger("db1");
+fn escalates_after_delay_and_stops_after_ack() {
+    let fixture = Fixture::start_with_clock(TIMEOUT);
+    let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(0)]);
+    let bob = fixture.create_user("bob", &[ContactMethod::Email(0)]);
+    let eve = fixture.create_user("eve", &[ContactMethod::Email(0)]);
+    fixture.set_levels(&[(&ann, SHORT_DELAY_MINUTES), (&bob, LONG_DELAY_MINUTES), (&eve, 60.0)]);
+    fixture.trigger("db1");
 
-    let hook = &world.webhook.wait_for(1, SOON)[0];
+    let hook = &fixture.webhook.wait_for(1, SOON)[0];
     assert_eq!(hook.header("x-pagerduty-signature"), signature("s3cret", &hook.body));
-    let told = &hook.json()["event"];
-    assert_eq!(told["event_type"], "incident.triggered");
-    assert_eq!(told["data"]["title"], "disk of db1 is full");
-    assert_eq!(told["data"]["assignees"][0]["summary"], "ann-smith");
+    let event = &hook.json()["event"];
+    assert_eq!(event["event_type"], "incident.triggered");
+    assert_eq!(event["data"]["title"], "disk of db1 is full");
+    assert_eq!(event["data"]["assignees"][0]["summary"], "ann-smith");
 
-    let emails = world.email.wait_for(2, SOON);
-    assert_eq!(world.email_recipients(), ["ann-smith@example.com", "bob@example.com"]);
+    let emails = fixture.email.wait_for(2, SOON);
+    assert_eq!(fixture.email_recipients(), ["ann-smith@example.com", "bob@example.com"]);
     assert!(emails[0].subject().contains("disk of db1 is full"), "{}", emails[0].subject());
-    world.wait_for_log(
+    fixture.wait_for_log(
         "1",
         &[
             "Triggered by integration",
@@ -59,60 +66,61 @@ fn the_second_level_is_paged_after_its_delay_and_nobody_after_an_ack() {
             "Notified bob by email",
         ],
     );
-    let paged = |level: &str| {
+    let paged_at = |level: &str| {
         let entries: serde_json::Value =
-            serde_json::from_str(&world.rig.ok(&["log", "1", "-o", "json"])).unwrap();
+            serde_json::from_str(&fixture.rig.ok(&["log", "1", "-o", "json"])).unwrap();
         let entries = entries.as_array().cloned().unwrap_or_else(|| panic!("{entries}"));
-        let entry = entries.iter().find(|it| it["summary"].as_str().unwrap().starts_with(level)).unwrap();
+        let entry =
+            entries.iter().find(|entry| entry["summary"].as_str().unwrap().starts_with(level)).unwrap();
         pd_base::time::Timestamp::parse(entry["created_at"].as_str().unwrap()).unwrap()
     };
-    let delay = paged("Level 2").since(paged("Level 1"));
+    let delay = paged_at("Level 2").since(paged_at("Level 1"));
     assert!(delay >= Duration::from_secs(2), "timelines are in whole seconds: {delay:?}");
 
-    world.rig.ok(&["ack", "1"]);
+    fixture.rig.ok(&["ack", "1"]);
     // The second incident stays at its first level.
-    world.set_levels(&[(&ann, 60.0), (&bob, LONG_DELAY_MINUTES), (&eve, 60.0)]);
-    pass_long_delay(&world);
+    fixture.set_levels(&[(&ann, 60.0), (&bob, LONG_DELAY_MINUTES), (&eve, 60.0)]);
+    pass_long_delay(&fixture);
     assert_eq!(
-        world.email_recipients(),
+        fixture.email_recipients(),
         ["ann-smith@example.com", "bob@example.com", "ann-smith@example.com"]
     );
-    assert!(!world.rig.ok(&["log", "1", "-o", "json"]).contains("Level 3"));
-    world.wait_for_log("1", &["Acknowledged by "]);
-    let hooks = world.webhook.wait_for(2, SOON);
+    assert!(!fixture.rig.ok(&["log", "1", "-o", "json"]).contains("Level 3"));
+    fixture.wait_for_log("1", &["Acknowledged by "]);
+    let hooks = fixture.webhook.wait_for(2, SOON);
     let titles: Vec<_> = hooks.iter().map(|hook| hook.json()["event"]["data"]["title"].take()).collect();
     assert_eq!(titles, ["disk of db1 is full", "disk of later is full"]);
 }
 
 #[test]
 fn an_ack_before_the_delay_stops_the_escalation() {
-    let world = Fixture::start_with_clock(TIMEOUT);
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
-    let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
-    world.set_levels(&[(&ann, LONG_DELAY_MINUTES), (&bob, 1.0)]);
-    world.trigger("db1");
-    world.email.wait_for(1, SOON);
-    world.wait_for_log("1", &["Notified ann-smith by email"]);
-    world.rig.ok(&["ack", "db1"]);
-    let acknowledged = world.rig.ok(&["list", "--status", "acknowledged"]);
+    let fixture = Fixture::start_with_clock(TIMEOUT);
+    let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0)]);
+    let bob = fixture.create_user("bob", &[ContactMethod::Email(0)]);
+    fixture.set_levels(&[(&ann, LONG_DELAY_MINUTES), (&bob, 1.0)]);
+    fixture.trigger("db1");
+    fixture.email.wait_for(1, SOON);
+    fixture.wait_for_log("1", &["Notified ann-smith by email"]);
+    fixture.rig.ok(&["ack", "db1"]);
+    let acknowledged = fixture.rig.ok(&["list", "--status", "acknowledged"]);
     assert!(acknowledged.contains("disk of db1 is full"), "{acknowledged}");
-    pass_long_delay(&world);
-    assert_eq!(world.email_recipients(), ["ann-smith@example.com"; 2], "one for each incident");
-    assert!(!world.rig.ok(&["log", "1", "-o", "json"]).contains("Level 2"));
+    pass_long_delay(&fixture);
+    assert_eq!(fixture.email_recipients(), ["ann-smith@example.com"; 2], "one for each incident");
+    assert!(!fixture.rig.ok(&["log", "1", "-o", "json"]).contains("Level 2"));
 }
 
 #[test]
-fn a_level_that_reaches_nobody_is_left_at_once() {
-    let world = Fixture::start();
-    let none = world.create_user("none", &[]);
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
-    let bob = world.create_user("bob", &[ContactMethod::Webhook(0)]);
-    world.set_levels(&[(&none, 60.0), (&ann, 60.0), (&bob, 60.0)]);
-    world.email.set_behavior(Phase::Rcpt, Behavior::Reply("550 5.1.1 no such mailbox"));
-    world.trigger("db1");
-    let hook = &world.webhook.wait_for(1, SOON)[0];
+fn level_that_reaches_nobody_escalates_immediately() {
+    let fixture = Fixture::start();
+    let none = fixture.create_user("none", &[]);
+    let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0)]);
+    let bob = fixture.create_user("bob", &[ContactMethod::Webhook(0)]);
+    fixture.set_levels(&[(&none, 60.0), (&ann, 60.0), (&bob, 60.0)]);
+    fixture.email.set_behavior(Phase::Rcpt, Behavior::Reply("550 5.1.1 no such mailbox"));
+    fixture.trigger("db1");
+    let hook = &fixture.webhook.wait_for(1, SOON)[0];
     assert_eq!(hook.json()["event"]["data"]["assignees"][0]["summary"], "bob");
-    world.wait_for_log(
+    fixture.wait_for_log(
         "1",
         &[
             "Level 1 reached nobody: no contact method is set up for this urgency",
@@ -124,40 +132,40 @@ fn a_level_that_reaches_nobody_is_left_at_once() {
             "Notified bob by webhook",
         ],
     );
-    assert_eq!(world.email_recipients(), Vec::<String>::new());
+    assert_eq!(fixture.email_recipients(), Vec::<String>::new());
 }
 
 #[test]
-fn a_mail_whose_fate_is_unknown_is_not_repeated_and_the_next_way_goes_at_once() {
-    let world = Fixture::start_with_clock("3s");
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(30)]);
-    let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
-    world.set_levels(&[(&ann, 60.0), (&bob, 60.0)]);
-    world.email.set_behavior(Phase::End, Behavior::Hang);
-    world.trigger("db1");
-    world.webhook.wait_for(1, SOON);
-    world.wait_for_log(
+fn unconfirmed_email_falls_back_immediately_without_retry() {
+    let fixture = Fixture::start_with_clock("3s");
+    let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(30)]);
+    let bob = fixture.create_user("bob", &[ContactMethod::Email(0)]);
+    fixture.set_levels(&[(&ann, 60.0), (&bob, 60.0)]);
+    fixture.email.set_behavior(Phase::End, Behavior::Hang);
+    fixture.trigger("db1");
+    fixture.webhook.wait_for(1, SOON);
+    fixture.wait_for_log(
         "1",
         &[
             "Delivery to ann-smith by email is unconfirmed and will not be retried",
             "Notified ann-smith by webhook",
         ],
     );
-    // She was reached, so nobody else is paged; and the mail server gets nothing again once it works.
-    world.email.accept_all();
-    world.rig.advance_clock(LONG_DELAY);
-    assert_eq!(world.email_recipients(), ["ann-smith@example.com"]);
+    // Ann was reached, so no one else is paged, and the email is not resent once the mail server recovers.
+    fixture.email.accept_all();
+    fixture.rig.advance_clock(LONG_DELAY);
+    assert_eq!(fixture.email_recipients(), ["ann-smith@example.com"]);
 
-    // Without another contact method, the incident escalates at once.
-    world.set_levels(&[(&bob, 60.0), (&ann, 60.0)]);
-    world.email.set_behavior_times(Phase::End, Behavior::Hang, 1);
-    world.trigger("db2");
-    world.email.wait_for(3, SOON);
+    // Without another contact method, the incident escalates immediately.
+    fixture.set_levels(&[(&bob, 60.0), (&ann, 60.0)]);
+    fixture.email.set_behavior_times(Phase::End, Behavior::Hang, 1);
+    fixture.trigger("db2");
+    fixture.email.wait_for(3, SOON);
     assert_eq!(
-        world.email_recipients(),
+        fixture.email_recipients(),
         ["ann-smith@example.com", "bob@example.com", "ann-smith@example.com"]
     );
-    world.wait_for_log(
+    fixture.wait_for_log(
         "2",
         &[
             "Delivery to bob by email is unconfirmed",
@@ -165,104 +173,104 @@ fn a_mail_whose_fate_is_unknown_is_not_repeated_and_the_next_way_goes_at_once() 
             "Level 2 paged ann-smith because level 1 reached nobody",
         ],
     );
-    assert!(world.email.counts().values().all(|count| *count == 1), "{:?}", world.email.counts());
+    assert!(fixture.email.counts().values().all(|count| *count == 1), "{:?}", fixture.email.counts());
 }
 
 #[test]
-fn a_mail_that_is_put_off_holds_up_nobody() {
-    let world = Fixture::start();
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(30)]);
-    let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
-    let eve = world.create_user("eve", &[ContactMethod::Webhook(0)]);
-    world.set_levels(&[(&ann, 60.0)]);
-    world.email.restrict(RelayKind::Postfix, Restriction::Greylisting);
-    world.trigger("db1");
+fn deferred_email_does_not_delay_paging() {
+    let fixture = Fixture::start();
+    let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(30)]);
+    let bob = fixture.create_user("bob", &[ContactMethod::Email(0)]);
+    let eve = fixture.create_user("eve", &[ContactMethod::Webhook(0)]);
+    fixture.set_levels(&[(&ann, 60.0)]);
+    fixture.email.restrict(RelayKind::Postfix, Restriction::Greylisting);
+    fixture.trigger("db1");
     // The next contact method is used half an hour early.
-    let hook = &world.webhook.wait_for(1, SOON)[0];
+    let hook = &fixture.webhook.wait_for(1, SOON)[0];
     assert_eq!(hook.json()["event"]["data"]["title"], "disk of db1 is full");
 
-    // Without another contact method, the incident escalates at once.
-    world.set_levels(&[(&bob, 60.0), (&eve, 60.0)]);
-    world.trigger("db2");
-    let hook = &world.webhook.wait_for(2, SOON)[1];
+    // Without another contact method, the incident escalates immediately.
+    fixture.set_levels(&[(&bob, 60.0), (&eve, 60.0)]);
+    fixture.trigger("db2");
+    let hook = &fixture.webhook.wait_for(2, SOON)[1];
     assert_eq!(hook.json()["event"]["data"]["assignees"][0]["summary"], "eve");
-    world
+    fixture
         .wait_for_log("2", &["Level 1 reached nobody: ", "Level 2 paged eve because level 1 reached nobody"]);
-    assert_eq!(world.email_recipients(), Vec::<String>::new());
+    assert_eq!(fixture.email_recipients(), Vec::<String>::new());
 }
 
 #[test]
-fn a_relay_that_refuses_us_is_found_by_doctor_and_opens_an_incident_that_says_what_to_change() {
-    let world = Fixture::start();
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
-    world.set_levels(&[(&ann, 60.0)]);
-    let ran = |arguments: &[&str]| {
-        let output = world.rig.command().args(arguments).output().unwrap();
+fn relay_rejection_is_reported_by_incident_and_doctor() {
+    let fixture = Fixture::start();
+    let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0)]);
+    fixture.set_levels(&[(&ann, 60.0)]);
+    let run_pd = |arguments: &[&str]| {
+        let output = fixture.rig.command().args(arguments).output().unwrap();
         (output.status.code(), String::from_utf8(output.stdout).unwrap())
     };
-    let (_, well) = ran(&["doctor"]);
-    assert!(well.contains("1 of 1 relays accept email from the server"), "{well}");
+    let (_, healthy_output) = run_pd(&["doctor"]);
+    assert!(healthy_output.contains("1 of 1 relays accept email from the server"), "{healthy_output}");
 
-    world.email.restrict(RelayKind::Postfix, Restriction::Relaying);
-    world.trigger("db1");
-    let cure = "allow this host to send through the relay";
-    let mut told = String::new();
+    fixture.email.restrict(RelayKind::Postfix, Restriction::Relaying);
+    fixture.trigger("db1");
+    let hint = "allow this host to send through the relay";
+    let mut incidents = String::new();
     pd_kit::rig::poll(SOON, || {
-        told = world.rig.ok(&["list", "-o", "json"]);
-        told.contains(cure)
+        incidents = fixture.rig.ok(&["list", "-o", "json"]);
+        incidents.contains(hint)
     });
-    assert!(told.contains(cure), "{told}");
-    assert!(told.contains("Relay access denied"), "{told}");
+    assert!(incidents.contains(hint), "{incidents}");
+    assert!(incidents.contains("Relay access denied"), "{incidents}");
 
-    world.email.set_behavior(Phase::Ehlo, Behavior::Reply("504 5.5.2 <pd>: need fully-qualified hostname"));
-    let (code, told) = ran(&["doctor"]);
-    assert_eq!(code, Some(1), "{told}");
-    assert!(told.contains("-> set `helo` in [deliver.email]"), "{told}");
-    let (code, told) = ran(&["check"]);
-    assert_eq!(code, Some(9), "{told}");
-    assert!(told.contains("need fully-qualified hostname"), "{told}");
-    assert_eq!(world.email_recipients(), Vec::<String>::new(), "trying a relay sends nothing");
+    fixture.email.set_behavior(Phase::Ehlo, Behavior::Reply("504 5.5.2 <pd>: need fully-qualified hostname"));
+    let (code, stdout) = run_pd(&["doctor"]);
+    assert_eq!(code, Some(1), "{stdout}");
+    assert!(stdout.contains("-> set `helo` in [deliver.email]"), "{stdout}");
+    let (code, stdout) = run_pd(&["check"]);
+    assert_eq!(code, Some(9), "{stdout}");
+    assert!(stdout.contains("need fully-qualified hostname"), "{stdout}");
+    assert_eq!(fixture.email_recipients(), Vec::<String>::new(), "trying a relay sends nothing");
 }
 
 #[test]
-fn escalation_goes_on_after_restarts() {
-    let mut world = Fixture::start_with_clock(TIMEOUT);
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
-    let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
-    let eve = world.create_user("eve", &[ContactMethod::Email(0)]);
-    world.set_levels(&[(&ann, 0.1), (&bob, LONG_DELAY_MINUTES), (&eve, 60.0)]);
-    world.trigger("db1");
-    world.email.wait_for(1, SOON);
-    world.wait_for_log("1", &["Notified ann-smith by email"]);
-    world.rig.kill9();
-    world.rig.up();
-    world.email.wait_for(2, SOON);
-    world.wait_for_log("1", &["Notified bob by email"]);
-    assert_eq!(world.rig.term(), Some(0));
-    // The delay passes while the server is down: it escalates after the next start.
-    world.rig.advance_clock(LONG_DELAY);
-    world.rig.up();
-    world.email.wait_for(3, SOON);
-    world.wait_for_log("1", &["Level 3 paged eve because nobody at level 2 acknowledged in time"]);
+fn escalation_continues_after_restarts() {
+    let mut fixture = Fixture::start_with_clock(TIMEOUT);
+    let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0)]);
+    let bob = fixture.create_user("bob", &[ContactMethod::Email(0)]);
+    let eve = fixture.create_user("eve", &[ContactMethod::Email(0)]);
+    fixture.set_levels(&[(&ann, 0.1), (&bob, LONG_DELAY_MINUTES), (&eve, 60.0)]);
+    fixture.trigger("db1");
+    fixture.email.wait_for(1, SOON);
+    fixture.wait_for_log("1", &["Notified ann-smith by email"]);
+    fixture.rig.kill9();
+    fixture.rig.up();
+    fixture.email.wait_for(2, SOON);
+    fixture.wait_for_log("1", &["Notified bob by email"]);
+    assert_eq!(fixture.rig.term(), Some(0));
+    // The delay elapses while the server is down, so the incident escalates after the next start.
+    fixture.rig.advance_clock(LONG_DELAY);
+    fixture.rig.up();
+    fixture.email.wait_for(3, SOON);
+    fixture.wait_for_log("1", &["Level 3 paged eve because nobody at level 2 acknowledged in time"]);
     assert_eq!(
-        world.email_recipients(),
+        fixture.email_recipients(),
         ["ann-smith", "bob", "eve"].map(|name| format!("{name}@example.com"))
     );
-    assert!(world.email.counts().values().all(|count| *count == 1), "{:?}", world.email.counts());
+    assert!(fixture.email.counts().values().all(|count| *count == 1), "{:?}", fixture.email.counts());
 }
 
 #[test]
-fn the_link_in_a_mail_opens_the_incidents_page_and_no_other() {
-    let world = Fixture::start();
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
-    world.set_levels(&[(&ann, 60.0)]);
-    let mut event = pd_kit::rig::event(&world.rig.context().routing_key, "trigger", "db1");
+fn email_link_opens_only_its_own_incident() {
+    let fixture = Fixture::start();
+    let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0)]);
+    fixture.set_levels(&[(&ann, 60.0)]);
+    let mut event = pd_kit::rig::event(&fixture.rig.context().routing_key, "trigger", "db1");
     event["payload"]["summary"] = "<script>alert(1)</script> & more".into();
-    assert_eq!(world.rig.post_event(&event).status, 202);
-    let link = link(&world.email.wait_for(1, SOON)[0]);
-    let path = link.strip_prefix(&world.rig.url()).unwrap_or_else(|| panic!("{link}"));
+    assert_eq!(fixture.rig.post_event(&event).status, 202);
+    let link = link(&fixture.email.wait_for(1, SOON)[0]);
+    let path = link.strip_prefix(&fixture.rig.url()).unwrap_or_else(|| panic!("{link}"));
     let get = |path: &str| {
-        let opened = Connection::open(&world.rig.context().address).unwrap();
+        let opened = Connection::open(&fixture.rig.context().address).unwrap();
         let mut connection = opened;
         connection.request("GET", path, "", None).unwrap()
     };
@@ -285,16 +293,16 @@ fn the_link_in_a_mail_opens_the_incidents_page_and_no_other() {
         assert_eq!(response.status, 403, "{denied}: {response}");
     }
     // The link does not permit changes.
-    let mut connection = Connection::open(&world.rig.context().address).unwrap();
+    let mut connection = Connection::open(&fixture.rig.context().address).unwrap();
     assert_eq!(connection.request("POST", path, "", Some(b"{}")).unwrap().status, 405);
-    // A valid link whose incident is no longer kept leads to a page that says so.
-    let keyring = pd_pipeline::keyring::Keyring::load(&world.rig.data().join("key")).unwrap();
-    let pass = LinkGrant::new(SystemClock::new().now(), Timestamp::EPOCH, false);
-    let signed = keyring.sign_link(pd_domain::id::IncidentNumber::new(77), &pass);
+    // A valid link to an incident that is no longer retained leads to a "not found" page.
+    let keyring = pd_pipeline::keyring::Keyring::load(&fixture.rig.data().join("key")).unwrap();
+    let grant = LinkGrant::new(SystemClock::new().now(), Timestamp::EPOCH, false);
+    let signed = keyring.sign_link(pd_domain::id::IncidentNumber::new(77), &grant);
     assert_eq!(get(&format!("/i/77?s={signed}")).status, 404);
 }
 
-/// The first link to an incident's page in a mail.
+/// Returns the first link to an incident page in an email.
 fn link(email: &Email) -> String {
     // Decodes quoted-printable: soft line breaks, and `=3D` for `=`.
     let text = email.raw.replace("=\r\n", "").replace("=3D", "=");
@@ -304,7 +312,7 @@ fn link(email: &Email) -> String {
     text[start..start + end].to_owned()
 }
 
-/// The signature of a webhook, in PagerDuty's format.
+/// Computes a webhook signature in PagerDuty's format.
 pub(super) fn signature(secret: &str, body: &[u8]) -> String {
     let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).unwrap();
     mac.update(body);

@@ -1,4 +1,4 @@
-//! The command line hides keys from users who may not see them; they can still trigger by a service's name.
+//! The CLI hides routing keys from users who may not see them. Those users can still trigger by service name.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use pd_kit::rig::Rig;
 
 use super::resources::pd;
 
-/// Runs `pd` with this token. Returns both outputs, and whether it succeeded.
+/// Runs `pd` with `token`. Returns its combined stdout and stderr, and whether it succeeded.
 fn run(rig: &Rig, token: &str, line: &str) -> (String, bool) {
     let mut command = rig.command();
     command.env("PD_URL", rig.url()).env("PD_TOKEN", token).args(line.split_whitespace());
@@ -16,21 +16,24 @@ fn run(rig: &Rig, token: &str, line: &str) -> (String, bool) {
 }
 
 #[test]
-fn a_responder_triggers_by_the_name_of_a_service_and_finds_no_key() {
+fn responder_triggers_by_service_name_without_seeing_key() {
     let rig = Rig::start();
     let token = |role: &str| pd(&rig, &format!("key create {role} --role {role} -q")).trim().to_owned();
-    let (responder, observer, manager) = (token("limited_user"), token("observer"), token("user"));
+    let responder = token("limited_user");
+    let observer = token("observer");
+    let manager = token("user");
     let key = rig.context().routing_key.as_str();
     // An event may contain the key in its text.
     pd(&rig, &format!("trigger 'no answer' -k first -d command=curl-{key}"));
 
-    let (said, done) = run(&rig, &responder, "trigger disk-full --service default -k second --no-spool");
-    assert!(done, "{said}");
+    let (output, succeeded) =
+        run(&rig, &responder, "trigger disk-full --service default -k second --no-spool");
+    assert!(succeeded, "{output}");
     rig.wait_until("both incidents are there", Duration::from_secs(20), || {
         pd(&rig, "list -q").lines().count() == 2
     });
-    let (said, done) = run(&rig, &observer, "trigger disk-full --service default --no-spool");
-    assert!(!done && said.contains("can only read") && said.contains("--routing-key"), "{said}");
+    let (output, succeeded) = run(&rig, &observer, "trigger disk-full --service default --no-spool");
+    assert!(!succeeded && output.contains("can only read") && output.contains("--routing-key"), "{output}");
 
     for line in [
         "service show default",
@@ -43,8 +46,8 @@ fn a_responder_triggers_by_the_name_of_a_service_and_finds_no_key() {
         "api GET /services?include[]=integrations",
     ] {
         for token in [&responder, &observer] {
-            let (said, done) = run(&rig, token, line);
-            assert!(done && !said.contains(key), "{line}: {said}");
+            let (output, succeeded) = run(&rig, token, line);
+            assert!(succeeded && !output.contains(key), "{line}: {output}");
         }
     }
     assert!(run(&rig, &manager, "service show default").0.contains(key));

@@ -1,10 +1,10 @@
-//! A connection on which a test sends any bytes.
+//! A raw TCP connection on which a test can send arbitrary bytes.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
-/// Timeout of a read.
+/// Read and write timeout.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(super) struct RawConnection(TcpStream);
@@ -32,38 +32,39 @@ impl RawConnection {
         self.0.shutdown(Shutdown::Write).unwrap();
     }
 
-    /// Reads until the server closes or resets the connection; it resets if it has not read everything.
+    /// Reads until the server closes or resets the connection. A reset occurs if the server closes it with unread
+    /// input.
     pub(super) fn read_all(&mut self) -> String {
-        let mut heard = Vec::new();
+        let mut received = Vec::new();
         let mut buffer = [0; 4096];
         loop {
             match self.0.read(&mut buffer) {
                 Ok(0) => break,
-                Ok(read) => heard.extend_from_slice(&buffer[..read]),
+                Ok(read) => received.extend_from_slice(&buffer[..read]),
                 Err(error) if error.kind() == io::ErrorKind::ConnectionReset => break,
-                Err(error) => panic!("{error} after {:?}", String::from_utf8_lossy(&heard)),
+                Err(error) => panic!("{error} after {:?}", String::from_utf8_lossy(&received)),
             }
         }
-        String::from_utf8_lossy(&heard).into_owned()
+        String::from_utf8_lossy(&received).into_owned()
     }
 
     /// Reads until the text ends with `end`.
     ///
     /// # Panics
-    /// If the connection ends before.
+    /// Panics if the connection is closed before `end` is received.
     pub(super) fn read_until(&mut self, end: &str) -> String {
-        let mut heard = String::new();
+        let mut received = String::new();
         let mut byte = [0; 1];
-        while !heard.contains(end) {
-            let read = self.0.read(&mut byte).unwrap_or_else(|error| panic!("{error} after {heard:?}"));
-            assert_eq!(read, 1, "it ended after {heard:?}");
-            heard.push(char::from(byte[0]));
+        while !received.contains(end) {
+            let read = self.0.read(&mut byte).unwrap_or_else(|error| panic!("{error} after {received:?}"));
+            assert_eq!(read, 1, "it ended after {received:?}");
+            received.push(char::from(byte[0]));
         }
-        heard
+        received
     }
 }
 
-/// The status in the first line of a response.
+/// Parses the status code from the first line of a response.
 pub(super) fn status(response: &str) -> Option<u16> {
     response.strip_prefix("HTTP/1.1 ")?.get(..3)?.parse().ok()
 }

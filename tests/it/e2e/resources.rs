@@ -1,11 +1,13 @@
-//! Commands for services, users, policies, teams, tokens and incidents by name, with a real server.
+//! Commands that refer to services, users, policies, teams, tokens and incidents by name, run against a real
+//! server.
 
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
 use super::fixture::SOON;
 
-/// Runs `pd` with the words of a line; quotes join words. Returns both outputs and the exit code.
+/// Runs `pd` with the arguments in `line`, where single quotes group words into one argument. Returns stdout,
+/// stderr and the exit code.
 pub(super) fn run(rig: &Rig, line: &str) -> (String, String, i32) {
     let words: Vec<String> = line
         .split('\'')
@@ -28,7 +30,7 @@ pub(super) fn pd(rig: &Rig, line: &str) -> String {
 }
 
 #[test]
-fn services_are_made_switched_and_deleted() {
+fn services_are_created_disabled_enabled_and_deleted() {
     let rig = Rig::start();
     let policy = pd(&rig, "policy list --columns name").lines().next().unwrap().to_owned();
     let key =
@@ -48,21 +50,24 @@ fn services_are_made_switched_and_deleted() {
     assert_eq!(pd(&rig, "service list shop --columns name,status"), "web shop\tdisabled\n");
     assert_eq!(pd(&rig, "service enable 'WEB SHOP'"), "enabled web shop\n");
 
-    let (_, said, code) = run(&rig, "service delete web");
-    assert!(code == 2 && said.contains("--confirm 'web shop'"), "{code} {said}");
-    let (_, said, code) = run(&rig, "service delete web --confirm web");
-    assert!(code == 2 && said.contains("does not match the name"), "{code} {said}");
-    let (out, said, _) = run(&rig, "service delete web --dry-run");
+    let (_, stderr, code) = run(&rig, "service delete web");
+    assert!(code == 2 && stderr.contains("--confirm 'web shop'"), "{code} {stderr}");
+    let (_, stderr, code) = run(&rig, "service delete web --confirm web");
+    assert!(code == 2 && stderr.contains("does not match the name"), "{code} {stderr}");
+    let (out, stderr, _) = run(&rig, "service delete web --dry-run");
     assert_eq!(out, "would delete service web shop\n");
-    assert!(said.starts_with("deleting web shop will resolve 1 open incident: #"), "{said}");
-    assert!(said.ends_with(" cart is empty\n"), "{said}");
+    assert!(stderr.starts_with("deleting web shop will resolve 1 open incident: #"), "{stderr}");
+    assert!(stderr.ends_with(" cart is empty\n"), "{stderr}");
     assert_eq!(pd(&rig, "service delete web --confirm 'web shop'"), "deleted service web shop\n");
-    let (_, said, code) = run(&rig, "service show web");
-    assert!(code == 5 && said.contains("run `pd service list` to see what is available"), "{code} {said}");
+    let (_, stderr, code) = run(&rig, "service show web");
+    assert!(
+        code == 5 && stderr.contains("run `pd service list` to see what is available"),
+        "{code} {stderr}"
+    );
 }
 
 #[test]
-fn people_and_policies_are_shown() {
+fn users_teams_and_policies_are_shown() {
     let rig = Rig::start();
     let bob = json!({"user": {"name": "bob", "email": "bob@example.org", "time_zone": "UTC"}});
     let bob = rig.rest("POST", "/users", Some(&bob))["user"]["id"].as_str().unwrap().to_owned();
@@ -84,7 +89,7 @@ fn people_and_policies_are_shown() {
     assert!(pd(&rig, "team show plat").contains("bob, manager"));
     let id = pd(&rig, "policy list -q").lines().next().unwrap().to_owned();
     assert!(pd(&rig, &format!("policy show {id}")).contains("level 1"));
-    // With the community CLI's options.
+    // The community PagerDuty CLI's commands and options also work.
     assert_eq!(pd(&rig, "user list -e bob -p").trim(), bob);
     assert_eq!(pd(&rig, "ep list -p").trim(), id);
     assert_eq!(pd(&rig, "team list -p").trim(), team);
@@ -93,27 +98,27 @@ fn people_and_policies_are_shown() {
 }
 
 #[test]
-fn tokens_are_made_and_taken_back() {
+fn tokens_are_created_and_revoked() {
     let rig = Rig::start();
     let token = pd(&rig, "key create dashboard --read -q");
     let token = token.trim();
     assert_eq!(token.len(), 20, "{token}");
-    let with_it = |line: &[&str]| {
+    let run_with_token = |args: &[&str]| {
         let mut command = rig.command();
-        command.env("PD_URL", rig.url()).env("PD_TOKEN", token).args(line);
+        command.env("PD_URL", rig.url()).env("PD_TOKEN", token).args(args);
         command.stdin(std::process::Stdio::null()).output().unwrap().status.code()
     };
-    assert_eq!(with_it(&["list"]), Some(0));
-    assert_eq!(with_it(&["key", "create", "other"]), Some(4), "it may only look");
+    assert_eq!(run_with_token(&["list"]), Some(0));
+    assert_eq!(run_with_token(&["key", "create", "other"]), Some(4), "it may only look");
     assert!(pd(&rig, "key list --columns label,scope --filter label=dash").contains("dashboard\tread"));
-    let (_, said, code) = run(&rig, "key delete dash");
-    assert!(code == 2 && said.contains("--confirm dashboard"), "{code} {said}");
+    let (_, stderr, code) = run(&rig, "key delete dash");
+    assert!(code == 2 && stderr.contains("--confirm dashboard"), "{code} {stderr}");
     assert_eq!(pd(&rig, "key delete dash --confirm dashboard"), "deleted API token dashboard\n");
-    assert_eq!(with_it(&["list"]), Some(4));
+    assert_eq!(run_with_token(&["list"]), Some(4));
 }
 
 #[test]
-fn what_is_mine_is_acknowledged_at_once() {
+fn ack_me_acknowledges_all_assigned_incidents() {
     let rig = Rig::start();
     rig.trigger("one");
     rig.trigger("two");
@@ -124,14 +129,14 @@ fn what_is_mine_is_acknowledged_at_once() {
     let id = pd(&rig, "list -q").lines().next().unwrap().to_owned();
     assert_eq!(pd(&rig, &format!("show {} -q", &id[..13])).trim(), id, "the beginning is enough");
     assert!(pd(&rig, "open one --print").starts_with("http"));
-    let (_, said, code) = run(&rig, "override delete nowhere NOPE");
-    assert!(code == 5 && said.contains("`pd schedule list`"), "{code} {said}");
+    let (_, stderr, code) = run(&rig, "override delete nowhere NOPE");
+    assert!(code == 5 && stderr.contains("`pd schedule list`"), "{code} {stderr}");
 }
 
 #[test]
-fn who_has_nothing_to_undo_is_told_what_can_be() {
+fn undo_with_nothing_to_undo_shows_hint() {
     let rig = Rig::start();
-    let (_, said, code) = run(&rig, "undo --show");
-    assert!(code == 5 && said.contains("there is nothing to undo"), "{code} {said}");
-    assert!(said.contains("hint: you can undo an action for 10 minutes"), "{said}");
+    let (_, stderr, code) = run(&rig, "undo --show");
+    assert!(code == 5 && stderr.contains("there is nothing to undo"), "{code} {stderr}");
+    assert!(stderr.contains("hint: you can undo an action for 10 minutes"), "{stderr}");
 }

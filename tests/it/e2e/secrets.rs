@@ -14,9 +14,10 @@ use serde_json::json;
 
 use super::fixture::SOON;
 
-/// A directory and everything below it.
+/// Returns a directory and everything below it, recursively.
 fn files_below(folder: &Path) -> Vec<PathBuf> {
-    let (mut found, mut folders) = (vec![folder.to_owned()], vec![folder.to_owned()]);
+    let mut found = vec![folder.to_owned()];
+    let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop() {
         for entry in std::fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
@@ -41,14 +42,14 @@ fn get_without_token(rig: &Rig, path: &str) -> Response {
     Connection::open(&rig.context().address).unwrap().request("GET", path, "", None).unwrap()
 }
 
-/// The path of the first incident's page, with a new signature.
+/// Returns the path of the first incident's page, with a fresh signature.
 fn page_path(rig: &Rig) -> String {
     let url = rig.rest("GET", "/incidents/1", None)["incident"]["html_url"].as_str().unwrap().to_owned();
     url[url.find("/i/").unwrap()..].to_owned()
 }
 
 #[test]
-fn files_are_for_their_owner_only_whatever_the_umask() {
+fn files_are_owner_only_regardless_of_umask() {
     let mut rig = Rig::prepare("");
     rig.ignore_topology();
     rig.set_host(Host {
@@ -61,14 +62,16 @@ fn files_are_for_their_owner_only_whatever_the_umask() {
     });
     rig.up();
     assert_eq!(rig.trigger("a").status, 202);
-    let (data, url, token) = (rig.data().display().to_string(), rig.url(), &rig.context().token);
-    let made = rig.shell(&format!(
+    let data = rig.data().display().to_string();
+    let url = rig.url();
+    let token = &rig.context().token;
+    let output = rig.shell(&format!(
         "umask 0; export PD_URL={url} PD_TOKEN={token}; echo {token} > token; chmod 600 token; touch old; chmod 666 old
          pd backup --data {data} copies/one; pd export > exported; pd export -o json > exported.json
          pd import pagerduty --from {url} --from-token-file token --save imported
          pd import pagerduty --from {url} --from-token-file token --save old"
     ));
-    assert!(made.status.success(), "{made:?}");
+    assert!(output.status.success(), "{output:?}");
     let mut files = [files_below(rig.data()), files_below(&rig.home().join("copies"))].concat();
     files.extend(["exported", "exported.json", "imported", "old"].map(|name| rig.home().join(name)));
     assert!(files.len() > 15, "{files:?}");
@@ -76,26 +79,26 @@ fn files_are_for_their_owner_only_whatever_the_umask() {
         assert_eq!(mode(file) & 0o077, 0, "others can use {}: {:o}", file.display(), mode(file));
     }
 
-    // A file that others can read causes a warning with the remedy; the server still works.
+    // A file that other users can read causes a warning that includes the fix, but the server still runs.
     let key = rig.data().join("key");
     chmod(rig.data(), 0o755);
     chmod(&key, 0o644);
     rig.restart();
-    let cures = [format!("chmod 700 {data}"), format!("chmod 600 {}", key.display())];
-    for cure in &cures {
-        rig.wait_until("the server logs a warning", SOON, || rig.output().contains(cure.as_str()));
+    let fixes = [format!("chmod 700 {data}"), format!("chmod 600 {}", key.display())];
+    for fix in &fixes {
+        rig.wait_until("the server logs a warning", SOON, || rig.output().contains(fix.as_str()));
     }
-    let all = |said: String| cures.iter().all(|cure| said.contains(cure.as_str()));
-    rig.wait_until("`pd status` shows the warning", SOON, || all(rig.ok(&["status"])));
+    let has_all_fixes = |text: String| fixes.iter().all(|fix| text.contains(fix.as_str()));
+    rig.wait_until("`pd status` shows the warning", SOON, || has_all_fixes(rig.ok(&["status"])));
     let doctor = rig.pd(&["doctor"]);
-    assert!(all(String::from_utf8_lossy(&doctor.stdout).into_owned()), "{doctor:?}");
-    let mended = rig.shell(&cures.join("; "));
-    assert!(mended.status.success(), "{mended:?}");
+    assert!(has_all_fixes(String::from_utf8_lossy(&doctor.stdout).into_owned()), "{doctor:?}");
+    let fixed = rig.shell(&fixes.join("; "));
+    assert!(fixed.status.success(), "{fixed:?}");
     rig.wait_until("the warning is gone", SOON, || !rig.ok(&["status"]).contains("chmod"));
 }
 
 #[test]
-fn the_log_holds_nothing_that_opens_something() {
+fn log_contains_no_secrets() {
     let receiver = http::Server::start();
     let mut rig = Rig::prepare("[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\ntimeout = \"1s\"\n");
     rig.set_env("PD_LOG", "trace");
@@ -118,22 +121,25 @@ fn the_log_holds_nothing_that_opens_something() {
     let feed = text(&rig.rest("POST", "/feeds", Some(&feed))["feed"]["url"]);
     let feed = feed[feed.find("/ical/").unwrap()..].to_owned();
     let token = text(&rig.rest("POST", "/tokens", Some(&json!({"token": {"label": "x"}})))["token"]["token"]);
-    let beat =
+    let heartbeat =
         json!({"heartbeat": {"name": "b", "period": 600, "service": {"id": service, "type": "service"}}});
-    let beat = text(&rig.rest("POST", "/heartbeats", Some(&beat))["heartbeat"]["key"]);
+    let heartbeat_key = text(&rig.rest("POST", "/heartbeats", Some(&heartbeat))["heartbeat"]["key"]);
 
     assert_eq!(rig.trigger("a").status, 202);
     receiver.wait_for(1, SOON);
     let page = page_path(&rig);
     assert_eq!(get_without_token(&rig, &page).status, 200);
     assert_eq!(get_without_token(&rig, &feed).status, 200);
-    assert!(get_without_token(&rig, &format!("/heartbeat/{beat}")).status < 300);
+    assert!(get_without_token(&rig, &format!("/heartbeat/{heartbeat_key}")).status < 300);
     let mut connection = Connection::open(&rig.context().address).unwrap();
     assert_eq!(connection.request("GET", "/users", &token, None).unwrap().status, 200);
-    // Keys in the wrong place, and with a typing mistake.
-    for path in
-        [format!("/heartbeats/{beat}/x/y"), format!("/{beat}"), format!("/{token}"), format!("/{feed}")]
-    {
+    // Keys that are sent to a wrong or mistyped path must not be logged either.
+    for path in [
+        format!("/heartbeats/{heartbeat_key}/x/y"),
+        format!("/{heartbeat_key}"),
+        format!("/{token}"),
+        format!("/{feed}"),
+    ] {
         get_without_token(&rig, &path);
     }
     let key_file = std::fs::read_to_string(rig.data().join("key")).unwrap();
@@ -141,7 +147,7 @@ fn the_log_holds_nothing_that_opens_something() {
         ("the first token", rig.context().token.clone()),
         ("a token", token),
         ("the routing key", rig.context().routing_key.clone()),
-        ("a heartbeat's key", beat),
+        ("a heartbeat's key", heartbeat_key),
         ("a feed's address", feed.trim_start_matches("/ical/").trim_end_matches(".ics").to_owned()),
         ("a link's signature", page.rsplit('.').next().unwrap().to_owned()),
         ("a webhook's address", hook.to_owned()),
@@ -158,18 +164,18 @@ fn the_log_holds_nothing_that_opens_something() {
 }
 
 #[test]
-fn links_end_when_they_are_revoked_and_a_new_key_opens_what_the_old_one_sealed() {
+fn links_can_be_revoked_and_key_rotation_preserves_data() {
     let mut rig = Rig::start();
     assert_eq!(rig.trigger("a").status, 202);
     rig.wait_until("an incident", SOON, || rig.get("/incidents/1").status == 200);
     let first = page_path(&rig);
     assert_eq!(get_without_token(&rig, &first).status, 200);
-    // The store's format, which this command needs, is upgraded soon after the first start.
+    // This command needs a newer store format, which is activated soon after the first start.
     rig.wait_until("the links are revoked", SOON, || rig.pd(&["key", "revoke-links"]).status.success());
-    let ended = get_without_token(&rig, &first);
-    assert_eq!(ended.status, 410, "{ended}");
-    let said = ended.to_string();
-    assert!(said.contains("pd open") && !said.contains("disk") && !said.contains("triggered"), "{said}");
+    let revoked = get_without_token(&rig, &first);
+    assert_eq!(revoked.status, 410, "{revoked}");
+    let text = revoked.to_string();
+    assert!(text.contains("pd open") && !text.contains("disk") && !text.contains("triggered"), "{text}");
     let audit = rig.rest("GET", "/audit/records?root_resource_types[]=page_links", None);
     assert_eq!(audit["records"][0]["action"], "update", "{audit}");
     let second = page_path(&rig);
@@ -177,15 +183,15 @@ fn links_end_when_they_are_revoked_and_a_new_key_opens_what_the_old_one_sealed()
 
     // The key is rotated several times, and the command is killed at random moments.
     let emails =
-        |rig: &Rig| rig.list("/users", "users").iter().map(|it| it["email"].clone()).collect::<Vec<_>>();
+        |rig: &Rig| rig.list("/users", "users").iter().map(|user| user["email"].clone()).collect::<Vec<_>>();
     let before = emails(&rig);
-    let mut chance = Rng::new(seed("new keys"));
+    let mut rng = Rng::new(seed("new keys"));
     let key = rig.data().join("key");
     let old = std::fs::read_to_string(&key).unwrap();
     for _ in 0..12 {
         let mut command = rig.command();
         let mut rotation = command.args(["store", "rotate-key", "--data"]).arg(rig.data()).spawn().unwrap();
-        std::thread::sleep(Duration::from_micros(chance.below(30_000)));
+        std::thread::sleep(Duration::from_micros(rng.below(30_000)));
         let _ = rotation.kill();
         rotation.wait().unwrap();
         pd_pipeline::keyring::Keyring::load(&key).unwrap();
@@ -197,12 +203,12 @@ fn links_end_when_they_are_revoked_and_a_new_key_opens_what_the_old_one_sealed()
         assert_eq!(emails(&rig), before);
     }
     assert_eq!(get_without_token(&rig, &second).status, 200, "links stay valid until they expire");
-    // Once the users' data are sealed with the new key, the old ones are not needed.
+    // Once the user data is re-encrypted with the new key, the old keys are no longer needed.
     let all = std::fs::read_to_string(&key).unwrap();
     let needed: String =
         all.lines().filter(|line| !line.starts_with("old ")).map(|line| format!("{line}\n")).collect();
     assert!(needed.len() < all.len(), "{all}");
-    let opens = (0..20).any(|_| {
+    let decrypts = (0..20).any(|_| {
         std::fs::write(&key, &all).unwrap();
         rig.restart();
         std::thread::sleep(Duration::from_millis(300));
@@ -210,18 +216,19 @@ fn links_end_when_they_are_revoked_and_a_new_key_opens_what_the_old_one_sealed()
         rig.restart();
         emails(&rig) == before
     });
-    assert!(opens, "users' data are not sealed with the new key: {}", rig.output());
+    assert!(decrypts, "users' data are not sealed with the new key: {}", rig.output());
 }
 
 #[test]
-fn a_restore_says_which_tokens_it_brings_back_and_ends_them_if_asked() {
+fn restore_lists_revived_tokens_and_optionally_revokes_them() {
     let mut rig = Rig::start_alone("");
     let token = |label: &str| {
-        let made = rig.rest("POST", "/tokens", Some(&json!({"token": {"label": label}})));
-        made["token"]["token"].as_str().unwrap().to_owned()
+        let created = rig.rest("POST", "/tokens", Some(&json!({"token": {"label": label}})));
+        created["token"]["token"].as_str().unwrap().to_owned()
     };
     let leaked = token("leaked");
-    let (data, copy) = (rig.data().display().to_string(), rig.home().join("copy").display().to_string());
+    let data = rig.data().display().to_string();
+    let copy = rig.home().join("copy").display().to_string();
     rig.ok(&["backup", "--data", &data, &copy]);
     let later = token("later");
     rig.ok(&["key", "delete", "leaked", "--confirm", "leaked"]);
@@ -230,20 +237,22 @@ fn a_restore_says_which_tokens_it_brings_back_and_ends_them_if_asked() {
         connection.request("GET", "/users", token, None).unwrap().status == 200
     };
     assert!(!works(&rig, &leaked) && works(&rig, &later));
-    for (option, lives) in [(None, true), (Some("--revoke-tokens"), false), (Some("--keep-tokens"), true)] {
-        if !lives {
-            // Revokes it again, as before the first restore.
+    for (option, stays_valid) in
+        [(None, true), (Some("--revoke-tokens"), false), (Some("--keep-tokens"), true)]
+    {
+        if !stays_valid {
+            // Revoke the token again, because the previous restore brought it back.
             rig.ok(&["key", "delete", "leaked", "--confirm", "leaked"]);
         }
         rig.term();
         let mut arguments = vec!["restore", "--replace", "--data", &data, &copy];
         arguments.extend(option);
         let restored = rig.pd(&arguments);
-        let said = String::from_utf8_lossy(&restored.stderr).into_owned();
-        assert!(restored.status.success() && said.contains("leaked ("), "{option:?}: {said}");
-        assert_eq!(said.contains("--revoke-tokens"), option.is_none(), "{said}");
+        let stderr = String::from_utf8_lossy(&restored.stderr).into_owned();
+        assert!(restored.status.success() && stderr.contains("leaked ("), "{option:?}: {stderr}");
+        assert_eq!(stderr.contains("--revoke-tokens"), option.is_none(), "{stderr}");
         rig.up();
-        assert_eq!(works(&rig, &leaked), lives, "{option:?}: {said}");
+        assert_eq!(works(&rig, &leaked), stays_valid, "{option:?}: {stderr}");
         assert!(!works(&rig, &later));
     }
 }

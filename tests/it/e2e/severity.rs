@@ -1,35 +1,36 @@
-//! An event with a higher severity raises an incident's urgency and pages by the rules for it.
+//! An event with a higher severity raises an incident's urgency, and pages according to the notification rules for
+//! that urgency.
 
 use serde_json::{Value, json};
 
 use super::fixture::{ContactMethod, Fixture, SOON};
 
 #[test]
-fn a_critical_event_after_a_warning_pages_by_the_rules_for_high_urgency() {
-    let world = Fixture::start();
+fn critical_event_after_warning_pages_with_high_urgency_rules() {
+    let fixture = Fixture::start();
     // There is no rule for low urgency, so only the first contact method is used.
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(0)]);
-    world.set_levels(&[(&ann, 60.0)]);
-    let service = world.rig.list("/services", "services")[0]["id"].as_str().unwrap().to_owned();
+    let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(0)]);
+    fixture.set_levels(&[(&ann, 60.0)]);
+    let service = fixture.rig.list("/services", "services")[0]["id"].as_str().unwrap().to_owned();
     let rule = json!({"type": "constant", "urgency": "severity_based"});
     let change = json!({"service": {"type": "service", "incident_urgency_rule": rule}});
-    world.rig.rest("PUT", &format!("/services/{service}"), Some(&change));
+    fixture.rig.rest("PUT", &format!("/services/{service}"), Some(&change));
     let send = |severity: &str| {
-        let mut event = pd_kit::rig::event(&world.rig.context().routing_key, "trigger", "db1");
+        let mut event = pd_kit::rig::event(&fixture.rig.context().routing_key, "trigger", "db1");
         event["payload"]["severity"] = severity.into();
-        assert_eq!(world.rig.post_event(&event).status, 202);
+        assert_eq!(fixture.rig.post_event(&event).status, 202);
     };
 
     send("warning");
-    world.email.wait_for(1, SOON);
-    world.wait_for_log("1", &["Notified ann-smith by email"]);
-    assert_eq!(world.webhook.requests().len(), 0);
+    fixture.email.wait_for(1, SOON);
+    fixture.wait_for_log("1", &["Notified ann-smith by email"]);
+    assert_eq!(fixture.webhook.requests().len(), 0);
     send("critical");
-    let told = world.webhook.wait_for(1, SOON)[0].json();
-    assert_eq!(told["event"]["data"]["urgency"], "high");
-    let email = world.email.wait_for(2, SOON)[1].text();
+    let payload = fixture.webhook.wait_for(1, SOON)[0].json();
+    assert_eq!(payload["event"]["data"]["urgency"], "high");
+    let email = fixture.email.wait_for(2, SOON)[1].text();
     assert!(email.contains("a more severe event raised the urgency"), "{email}");
-    world.wait_for_log(
+    fixture.wait_for_log(
         "1",
         &[
             "Urgency raised to high: integration ",
@@ -37,14 +38,14 @@ fn a_critical_event_after_a_warning_pages_by_the_rules_for_high_urgency() {
             "Notified ann-smith by webhook",
         ],
     );
-    let shown: Value = serde_json::from_str(&world.rig.ok(&["show", "1", "-o", "json"])).unwrap();
+    let shown: Value = serde_json::from_str(&fixture.rig.ok(&["show", "1", "-o", "json"])).unwrap();
     assert_eq!((&shown["urgency"], &shown["alerts"][0]["severity"]), (&json!("high"), &json!("critical")));
 
     // A repeated event pages nobody, and an urgency that a user has lowered stays low.
-    world.rig.ok(&["urgency", "low", "1"]);
+    fixture.rig.ok(&["urgency", "low", "1"]);
     send("critical");
-    world.wait_for_log("1", &["Triggered 2 more times"]);
-    let shown: Value = serde_json::from_str(&world.rig.ok(&["show", "1", "-o", "json"])).unwrap();
+    fixture.wait_for_log("1", &["Triggered 2 more times"]);
+    let shown: Value = serde_json::from_str(&fixture.rig.ok(&["show", "1", "-o", "json"])).unwrap();
     assert_eq!(shown["urgency"], "low");
-    assert_eq!(world.webhook.requests().len(), 1);
+    assert_eq!(fixture.webhook.requests().len(), 1);
 }

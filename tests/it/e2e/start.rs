@@ -1,4 +1,4 @@
-//! A server on files accepts events before its start has ended, by the routing keys alone.
+//! A server that uses SQLite accepts events during startup, after loading only the routing keys.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,22 +20,24 @@ fn post(address: &str, routing_key: &str, dedup_key: &str) -> Option<u16> {
 }
 
 #[test]
-fn events_are_accepted_during_the_start_and_all_else_waits() {
+fn events_are_accepted_during_startup_while_other_requests_wait() {
     let mut rig = Rig::start_alone("");
     rig.keep_address();
     rig.term();
-    // The start reads this file, and stands still until somebody writes to it.
+    // The server reads this file during startup, so making it a FIFO blocks startup until the test writes to it.
     let pipe = rig.data().join(pd_server::REVOKED_TOKENS);
     assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     rig.spawn();
-    let (address, key) = (rig.context().address.clone(), rig.context().routing_key.clone());
+    let address = rig.context().address.clone();
+    let key = rig.context().routing_key.clone();
     assert!(poll(TIMEOUT, || post(&address, &key, "early") == Some(202)), "{}", rig.output());
     assert!(!rig.output().contains("listening on"), "{}", rig.output());
 
     std::thread::scope(|scope| {
         let unknown_key = scope.spawn(|| post(&address, &"0".repeat(32), "wrong"));
         let health = scope.spawn(|| Connection::open(&address).unwrap().request("GET", "/health", "", None));
-        // Longer than an unknown key waits for a newer state, after which it would be accepted.
+        // Sleep past the time that an unknown key normally waits for newer state, after which the event would be
+        // accepted.
         std::thread::sleep(Duration::from_millis(2_500));
         assert!(!unknown_key.is_finished() && !health.is_finished());
         std::fs::write(&pipe, "").unwrap();
@@ -45,16 +47,18 @@ fn events_are_accepted_during_the_start_and_all_else_waits() {
     rig.wait_until("the event is an incident", TIMEOUT, || rig.list("/incidents", "incidents").len() == 1);
 }
 
-/// Compares the keys of a stopped server with its whole state; returns whether there is a snapshot.
+/// Checks that loading only the keys from a stopped server's store gives the same keys as loading the full state.
+/// Returns whether the store has a snapshot.
 fn compare_keys(rig: &Rig) -> bool {
     let store = SqliteStore::open(rig.data().join("pd.db"), Options::default(), Arc::new(SystemClock::new()));
-    let (store, log) = (store.unwrap(), JournalName::incidents());
+    let store = store.unwrap();
+    let log = JournalName::incidents();
     tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {
-        let whole = Replica::<Incidents>::load(&store, &log).await.unwrap().state;
+        let full = Replica::<Incidents>::load(&store, &log).await.unwrap().state;
         let keys = load_keys(&store).await.unwrap();
-        assert_eq!((keys.format, &keys.routing_keys), (whole.format, &whole.routing_keys));
-        assert!(keys.services.values().eq(whole.services.values()));
-        assert!(keys.incidents.is_empty() && !whole.incidents.is_empty());
+        assert_eq!((keys.format, &keys.routing_keys), (full.format, &full.routing_keys));
+        assert!(keys.services.values().eq(full.services.values()));
+        assert!(keys.incidents.is_empty() && !full.incidents.is_empty());
         !store.snapshots(&log).await.unwrap().is_empty()
     })
 }
@@ -79,13 +83,13 @@ fn change_keys(rig: &Rig, service: &str) {
 }
 
 #[test]
-fn the_keys_alone_are_those_of_the_whole_state() {
+fn keys_only_load_matches_full_state() {
     let mut rig = Rig::start_alone("");
     change_keys(&rig, "first");
     rig.term();
     assert!(!compare_keys(&rig));
 
-    // So short a retention has snapshots taken at once.
+    // With such a short retention, a snapshot is taken almost immediately.
     rig.configure("[retention]\njournal = \"1s\"\n");
     assert!(poll(TIMEOUT, || {
         rig.up();

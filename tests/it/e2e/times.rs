@@ -1,4 +1,4 @@
-//! Times as users type them, with a real server: which time zone applies, and how times are printed.
+//! Parsing and printing of times in the CLI, including which time zone applies, against a real server.
 
 use base64::Engine as _;
 use jiff::Timestamp;
@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::fixture::SOON;
 
-/// Runs a command in Berlin's time zone. It must succeed.
+/// Runs a shell command in the Berlin time zone, and asserts that it succeeds.
 fn run_in_berlin(rig: &Rig, line: &str) -> String {
     let output = rig.shell(&format!("export TZ=Europe/Berlin; {line}"));
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
@@ -32,13 +32,13 @@ fn now() -> Timestamp {
     Timestamp::from_millisecond(SystemClock::new().now().as_millis()).unwrap()
 }
 
-/// The local time in Berlin.
+/// Converts a timestamp to local time in Berlin.
 fn to_berlin(at: Timestamp) -> DateTime {
     TimeZone::get("Europe/Berlin").unwrap().to_datetime(at)
 }
 
 #[test]
-fn a_maintenance_window_begins_when_it_was_said() {
+fn maintenance_window_starts_at_requested_time() {
     let rig = Rig::start();
     let window = create_window(&rig, "--start 3h --for 4h");
     let ahead = instant(&window, "start_time").as_second() - now().as_second();
@@ -55,7 +55,7 @@ fn a_maintenance_window_begins_when_it_was_said() {
         assert_eq!(create_window(&rig, &format!("--start {start} --for 1h"))["start_time"], iso, "{start}");
     }
 
-    // The next such time in Berlin.
+    // A time without a date means its next occurrence in Berlin.
     for (start, hour) in [("20:00", 20), ("8pm", 20), ("'tomorrow 9:00'", 9), ("'monday 09:00'", 9)] {
         let start_time = instant(&create_window(&rig, &format!("--start {start} --for 1h")), "start_time");
         let shown = to_berlin(start_time);
@@ -76,9 +76,9 @@ fn a_maintenance_window_begins_when_it_was_said() {
 }
 
 #[test]
-fn what_cannot_be_a_time_is_told_with_a_way_out() {
+fn invalid_times_are_rejected_with_hints() {
     let rig = Rig::start();
-    for (line, said) in [
+    for (line, expected) in [
         ("pd list --since 01/02/2026", "`01/02/2026` is an ambiguous date"),
         ("pd list --since 01/02/2026", "use 2026-02-01 or 2026-01-02"),
         ("pd oncall --at '2027-03-28 2:30'", "on 2027-03-28 the clocks jump from 02:00 to 03:00"),
@@ -92,12 +92,12 @@ fn what_cannot_be_a_time_is_told_with_a_way_out() {
         let output = rig.shell(&format!("export TZ=Europe/Berlin; {line}"));
         let error = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(2), "{line}: {error}");
-        assert!(error.contains(said), "{line}: {error}");
+        assert!(error.contains(expected), "{line}: {error}");
     }
 }
 
 #[test]
-fn incidents_are_snoozed_and_looked_up_by_the_clock_on_the_wall() {
+fn snooze_and_list_accept_local_times() {
     let rig = Rig::start();
     assert_eq!(rig.trigger("disk").status, 202);
     rig.wait_until("an incident", SOON, || !rig.list("/incidents", "incidents").is_empty());
@@ -111,27 +111,27 @@ fn incidents_are_snoozed_and_looked_up_by_the_clock_on_the_wall() {
 }
 
 #[test]
-fn whoever_reads_sees_one_clock_only() {
+fn output_uses_only_the_readers_time_zone() {
     let rig = Rig::start();
     assert_eq!(rig.trigger("disk").status, 202);
     rig.wait_until("an incident", SOON, || !rig.list("/incidents", "incidents").is_empty());
     run_in_berlin(&rig, "pd snooze 1 --until 'tomorrow 9:00'");
     // Kathmandu's offset, 5:45, cannot be confused with UTC.
     for command in ["pd show 1", "pd log 1", "pd list", "pd explain 1"] {
-        let told = run_in_berlin(&rig, &format!("TZ=Asia/Kathmandu {command}"));
+        let output = run_in_berlin(&rig, &format!("TZ=Asia/Kathmandu {command}"));
         let is_utc =
-            |at: usize| told[..at].get(at.saturating_sub(3)..).is_some_and(|end| end.starts_with(':'));
-        let utc = told.match_indices('Z').any(|(at, _)| is_utc(at));
-        assert!(!utc && told.contains("+05:45"), "{command}: {told}");
+            |at: usize| output[..at].get(at.saturating_sub(3)..).is_some_and(|end| end.starts_with(':'));
+        let utc = output.match_indices('Z').any(|(at, _)| is_utc(at));
+        assert!(!utc && output.contains("+05:45"), "{command}: {output}");
     }
     let log = run_in_berlin(&rig, "TZ=Asia/Kathmandu pd log 1");
     // 9:00 in Berlin, in winter or in summer.
     let is_nine =
         |text: &str, end: &str| [" 13:45", " 12:45"].iter().any(|at| text.contains(&format!("{at}{end}")));
     assert!(log.contains("Snoozed by ") && is_nine(&log, "\n"), "{log}");
-    // JSON has UTC.
+    // JSON output always uses UTC.
     let json: Value = serde_json::from_str(&run_in_berlin(&rig, "pd log 1 -o json")).unwrap();
-    let snoozed = json.as_array().unwrap().iter().find(|it| it["type"] == "snooze_log_entry").unwrap();
+    let snoozed = json.as_array().unwrap().iter().find(|entry| entry["type"] == "snooze_log_entry").unwrap();
     assert!(snoozed["summary"].as_str().unwrap().ends_with(":00Z"), "{snoozed}");
     assert!(snoozed["created_at"].as_str().unwrap().ends_with('Z'), "{snoozed}");
 
@@ -145,45 +145,47 @@ fn whoever_reads_sees_one_clock_only() {
     let (policy, plain) = page(path);
     assert!(plain.contains(" UTC</dd>"), "{plain}");
     let script = plain.split("<script>").nth(1).unwrap().split("</script>").next().unwrap();
-    let sum = base64::engine::general_purpose::STANDARD.encode(Sha256::digest(script));
-    assert!(policy.contains(&format!("script-src 'sha256-{sum}'")), "{policy} is not of {sum}");
+    let hash = base64::engine::general_purpose::STANDARD.encode(Sha256::digest(script));
+    assert!(policy.contains(&format!("script-src 'sha256-{hash}'")), "{policy} is not of {hash}");
     let (_, local) = page(&format!("{path}&time_zone=Asia/Kathmandu"));
     assert!(local.contains(" Asia/Kathmandu</dd>") && is_nine(&local, "</li>"), "{local}");
 }
 
 #[test]
-fn the_substitute_comes_first_from_the_start_of_an_override_on() {
+fn override_applies_from_its_exact_start() {
     let rig = Rig::start();
     let user = |name: &str| {
         let body =
             json!({"user": {"name": name, "email": format!("{name}@example.org"), "time_zone": "UTC"}});
         rig.rest("POST", "/users", Some(&body))["user"]["id"].as_str().unwrap().to_owned()
     };
-    let (ann, bob) = (user("ann"), user("bob"));
+    let ann = user("ann");
+    let bob = user("bob");
     let first = "2026-01-05T09:00:00Z";
     let schedule = json!({"schedule": {"name": "Primary", "time_zone": "Europe/Berlin", "schedule_layers": [
         {"name": "All", "start": first, "rotation_virtual_start": first, "rotation_turn_length_seconds": 86_400,
          "users": [{"user": {"id": ann, "type": "user_reference"}}]}]}});
     let id = rig.rest("POST", "/schedules", Some(&schedule))["schedule"]["id"].as_str().unwrap().to_owned();
-    let made = run_in_berlin(&rig, "pd override create primary --user bob --for 4h -o json");
-    let made: Value = serde_json::from_str(&made).unwrap();
-    let start: Timestamp = instant(&made, "start");
+    let output = run_in_berlin(&rig, "pd override create primary --user bob --for 4h -o json");
+    let created: Value = serde_json::from_str(&output).unwrap();
+    let start: Timestamp = instant(&created, "start");
 
     let read = |since: Timestamp, until: Timestamp| {
         let response = rig.rest("GET", &format!("/schedules/{id}?since={since}&until={until}"), None);
         let entries = &response["schedule"]["final_schedule"]["rendered_schedule_entries"];
-        let entry = |it: &Value| (it["user"]["id"].as_str().unwrap().to_owned(), it["end"].clone());
-        entries.as_array().unwrap().iter().map(entry).collect::<Vec<_>>()
+        let user_and_end =
+            |rendered: &Value| (rendered["user"]["id"].as_str().unwrap().to_owned(), rendered["end"].clone());
+        entries.as_array().unwrap().iter().map(user_and_end).collect::<Vec<_>>()
     };
     let day = jiff::SignedDuration::from_hours(24);
-    let who: Vec<_> = read(start, start + day).into_iter().map(|(who, _)| who).collect();
-    assert_eq!(who, [bob.clone(), ann.clone()]);
-    // A range of length zero: who is on call at that time, and until when.
-    assert_eq!(read(start, start), [(bob.clone(), made["end"].clone())]);
+    let on_call: Vec<_> = read(start, start + day).into_iter().map(|(user_id, _)| user_id).collect();
+    assert_eq!(on_call, [bob.clone(), ann.clone()]);
+    // A zero-length range returns who is on call at that instant, and until when.
+    assert_eq!(read(start, start), [(bob.clone(), created["end"].clone())]);
     assert_eq!(read(start - day, start - day)[0].0, ann);
     let at = format!("since={start}&until={start}");
     let users = rig.rest("GET", &format!("/schedules/{id}/users?{at}"), None);
     assert_eq!(users["users"][0]["id"], bob.as_str());
     let overrides = rig.rest("GET", &format!("/schedules/{id}/overrides?{at}"), None);
-    assert_eq!(overrides["overrides"][0]["end"], made["end"]);
+    assert_eq!(overrides["overrides"][0]["end"], created["end"]);
 }

@@ -11,12 +11,12 @@ use reqwest::Certificate;
 
 const SOON: Duration = Duration::from_secs(40);
 
-/// Dropping it kills the process.
+/// A server process that is killed on drop.
 struct Server(Child);
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // Both fail only if the process has ended already.
+        // Both calls fail only if the process has already exited.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -24,10 +24,11 @@ impl Drop for Server {
 
 /// Writes a self-signed certificate and returns it.
 fn write_certificate(folder: &Path) -> String {
-    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned(), "localhost".to_owned()]).unwrap();
-    std::fs::write(folder.join("key.pem"), made.signing_key.serialize_pem()).unwrap();
-    std::fs::write(folder.join("cert.pem"), made.cert.pem()).unwrap();
-    made.cert.pem()
+    let certified =
+        rcgen::generate_simple_self_signed(["127.0.0.1".to_owned(), "localhost".to_owned()]).unwrap();
+    std::fs::write(folder.join("key.pem"), certified.signing_key.serialize_pem()).unwrap();
+    std::fs::write(folder.join("cert.pem"), certified.cert.pem()).unwrap();
+    certified.cert.pem()
 }
 
 /// Whether a client that trusts only this certificate gets a response.
@@ -43,8 +44,8 @@ fn accepts_certificate(url: &str, certificate: &str) -> bool {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "macOS ignores SSL_CERT_FILE")]
-fn a_certificate_is_read_again_when_asked() {
-    // Only the first test of a process can set the provider; the others find it set.
+fn certificate_is_reloaded_on_sighup() {
+    // The crypto provider can only be installed once per process, and another test may have done so already.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let rig = Rig::prepare("");
     let first = write_certificate(rig.home());
@@ -58,33 +59,33 @@ fn a_certificate_is_read_again_when_asked() {
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
     let mut server = Server(command.spawn().unwrap());
-    let said = Arc::new(Mutex::new(String::new()));
+    let log = Arc::new(Mutex::new(String::new()));
     let streams: [Box<dyn std::io::Read + Send>; 2] =
         [Box::new(server.0.stdout.take().unwrap()), Box::new(server.0.stderr.take().unwrap())];
     for stream in streams {
-        let said = Arc::clone(&said);
+        let log = Arc::clone(&log);
         std::thread::spawn(move || {
             for line in BufReader::new(stream).lines().map_while(Result::ok) {
-                said.lock().unwrap().push_str(&format!("{line}\n"));
+                log.lock().unwrap().push_str(&format!("{line}\n"));
             }
         });
     }
-    let heard = || said.lock().unwrap().clone();
-    assert!(poll(SOON, || heard().contains("listening on https://")), "{}", heard());
-    let text = heard();
+    let read_log = || log.lock().unwrap().clone();
+    assert!(poll(SOON, || read_log().contains("listening on https://")), "{}", read_log());
+    let text = read_log();
     let at = text.find("https://").unwrap();
     let url = text[at..].split_whitespace().next().unwrap();
-    assert!(poll(SOON, || accepts_certificate(url, &first)), "{}", heard());
+    assert!(poll(SOON, || accepts_certificate(url, &first)), "{}", read_log());
 
     let process = rustix::process::Pid::from_raw(i32::try_from(server.0.id()).unwrap()).unwrap();
     let reload = || rustix::process::kill_process(process, rustix::process::Signal::HUP).unwrap();
     let second = write_certificate(rig.home());
     assert!(accepts_certificate(url, &first), "nothing changes before it is asked to");
     reload();
-    assert!(poll(SOON, || accepts_certificate(url, &second)), "{}", heard());
+    assert!(poll(SOON, || accepts_certificate(url, &second)), "{}", read_log());
     assert!(!accepts_certificate(url, &first));
 
-    // A client that does not trust the certificate learns why, and what to do.
+    // A client that does not trust the certificate gets an error with the reason and the fix.
     let status = |trusted: Option<&str>| {
         let mut command = rig.command();
         command.args(["status", "--retry", "0s", "--url", url]);
@@ -94,9 +95,9 @@ fn a_certificate_is_read_again_when_asked() {
         let output = command.output().unwrap();
         (output.status.code(), String::from_utf8(output.stderr).unwrap())
     };
-    let (code, words) = status(None);
-    assert_eq!(code, Some(6), "{words}");
-    assert!(words.contains("self-signed") && words.contains("set SSL_CERT_FILE"), "{words}");
+    let (code, stderr) = status(None);
+    assert_eq!(code, Some(6), "{stderr}");
+    assert!(stderr.contains("self-signed") && stderr.contains("set SSL_CERT_FILE"), "{stderr}");
     // With a trusted certificate, the server is reached and requires a token.
     assert_eq!(status(Some("cert.pem")).0, Some(4));
     let mut authority = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
@@ -105,21 +106,21 @@ fn a_certificate_is_read_again_when_asked() {
     std::fs::write(rig.home().join("cert.pem"), authority.self_signed(&key).unwrap().pem()).unwrap();
     std::fs::write(rig.home().join("key.pem"), key.serialize_pem()).unwrap();
     reload();
-    let mut words = String::new();
-    let told = poll(SOON, || {
-        words = status(Some("cert.pem")).1;
-        words.contains("self-signed CA certificate cannot be used")
+    let mut stderr = String::new();
+    let reported = poll(SOON, || {
+        stderr = status(Some("cert.pem")).1;
+        stderr.contains("self-signed CA certificate cannot be used")
     });
-    assert!(told && words.contains("CA:FALSE` and `-addext subjectAltName=IP:127.0.0.1`"), "{words}");
+    assert!(reported && stderr.contains("CA:FALSE` and `-addext subjectAltName=IP:127.0.0.1`"), "{stderr}");
     let second = write_certificate(rig.home());
     reload();
-    assert!(poll(SOON, || accepts_certificate(url, &second)), "{}", heard());
+    assert!(poll(SOON, || accepts_certificate(url, &second)), "{}", read_log());
 
-    // An invalid certificate is refused with the reason, and the present one stays in use.
+    // An invalid certificate is rejected with the reason, and the current one stays in use.
     std::fs::write(rig.home().join("cert.pem"), "no certificate").unwrap();
     reload();
-    assert!(poll(SOON, || heard().contains("cannot reload the certificate")), "{}", heard());
-    assert!(heard().contains("cannot read certificates from PEM file"), "{}", heard());
+    assert!(poll(SOON, || read_log().contains("cannot reload the certificate")), "{}", read_log());
+    assert!(read_log().contains("cannot read certificates from PEM file"), "{}", read_log());
     assert!(accepts_certificate(url, &second));
     // The port does not accept plain HTTP.
     let mut plain = super::raw::RawConnection::open(url.strip_prefix("https://").unwrap());

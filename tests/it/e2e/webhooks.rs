@@ -1,4 +1,4 @@
-//! Webhook subscriptions: events of incidents at URLs, signed, in order, and repeated until they arrive.
+//! Webhook subscriptions: incident events are signed, delivered in order, and retried until they arrive.
 
 use std::time::Duration;
 
@@ -13,15 +13,15 @@ fn start() -> Rig {
     start_with_timeout(super::fixture::TIMEOUT)
 }
 
-/// A short one is for receivers that hang.
+/// Starts a server with the given webhook timeout. Tests with hanging receivers use a short one.
 fn start_with_timeout(timeout: &str) -> Rig {
     Rig::start_with(&format!("[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\ntimeout = \"{timeout}\"\n"))
 }
 
-fn subscribe(rig: &Rig, receiver: &Server, more: &[&str]) -> Value {
+fn subscribe(rig: &Rig, receiver: &Server, extra_args: &[&str]) -> Value {
     let url = receiver.url();
-    let line = [&["webhook", "create", url.as_str(), "-o", "json"][..], more].concat();
-    serde_json::from_str(&rig.ok(&line)).unwrap()
+    let args = [&["webhook", "create", url.as_str(), "-o", "json"][..], extra_args].concat();
+    serde_json::from_str(&rig.ok(&args)).unwrap()
 }
 
 fn types(requests: &[Request]) -> Vec<String> {
@@ -30,31 +30,36 @@ fn types(requests: &[Request]) -> Vec<String> {
 }
 
 #[test]
-fn a_receiver_gets_the_events_that_it_chose_signed_and_in_order() {
-    let (rig, all, few) = (start(), Server::start(), Server::start());
-    // Without a terminal the first level reaches nobody, so the incident is escalated at once.
-    let chosen = ["triggered", "acknowledged", "annotated", "resolved"].map(|it| ["--event", it]).concat();
+fn subscribed_events_are_signed_and_delivered_in_order() {
+    let rig = start();
+    let all = Server::start();
+    let few = Server::start();
+    // Without a terminal, the first level reaches no one, so the incident escalates immediately.
+    let chosen = ["triggered", "acknowledged", "annotated", "resolved"]
+        .map(|event_type| ["--event", event_type])
+        .concat();
     let named = ["--description", "all", "--header", "X-Token: abc"];
-    let made = subscribe(&rig, &all, &[&named[..], &chosen].concat());
+    let subscription = subscribe(&rig, &all, &[&named[..], &chosen].concat());
     subscribe(&rig, &few, &["--description", "few", "--event", "resolved"]);
     rig.trigger("db1");
     all.wait_for(1, SOON);
     rig.ok(&["ack", "1"]);
     rig.ok(&["note", "1", "looking"]);
     rig.ok(&["resolve", "1"]);
-    let got = all.wait_for(4, SOON);
-    let expected = ["triggered", "acknowledged", "annotated", "resolved"].map(|it| format!("incident.{it}"));
-    assert_eq!(types(&got), expected);
-    let secret = made["delivery_method"]["secret"].as_str().unwrap();
-    for request in &got {
+    let requests = all.wait_for(4, SOON);
+    let expected = ["triggered", "acknowledged", "annotated", "resolved"]
+        .map(|event_type| format!("incident.{event_type}"));
+    assert_eq!(types(&requests), expected);
+    let secret = subscription["delivery_method"]["secret"].as_str().unwrap();
+    for request in &requests {
         assert_eq!(request.header("x-pagerduty-signature"), signature(secret, &request.body));
         assert_eq!(request.header("x-token"), "abc");
-        assert_eq!(request.header("x-webhook-subscription"), made["id"].as_str().unwrap());
+        assert_eq!(request.header("x-webhook-subscription"), subscription["id"].as_str().unwrap());
     }
-    assert_eq!(got[2].json()["event"]["data"]["content"], "looking");
+    assert_eq!(requests[2].json()["event"]["data"]["content"], "looking");
     let resolved = few.wait_for(1, SOON);
     assert_eq!(types(&resolved), ["incident.resolved"]);
-    assert_eq!(resolved[0].json()["event"]["id"], got[3].json()["event"]["id"], "an event has one id");
+    assert_eq!(resolved[0].json()["event"]["id"], requests[3].json()["event"]["id"], "an event has one id");
 
     let shown: Value = serde_json::from_str(&rig.ok(&["webhook", "show", "all", "-o", "json"])).unwrap();
     assert_eq!(shown["delivery_method"]["secret"], Value::Null);
@@ -67,31 +72,35 @@ fn a_receiver_gets_the_events_that_it_chose_signed_and_in_order() {
 }
 
 #[test]
-fn a_receiver_that_fails_gets_the_event_again_and_delays_no_other() {
+fn failing_receiver_is_retried_without_delaying_others() {
     let rig = start_with_timeout("3s");
-    let (slow, busy, broken, fine) = (Server::start(), Server::start(), Server::start(), Server::start());
-    for receiver in [&slow, &busy, &broken, &fine] {
+    let slow = Server::start();
+    let busy = Server::start();
+    let broken = Server::start();
+    let healthy = Server::start();
+    for receiver in [&slow, &busy, &broken, &healthy] {
         subscribe(&rig, receiver, &["--event", "triggered"]);
     }
     slow.reply_once_with(Reply::Hang);
     busy.reply_once_with(Reply::TooMany(2));
     broken.reply_once_with(Reply::Status(500));
     rig.trigger("db1");
-    fine.wait_for(1, SOON);
+    healthy.wait_for(1, SOON);
     for receiver in [&slow, &busy, &broken] {
-        let got = receiver.wait_for(2, SOON);
-        assert_eq!(got[0].header("x-webhook-id"), got[1].header("x-webhook-id"));
-        assert_eq!(got[0].json()["event"]["id"], got[1].json()["event"]["id"]);
+        let requests = receiver.wait_for(2, SOON);
+        assert_eq!(requests[0].header("x-webhook-id"), requests[1].header("x-webhook-id"));
+        assert_eq!(requests[0].json()["event"]["id"], requests[1].json()["event"]["id"]);
     }
     let busy = busy.requests();
     let pause = busy[1].received_at.since(busy[0].received_at);
     assert!(pause >= Duration::from_secs(2), "{pause:?}");
-    assert_eq!(fine.requests().len(), 1);
+    assert_eq!(healthy.requests().len(), 1);
 }
 
 #[test]
-fn a_receiver_that_refuses_everything_is_disabled_until_somebody_enables_it() {
-    let (rig, receiver) = (start(), Server::start());
+fn persistently_rejecting_receiver_is_disabled_until_reenabled() {
+    let rig = start();
+    let receiver = Server::start();
     subscribe(&rig, &receiver, &["--description", "gone", "--event", "triggered"]);
     receiver.reply_with(Reply::Status(410));
     for key in ["a", "b", "c"] {
@@ -104,13 +113,14 @@ fn a_receiver_that_refuses_everything_is_disabled_until_somebody_enables_it() {
     rig.wait_until("its incident opens", SOON, || rig.list("/incidents", "incidents").len() >= 4);
     rig.ok(&["webhook", "enable", "gone"]);
     rig.trigger("e");
-    let got = receiver.wait_for(4, SOON);
-    assert!(got[3].json()["event"]["data"]["incident_key"] == "e", "{}", got[3].json());
+    let requests = receiver.wait_for(4, SOON);
+    assert!(requests[3].json()["event"]["data"]["incident_key"] == "e", "{}", requests[3].json());
 }
 
 #[test]
-fn an_event_outlives_a_crash() {
-    let (mut rig, receiver) = (start_with_timeout("1s"), Server::start());
+fn pending_delivery_is_retried_after_crash() {
+    let mut rig = start_with_timeout("1s");
+    let receiver = Server::start();
     subscribe(&rig, &receiver, &["--event", "triggered"]);
     receiver.reply_with(Reply::Hang);
     rig.trigger("db1");

@@ -1,4 +1,4 @@
-//! Forwards: formats, order, failures and loops.
+//! Event forwarding: formats, ordering, failures and loops.
 
 use pd_kit::mocks::http::{Reply, Server};
 use pd_kit::rig::{Rig, event};
@@ -16,11 +16,12 @@ fn wait_for(rig: &Rig, field: &str, count: u64) -> Value {
 }
 
 #[test]
-fn what_happens_here_happens_in_pagerduty_and_opsgenie() {
-    let (rig, other) = (start(), start());
-    let genie = other.add_integration(&["opsgenie"]);
+fn incident_lifecycle_is_forwarded_to_pagerduty_and_opsgenie() {
+    let rig = start();
+    let other = start();
+    let opsgenie_key = other.add_integration(&["opsgenie"]);
     forward(&rig, "pagerduty", &other.url(), &other.context().routing_key);
-    forward(&rig, "opsgenie", &format!("{}/v2/alerts/", other.url()), &genie);
+    forward(&rig, "opsgenie", &format!("{}/v2/alerts/", other.url()), &opsgenie_key);
     rig.trigger("db/1 ü");
     for (command, status) in
         [("true", "triggered"), ("pd ack 1", "acknowledged"), ("pd resolve 1", "resolved")]
@@ -31,7 +32,7 @@ fn what_happens_here_happens_in_pagerduty_and_opsgenie() {
     assert_eq!(incident(&other, 2)["title"], "disk of db/1 ü is full");
     let file = run(&rig, "pd export | tee all.toml; pd apply -f all.toml");
     assert_contains(&file, &["[[forwards]]", "nothing to do"]);
-    assert!(!file.contains(&genie));
+    assert!(!file.contains(&opsgenie_key));
     assert_contains(
         &run_expecting(&rig, 1, "sed s,/v2/alerts,/mine, all.toml | pd apply -f -"),
         &["must be provided again when the URL changes"],
@@ -39,8 +40,9 @@ fn what_happens_here_happens_in_pagerduty_and_opsgenie() {
 }
 
 #[test]
-fn a_backlog_keeps_its_order_through_an_outage_and_a_crash_and_pages_go_on() {
-    let (mut rig, receiver) = (start(), Server::start());
+fn backlog_survives_crash_in_order_without_blocking_pages() {
+    let mut rig = start();
+    let receiver = Server::start();
     receiver.reply_with(Reply::Hang);
     forward(&rig, "url", &receiver.url(), "token");
     let actions = ["trigger", "resolve", "trigger", "acknowledge"];
@@ -56,20 +58,24 @@ fn a_backlog_keeps_its_order_through_an_outage_and_a_crash_and_pages_go_on() {
     receiver.reply_with(Reply::Normal);
     [Reply::Status(500), Reply::TooMany(1), Reply::Reset]
         .into_iter()
-        .for_each(|it| receiver.reply_once_with(it));
+        .for_each(|reply| receiver.reply_once_with(reply));
     rig.up();
     assert_eq!(wait_for(&rig, "sent", 5)["problem"], Value::Null);
-    let bodies: Vec<_> = receiver.requests().iter().map(|it| it.json()).collect();
-    let mut seen: Vec<_> =
-        bodies.iter().filter(|it| it["dedup_key"] == "a").map(|it| it["event_action"].clone()).collect();
+    let bodies: Vec<_> = receiver.requests().iter().map(|request| request.json()).collect();
+    let mut seen: Vec<_> = bodies
+        .iter()
+        .filter(|body| body["dedup_key"] == "a")
+        .map(|body| body["event_action"].clone())
+        .collect();
     seen.dedup();
     assert_eq!(seen, actions);
     assert!(!json!(bodies).to_string().contains(&rig.context().routing_key));
 }
 
 #[test]
-fn events_that_always_fail_hold_up_only_their_own_keys() {
-    let (rig, receiver) = (start(), Server::start());
+fn poison_events_block_only_their_own_keys() {
+    let rig = start();
+    let receiver = Server::start();
     receiver.reply_with(Reply::StatusFor(500, "poison"));
     forward(&rig, "url", &receiver.url(), "token");
     let resolve = |key: &str| rig.post_event(&event(&rig.context().routing_key, "resolve", key));
@@ -89,8 +95,9 @@ fn events_that_always_fail_hold_up_only_their_own_keys() {
 }
 
 #[test]
-fn a_refusal_is_reported_and_skipped() {
-    let (rig, receiver) = (start(), Server::start());
+fn rejected_event_is_reported_and_skipped() {
+    let rig = start();
+    let receiver = Server::start();
     receiver.reply_once_with(Reply::Status(400));
     forward(&rig, "url", &receiver.url(), "token");
     rig.trigger("a");
@@ -101,9 +108,10 @@ fn a_refusal_is_reported_and_skipped() {
 }
 
 #[test]
-fn a_circle_of_forwards_ends() {
-    let (rig, other) = (start(), start());
-    // Back by another integration, so that it is a new alert.
+fn forwarding_loop_terminates() {
+    let rig = start();
+    let other = start();
+    // Events come back through a different integration, so they create a new alert.
     forward(&rig, "pagerduty", &other.url(), &other.context().routing_key);
     forward(&other, "pagerduty", &rig.url(), &rig.add_integration(&["events"]));
     rig.trigger("a");
@@ -112,8 +120,9 @@ fn a_circle_of_forwards_ends() {
 }
 
 #[test]
-fn alertmanager_gets_all_but_its_own_alerts() {
-    let (rig, receiver) = (start(), Server::start());
+fn alertmanager_alerts_are_not_forwarded_back_to_it() {
+    let rig = start();
+    let receiver = Server::start();
     forward(&rig, "alertmanager", &receiver.url(), "token");
     let own = br#"{"alerts": [{"status": "firing", "labels": {"alertname": "Own"}}]}"#;
     rig.request("POST", &format!("/integration/{}/enqueue", rig.context().routing_key), Some(own)).unwrap();
@@ -121,8 +130,8 @@ fn alertmanager_gets_all_but_its_own_alerts() {
     incident(&rig, 2);
     run(&rig, "pd ack 1 2; pd resolve 1; pd resolve 2");
     wait_for(&rig, "waiting", 0);
-    let [firing, over] = &receiver.requests()[..] else { panic!("{:?}", receiver.requests()) };
+    let [firing, resolved] = &receiver.requests()[..] else { panic!("{:?}", receiver.requests()) };
     assert_eq!(firing.path, "/hook/api/v2/alerts");
-    assert_eq!(firing.json()[0]["labels"], over.json()[0]["labels"]);
-    assert!(firing.json()[0]["endsAt"].as_str() > over.json()[0]["endsAt"].as_str());
+    assert_eq!(firing.json()[0]["labels"], resolved.json()[0]["labels"]);
+    assert!(firing.json()[0]["endsAt"].as_str() > resolved.json()[0]["endsAt"].as_str());
 }

@@ -12,8 +12,8 @@ const SIZE: Size = Size { users: 105, schedules: 4, services: 3 };
 const EXIT_PARTIAL: i32 = 7;
 const SCHEDULES_MATCH: &str = "match in 4 of 4 schedules";
 
-fn import(kind: &str, source: &Source, more: &str) -> String {
-    format!("echo secret | pd import {kind} --from {} --from-token-file - {more}", source.url)
+fn import(kind: &str, source: &Source, extra_args: &str) -> String {
+    format!("echo secret | pd import {kind} --from {} --from-token-file - {extra_args}", source.url)
 }
 
 fn exported(rig: &Rig, kind: &str, name: &str) -> Value {
@@ -21,7 +21,7 @@ fn exported(rig: &Rig, kind: &str, name: &str) -> Value {
         .as_array()
         .unwrap()
         .iter()
-        .find(|it| it["name"] == name)
+        .find(|object| object["name"] == name)
         .unwrap()
         .clone()
 }
@@ -31,8 +31,9 @@ fn post(rig: &Rig, path: &str, body: &Value) -> u16 {
 }
 
 #[test]
-fn opsgenie_s_alerts_page_the_same_people_with_the_same_keys() {
-    let (rig, source) = (start(), opsgenie::serve(opsgenie::account(SIZE)));
+fn opsgenie_import_preserves_keys_and_routing() {
+    let rig = start();
+    let source = opsgenie::serve(opsgenie::account(SIZE));
     let key = |n| format!("01234567-89ab-cdef-0123-456789abcde{n}");
     run(
         &rig,
@@ -77,7 +78,8 @@ fn opsgenie_s_alerts_page_the_same_people_with_the_same_keys() {
         (0, json!({"message": "bad", "priority": "P2"}), "team 0 / urgent", false),
         (0, json!({"message": "LAB is down"}), "team 0", true),
         (0, json!({"message": "tried", "priority": "P1", "tags": ["test"]}), "team 0 / urgent", true),
-        // Its route is not carried over, so the silence after it is not either.
+        // The matching route cannot be imported, so the default route after it, which notifies no one, is not
+        // imported either.
         (1, json!({"message": "db-1"}), "team 1", false),
         (2, json!({"message": "in maintenance"}), "team 2", true),
         (
@@ -92,7 +94,7 @@ fn opsgenie_s_alerts_page_the_same_people_with_the_same_keys() {
             "team 0 / urgent",
             false,
         ),
-        // The maintenance is only for the team's own integration.
+        // The maintenance window applies only to the team's own integration.
         (
             3,
             json!({"message": "by name", "responders": [{"type": "team", "name": "team 2"}]}),
@@ -102,9 +104,9 @@ fn opsgenie_s_alerts_page_the_same_people_with_the_same_keys() {
     ];
     for (number, (team, alert, service, is_held)) in (1..).zip(cases) {
         assert_eq!(post(&rig, &format!("/v2/alerts?apiKey={}", key(team)), &alert), 202);
-        let it = incident(&rig, number);
+        let opened = incident(&rig, number);
         assert_eq!(
-            (&it["service"]["summary"], it["hold"].is_object()),
+            (&opened["service"]["summary"], opened["hold"].is_object()),
             (&json!(service), is_held),
             "{alert}"
         );
@@ -112,22 +114,24 @@ fn opsgenie_s_alerts_page_the_same_people_with_the_same_keys() {
 }
 
 #[test]
-fn a_key_that_the_source_refuses_is_named() {
-    let (rig, source) = (start(), opsgenie::serve(opsgenie::account(SIZE)));
+fn rejected_api_key_error_names_where_it_was_set() {
+    let rig = start();
+    let source = opsgenie::serve(opsgenie::account(SIZE));
     let command = format!("pd import opsgenie --from {}", source.url);
-    for (script, place) in [
+    for (script, origin) in [
         (format!("OPSGENIE_TOKEN=wrong {command}"), "in OPSGENIE_TOKEN"),
         (format!("echo wrong | {command} --from-token-file -"), "in --from-token-file"),
     ] {
-        let said = run_expecting(&rig, 4, &script);
-        assert_contains(&said, &["rejected the API key", place]);
-        assert!(!said.contains("PD_TOKEN"), "{said}");
+        let output = run_expecting(&rig, 4, &script);
+        assert_contains(&output, &["rejected the API key", origin]);
+        assert!(!output.contains("PD_TOKEN"), "{output}");
     }
 }
 
 #[test]
-fn an_interrupted_import_asks_for_nothing_twice() {
-    let (rig, source) = (start(), opsgenie::serve(opsgenie::account(SIZE)));
+fn interrupted_import_resumes_without_repeating_requests() {
+    let rig = start();
+    let source = opsgenie::serve(opsgenie::account(SIZE));
     source.traffic.lock().unwrap().breaks_after = Some(150);
     assert_contains(
         &run(&rig, &format!("! {}", import("opsgenie", &source, "--retry 5s"))),
@@ -145,8 +149,9 @@ fn an_interrupted_import_asks_for_nothing_twice() {
 }
 
 #[test]
-fn an_interrupted_import_from_pagerduty_goes_on() {
-    let (account, rig) = (start(), start());
+fn interrupted_pagerduty_import_resumes() {
+    let account = start();
+    let rig = start();
     run_expecting(&account, EXIT_PARTIAL, &import("opsgenie", &opsgenie::serve(opsgenie::account(SIZE)), ""));
     let source = pagerduty::serve(&account);
     source.traffic.lock().unwrap().breaks_after = Some(12);
@@ -164,8 +169,9 @@ fn an_interrupted_import_from_pagerduty_goes_on() {
 }
 
 #[test]
-fn the_proof_finds_what_was_changed_in_the_files_or_here() {
-    let (rig, source) = (start(), opsgenie::serve(opsgenie::account(SIZE)));
+fn verification_detects_changes_made_in_files_or_on_server() {
+    let rig = start();
+    let source = opsgenie::serve(opsgenie::account(SIZE));
     assert_contains(
         &run_expecting(&rig, EXIT_PARTIAL, &import("opsgenie", &source, "--to oncall")),
         &[SCHEDULES_MATCH],
@@ -189,10 +195,11 @@ fn the_proof_finds_what_was_changed_in_the_files_or_here() {
 }
 
 #[test]
-fn terraform_gets_references_and_names_stay_text() {
+fn terraform_output_uses_references_and_escapes_names() {
     let mut account = opsgenie::account(SIZE);
     account.get_mut("/v2/teams/t2").unwrap()["data"]["name"] = json!("24/7 \"${var.x}\"");
-    let (rig, source) = (start(), opsgenie::serve(account));
+    let rig = start();
+    let source = opsgenie::serve(account);
     run_expecting(&rig, EXIT_PARTIAL, &import("opsgenie", &source, "--to terraform"));
     let main = run(&rig, "cat terraform/main.tf terraform/heartbeats.toml");
     assert_contains(
@@ -209,8 +216,9 @@ fn terraform_gets_references_and_names_stay_text() {
 }
 
 #[test]
-fn grafana_oncall_s_senders_change_only_the_host() {
-    let (rig, source) = (start(), grafana::serve(SIZE));
+fn grafana_oncall_alert_sources_only_need_new_host() {
+    let rig = start();
+    let source = grafana::serve(SIZE);
     let tables = format!(
         "CREATE TABLE user_management_user AS
            SELECT 3 id, 'U3' public_primary_key, 'User3@example.org' email, 'Third' name, '+493023125003' _verified_phone_number, 1 is_active;
@@ -250,10 +258,10 @@ fn grafana_oncall_s_senders_change_only_the_host() {
     );
     assert_eq!(incident(&rig, 1)["service"]["summary"], "hook 0 / route 1");
     assert_eq!(post(&rig, &path, &json!({"alert_uid": "a", "title": "billing", "state": "OK"})), 200);
-    // Two alerts with one message, of which neither is an all-clear.
-    let any = format!("/integrations/v1/webhook/{}/", grafana::key(1));
+    // Two alerts with the same message. Neither counts as a recovery.
+    let generic_path = format!("/integrations/v1/webhook/{}/", grafana::key(1));
     for (number, status) in [(2, "open"), (3, "closed")] {
-        assert_eq!(post(&rig, &any, &json!({"message": "door", "status": status})), 200);
+        assert_eq!(post(&rig, &generic_path, &json!({"message": "door", "status": status})), 200);
         assert_eq!(incident(&rig, number)["status"], "triggered");
     }
     assert_eq!(rig.get(&format!("{path}heartbeat/")).status, 200);
@@ -264,8 +272,9 @@ fn grafana_oncall_s_senders_change_only_the_host() {
 }
 
 #[test]
-fn an_integration_for_mail_keeps_its_address() {
-    let (from, to) = (start(), start());
+fn email_integration_keeps_its_address() {
+    let from = start();
+    let to = start();
     let email = json!({"name": "mail", "type": "email", "settings": {"integration_email": "db@example.org"}});
     from.apply(
         &json!({"services": [{"name": "db", "escalation_policy": "default", "integrations": [email]}]}),
@@ -283,7 +292,8 @@ fn an_integration_for_mail_keeps_its_address() {
 
 #[test]
 fn grafana_cloud_gets_the_url_of_the_grafana_that_issued_the_token() {
-    let (rig, engine) = (start(), pd_kit::mocks::http::Server::start());
+    let rig = start();
+    let engine = pd_kit::mocks::http::Server::start();
     engine.reply_with(pd_kit::mocks::http::Reply::Status(403));
     let command =
         format!("echo glsa_x | pd import grafana-oncall --from {} --from-token-file -", engine.url());

@@ -1,4 +1,5 @@
-//! Moving in, with the real binary: set-up by commands, imports, forwards, reports, and what PagerDuty's clients need.
+//! Migration tests with the real binary: CLI setup, imports, event forwarding, reports, and compatibility with
+//! PagerDuty clients.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod clients;
@@ -24,13 +25,13 @@ fn start_with(config: &str) -> Rig {
     Rig::start_with(&format!("[deliver.webhook]\n{allow}\n[deliver.ntfy]\n{allow}\n{config}"))
 }
 
-/// Runs a script that must end with this code; returns its output and its messages.
+/// Runs a shell script and asserts that it exits with `code`. Returns its stdout followed by its stderr.
 #[track_caller]
 fn run_expecting(rig: &Rig, code: i32, script: &str) -> String {
     let output = rig.shell(&format!("cd; {script}"));
-    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert_eq!(output.status.code(), Some(code), "{script}\n{said}");
-    said
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert_eq!(output.status.code(), Some(code), "{script}\n{text}");
+    text
 }
 
 #[track_caller]

@@ -5,9 +5,10 @@ use serde_json::{Value, json};
 
 use super::{assert_contains, incident, run, run_expecting, start};
 
-/// It has what only `pd` has, in each kind of object.
+/// Returns a configuration that uses `pd`-only features in every kind of object.
 fn account() -> Value {
-    let (ann, bob) = ("ann@example.org", "bob@example.org");
+    let ann = "ann@example.org";
+    let bob = "bob@example.org";
     let rules = json!([
         {"urgency": "high", "contact_method": "Mobile", "delay": "2m"},
         {"on": "resolved", "urgency": "high", "contact_method": "Mobile"},
@@ -50,20 +51,21 @@ fn import(from: &Rig) -> String {
 }
 
 #[test]
-fn all_is_carried_over_and_only_real_losses_are_listed() {
-    let (from, to) = (start(), start());
+fn everything_is_imported_and_only_real_losses_are_listed() {
+    let from = start();
+    let to = start();
     from.apply(&account());
     run(&from, "pd trigger 'cart is slow' --severity critical; pd trigger 'disk is full'");
     incident(&from, 2);
     assert_contains(&run(&to, &import(&from)), &["routing matches for 2 of the last 2 alerts"]);
     let exported = |rig: &Rig| {
-        let mut whole = rig.get("/configuration").json()["configuration"].take();
-        // These keep the integrations of its own first start, too.
-        whole["services"]
+        let mut config = rig.get("/configuration").json()["configuration"].take();
+        // Skip these two services, because they also keep the integrations from the target server's first start.
+        config["services"]
             .as_array_mut()
             .unwrap()
             .retain(|service| service["name"] != "default" && service["name"] != "pd");
-        whole
+        config
     };
     assert_eq!(exported(&to), exported(&from));
 

@@ -1,4 +1,4 @@
-//! Reports, ratings, and rules on trial and in shadow.
+//! Reports, ratings, and testing event rules with `pd rule try` and shadow mode.
 
 use pd_kit::mocks::http::Server;
 use pd_kit::rig::Rig;
@@ -15,7 +15,7 @@ fn page(rig: &Rig, number: u64, key: &str) {
 }
 
 #[test]
-fn hours_are_paid_by_month_and_kind() {
+fn on_call_hours_are_reported_by_month_and_kind() {
     let rig = start();
     let layer = json!({"name": "all", "users": ["eve@example.org"], "turn": "7d", "rotation_start": "2026-01-05", "start": "2026-01-05"});
     let eve = json!({"email": "eve@example.org", "name": "Eve", "time_zone": "Europe/Berlin"});
@@ -26,7 +26,8 @@ fn hours_are_paid_by_month_and_kind() {
     let report = format!(
         "echo '{holidays}' > days.ics; pd report people --month 2026-10 --zone Europe/Berlin --holidays days.ics,2026-10-05 -o csv"
     );
-    // 21 working days, 8 days of weekends with the hour that occurs twice, and 2 holidays.
+    // The month has 21 working days, 8 weekend days (including the hour that repeats when DST ends), and 2
+    // holidays.
     assert_contains(&run(&rig, &report), &["2026-10,Eve,745.0,168.0,193.0,48.0,0,"]);
     assert_contains(
         &run(
@@ -44,7 +45,7 @@ fn hours_are_paid_by_month_and_kind() {
 #[test]
 fn holiday_files_share_one_budget() {
     let rig = start();
-    // Counting its days from the year 1 takes a third of the budget.
+    // Expanding this file's daily rule from the year 1 uses a third of the budget.
     let file = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART;VALUE=DATE:00010101\nRRULE:FREQ=DAILY;COUNT=999999\nEND:VEVENT\nEND:VCALENDAR";
     let report = |files: usize| {
         let body = json!({"holidays": vec![file; files]}).to_string();
@@ -57,7 +58,7 @@ fn holiday_files_share_one_budget() {
 }
 
 #[test]
-fn noise_and_trials_count_archived_incidents_too() {
+fn reports_and_rule_trials_include_archived_incidents() {
     let rig = start_with("[retention]\nincidents = \"1s\"");
     let phone = Server::start();
     run(
@@ -108,8 +109,9 @@ fn a_shadow_rule_changes_nothing_until_it_is_enabled() {
 }
 
 #[test]
-fn one_tap_says_whether_it_was_worth_it() {
-    let (rig, phone) = (start(), Server::start());
+fn page_can_be_rated_with_one_tap() {
+    let rig = start();
+    let phone = Server::start();
     run(
         &rig,
         &format!(

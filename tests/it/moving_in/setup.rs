@@ -1,4 +1,4 @@
-//! Set-up by commands and by questions.
+//! Setup through individual commands, and through the interactive `pd setup`.
 
 use pd_kit::mocks::http::Server;
 use pd_kit::rig::screen::Screen;
@@ -9,8 +9,9 @@ use super::{LIMIT, assert_contains, incident, run, run_expecting, start};
 const USERS: &str = "for it in eve bob cleo; do pd user create $it@example.org; done";
 
 #[test]
-fn a_dry_run_changes_nothing_and_its_lines_do_what_the_command_does() {
-    let (by_commands, by_files) = (start(), start());
+fn dry_run_changes_nothing_and_prints_equivalent_config() {
+    let by_commands = start();
+    let by_files = start();
     for command in [
         "user create 'Eve <eve@example.org>' --phone '+49 30 23125001' --zone berlin",
         "user create bob@example.org",
@@ -49,10 +50,10 @@ fn a_dry_run_changes_nothing_and_its_lines_do_what_the_command_does() {
         &run(&by_commands, "PD_TEST_COMPLETION_MS=60000 COMPLETE=fish pd -- pd policy create second ''"),
         &["primary", "bob@example.org"],
     );
-    for again in
+    for duplicate in
         ["user create EVE@example.org", "schedule create Primary --daily bob", "policy create ops bob"]
     {
-        assert_contains(&run_expecting(&by_commands, 2, &format!("pd {again}")), &["already exists"]);
+        assert_contains(&run_expecting(&by_commands, 2, &format!("pd {duplicate}")), &["already exists"]);
     }
     run(
         &by_commands,
@@ -84,7 +85,7 @@ fn a_manager_creates_schedules_but_no_users() {
 }
 
 #[test]
-fn turns_of_working_days_can_be_swapped() {
+fn working_day_shifts_can_be_swapped() {
     let rig = start();
     // 2041 begins on a Tuesday.
     run(
@@ -106,8 +107,9 @@ fn turns_of_working_days_can_be_swapped() {
 }
 
 #[test]
-fn ten_answers_lead_to_a_test_page() {
-    let (rig, phone) = (start(), Server::start());
+fn interactive_setup_ends_with_working_page() {
+    let rig = start();
+    let phone = Server::start();
     let mut screen = Screen::run_pd(&rig, 140, 200, &["setup"], &[]);
     for (question, answer) in [
         ("1. What", ""),
@@ -130,12 +132,15 @@ fn ten_answers_lead_to_a_test_page() {
     assert_eq!(screen.exit_code(), Some(0), "{}", screen.text());
     screen.wait_for_text("share this link only with bob@example.org");
     let messages = phone.wait_for(1, LIMIT);
-    let (before, message) = (messages.len(), String::from_utf8_lossy(&messages[0].body));
-    // The command works as it is printed, although the token is not Eve's.
+    let before = messages.len();
+    let message = String::from_utf8_lossy(&messages[0].body);
+    // The command works exactly as printed, even though the token is not Eve's.
     let code = &message.split_once("pd user verify ").unwrap().1[..6];
-    let advice =
-        screen.text().lines().find_map(|it| Some(it[it.find("pd user verify")?..].replace("CODE", code)));
-    assert_contains(&run(&rig, &advice.unwrap()), &["verified"]);
+    let verify_command = screen
+        .text()
+        .lines()
+        .find_map(|line| Some(line[line.find("pd user verify")?..].replace("CODE", code)));
+    assert_contains(&run(&rig, &verify_command.unwrap()), &["verified"]);
     assert_contains(
         &run(&rig, "pd integration show shop monitoring; pd trigger 'it works' --service shop"),
         &["webhook_configs"],
@@ -144,13 +149,14 @@ fn ten_answers_lead_to_a_test_page() {
 }
 
 #[test]
-fn the_plan_is_in_words_and_a_group_of_alerts_is_one_incident() {
-    let (rig, phone) = (start(), Server::start());
+fn setup_prints_readable_plan_and_enables_alert_grouping() {
+    let rig = start();
+    let phone = Server::start();
     let answers =
         format!("\nUTC\neve@example.org\n{}\nBob <bob@example.org>\n\n\n\nshop\nalertmanager", phone.url());
-    let said = run(&rig, &format!("echo '{answers}' | pd setup"));
+    let output = run(&rig, &format!("echo '{answers}' | pd setup"));
     assert_contains(
-        &said,
+        &output,
         &[
             "rotates weekly",
             "if nobody acknowledges within 15m",
@@ -159,7 +165,7 @@ fn the_plan_is_in_words_and_a_group_of_alerts_is_one_incident() {
             "pd user invite bob@example.org",
         ],
     );
-    assert!(!said.contains("[["), "{said}");
+    assert!(!output.contains("[["), "{output}");
     let key = run(&rig, "pd service show shop --jq '.integrations[0].integration_key'");
     let alert = |host: usize| {
         let labels = json!({"alertname": if host < 300 { "DiskFull" } else { "Down" }, "instance": format!("host-{host}")});
@@ -173,13 +179,15 @@ fn the_plan_is_in_words_and_a_group_of_alerts_is_one_incident() {
 }
 
 #[test]
-fn on_a_service_of_setup_only_information_wakes_nobody() {
-    let (rig, phone) = (start(), Server::start());
+fn setup_service_makes_only_info_events_low_urgency() {
+    let rig = start();
+    let phone = Server::start();
     let answers = format!("\nUTC\neve@example.org\n{}\n\n\n\n\nshop\nopsgenie", phone.url());
-    let said = run(&rig, &format!("echo '{answers}' | pd setup"));
-    assert_contains(&said, &["severity info", "low urgency"]);
+    let output = run(&rig, &format!("echo '{answers}' | pd setup"));
+    assert_contains(&output, &["severity info", "low urgency"]);
     let key = run(&rig, "pd service show shop --jq '.integrations[0].integration_key'");
-    let (key, mut number) = (key.trim(), 0);
+    let key = key.trim();
+    let mut number = 0;
     let mut urgency = |path: &str, body: Value| {
         assert_eq!(rig.request("POST", path, Some(body.to_string().as_bytes())).unwrap().status, 202);
         number += 1;
@@ -197,11 +205,12 @@ fn on_a_service_of_setup_only_information_wakes_nobody() {
     for severity in [Value::Null, json!("purple"), json!("warning"), json!("critical")] {
         assert_eq!(urgency("/v2/enqueue", event("loud", severity.clone())), "high", "{severity}");
     }
-    let got =
-        |title: &str| phone.requests().iter().any(|it| String::from_utf8_lossy(&it.body).contains(title));
-    rig.wait_until("the telephone rings", LIMIT, || got("loud"));
-    assert!(!got("quiet"));
-    run(&rig, &said[said.find("pd rule remove").unwrap()..].lines().take(1).collect::<String>());
+    let received = |title: &str| {
+        phone.requests().iter().any(|request| String::from_utf8_lossy(&request.body).contains(title))
+    };
+    rig.wait_until("the telephone rings", LIMIT, || received("loud"));
+    assert!(!received("quiet"));
+    run(&rig, &output[output.find("pd rule remove").unwrap()..].lines().take(1).collect::<String>());
     assert_eq!(urgency("/v2/enqueue", event("quiet", json!("warning"))), "low");
 }
 

@@ -1,4 +1,4 @@
-//! Backups that happen, and restores.
+//! Scheduled backups, streamed backups, and restores.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use pd_kit::rig::Rig;
 use super::{LIMIT, assert_contains_all, own_incident, run, run_expecting};
 
 #[test]
-fn what_root_writes_for_the_server_belongs_to_the_owner_of_its_data() {
+fn files_written_by_root_belong_to_data_directory_owner() {
     if !super::is_root() {
         return;
     }
@@ -26,7 +26,7 @@ fn what_root_writes_for_the_server_belongs_to_the_owner_of_its_data() {
 }
 
 #[test]
-fn a_backup_comes_each_day_and_a_bad_one_is_an_incident_that_costs_no_good_one() {
+fn failed_daily_backup_opens_incident_and_keeps_good_backups() {
     let mut rig = Rig::prepare("");
     let dir = rig.home().join("backups");
     let foreign = dir.join("pd-20200101T033000Z-000000");
@@ -59,7 +59,7 @@ fn a_backup_comes_each_day_and_a_bad_one_is_an_incident_that_costs_no_good_one()
     assert_contains_all(&own_incident(&rig, "triggered", "backup on"), &["key file cannot decrypt"]);
     assert_eq!(names(&rig), third);
 
-    // The disk is lost.
+    // Simulate the loss of the disk.
     rig.kill9();
     run(&rig, &format!("rm -r data; pd restore --data data --keep-tokens backups/{}", third[1]));
     rig.up();
@@ -67,7 +67,7 @@ fn a_backup_comes_each_day_and_a_bad_one_is_an_incident_that_costs_no_good_one()
 }
 
 #[test]
-fn a_backup_goes_through_a_pipe_whole_or_fails() {
+fn streamed_backup_is_complete_or_fails() {
     let mut rig = Rig::start();
     assert_eq!(rig.trigger("in the stream").status, 202);
     assert_contains_all(

@@ -1,4 +1,4 @@
-//! A TLS certificate that expires.
+//! TLS certificate expiration.
 
 use pd_kit::rig::Rig;
 use pd_kit::rig::system::SECOND_LOOPBACK;
@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use super::{assert_contains_all, own_incident, run, write_certificate};
 
 #[test]
-fn a_certificate_that_has_ended_is_an_incident_until_a_new_one_is_read() {
+fn expired_certificate_opens_incident_until_replaced() {
     let mut rig = Rig::prepare(&format!(
         "[tls]\ncert = 'cert.pem'\nkey = 'key.pem'\nlisten = '{SECOND_LOOPBACK}:0'\n[watch]\nresolve_after = '3s'"
     ));

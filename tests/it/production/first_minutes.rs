@@ -1,4 +1,4 @@
-//! From the first start to a page that rings.
+//! Initial setup, from the first start to the first page that reaches a phone.
 
 use pd_kit::rig::Rig;
 use pd_kit::rig::system::IS_LINUX;
@@ -6,7 +6,7 @@ use pd_kit::rig::system::IS_LINUX;
 use super::{assert_contains_all, run, run_expecting};
 
 #[test]
-fn a_team_is_told_to_choose_its_last_resort_and_can() {
+fn check_warns_until_team_chooses_last_resort() {
     let rig = Rig::start();
     assert!(
         !run_expecting(&rig, 9, "pd check").contains("only be notified on the server console"),
@@ -31,12 +31,12 @@ fn a_team_is_told_to_choose_its_last_resort_and_can() {
 }
 
 #[test]
-fn addresses_for_other_machines_are_public() {
+fn feed_and_heartbeat_urls_use_public_url() {
     let rig = Rig::start_with("public_url = \"https://example.com/pd\"");
-    let said =
+    let output =
         run(&rig, "pd feed create --user me; pd heartbeat create nightly --service default --period 1d");
-    assert_contains_all(&said, &["https://example.com/pd/ical/", "https://example.com/pd/heartbeat/"]);
-    assert!(!said.contains("127.0.0.1"), "{said}");
+    assert_contains_all(&output, &["https://example.com/pd/ical/", "https://example.com/pd/heartbeat/"]);
+    assert!(!output.contains("127.0.0.1"), "{output}");
 }
 
 #[test]
@@ -50,13 +50,13 @@ fn a_server_starts_without_a_home_directory() {
              export PD_URL=$(grep -o -m 1 'http://[0-9.:]*' log) PD_TOKEN=$(pd admin token -q --data data)
              pd key list"
         );
-        let said = run(&rig, &script);
-        assert!(said.contains("pd admin token") && !said.contains("first token"), "{said}");
+        let output = run(&rig, &script);
+        assert!(output.contains("pd admin token") && !output.contains("first token"), "{output}");
     }
 }
 
 #[test]
-fn the_check_of_a_configuration_fails_as_the_server_would() {
+fn config_check_fails_the_same_way_as_serve() {
     let rig = pd_kit::rig::Rig::prepare("");
     let cluster = "[store]\ndefault = 'cassandra://127.0.0.1/pd'\n";
     for (environment, config, code, cause) in [
@@ -78,7 +78,7 @@ fn the_check_of_a_configuration_fails_as_the_server_would() {
         ("", "[smtp]\nlisten = '192.0.2.1:2525'", 1, "192.0.2.1:2525"),
         ("SSL_CERT_FILE=/dev/null SSL_CERT_DIR=.", "", 2, "ca-certificates"),
     ] {
-        // macOS takes its root certificates from the keychain.
+        // macOS loads its root certificates from the keychain.
         if !IS_LINUX && environment.contains("SSL_CERT_FILE") {
             continue;
         }
@@ -100,7 +100,7 @@ fn the_check_of_a_configuration_fails_as_the_server_would() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "per-thread credentials require Linux")]
-fn root_checks_with_the_rights_of_the_servers_user() {
+fn config_check_as_root_uses_server_user_permissions() {
     if !super::is_root() {
         return;
     }
@@ -133,15 +133,15 @@ fn the_doctor_names_missing_safeguards() {
     assert!(!report.contains("the server clock is not checked"), "{report}");
 }
 
-/// The ten answers about a team.
-fn team_answers(person: &str, waker: &str) -> String {
-    format!("ops\nEurope/Berlin\n{person}\n{waker}\nkim@example.org\n\n\n\nshop\nwebhook\n")
+/// Returns the answers to the ten `pd setup` questions about a team.
+fn team_answers(person: &str, contact: &str) -> String {
+    format!("ops\nEurope/Berlin\n{person}\n{contact}\nkim@example.org\n\n\n\nshop\nwebhook\n")
 }
 
 #[test]
-fn the_first_user_becomes_a_person_whom_the_servers_own_incidents_reach() {
-    let (rig, phone) =
-        (Rig::start_with("[deliver.ntfy]\nallow = '127.0.0.1'"), pd_kit::mocks::http::Server::start());
+fn setup_converts_first_user_and_routes_self_monitoring_to_them() {
+    let rig = Rig::start_with("[deliver.ntfy]\nallow = '127.0.0.1'");
+    let phone = pd_kit::mocks::http::Server::start();
     let answers = team_answers("Lena Vogt <lena@example.org>", &phone.url());
     assert_contains_all(
         &run(&rig, &format!("printf '{answers}' | pd setup --dry-run; pd user show me")),
@@ -155,13 +155,17 @@ fn the_first_user_becomes_a_person_whom_the_servers_own_incidents_reach() {
     assert!(!me.contains("console"), "{me}");
     assert_eq!(run(&rig, "pd service show pd --jq .escalation_policy.summary"), "ops\n");
     run(&rig, "pd trigger 'of the server' --service pd");
-    let has_rung =
-        || phone.requests().iter().any(|it| String::from_utf8_lossy(&it.body).contains("of the server"));
-    rig.wait_until("the telephone rings", super::LIMIT, has_rung);
+    let is_paged = || {
+        phone
+            .requests()
+            .iter()
+            .any(|request| String::from_utf8_lossy(&request.body).contains("of the server"))
+    };
+    rig.wait_until("the telephone rings", super::LIMIT, is_paged);
 }
 
 #[test]
-fn somebody_who_has_a_user_already_becomes_the_last_resort() {
+fn setup_makes_existing_user_the_last_resort() {
     let rig = Rig::start();
     run(&rig, "pd user create 'Lena Vogt <lena@example.org>'");
     run_expecting(&rig, 1, &format!("printf '{}' | pd setup", team_answers("lena@example.org", "")));
@@ -172,9 +176,10 @@ fn somebody_who_has_a_user_already_becomes_the_last_resort() {
 }
 
 #[test]
-fn on_the_servers_machine_setup_needs_no_token_and_writes_the_configuration() {
+fn local_setup_needs_no_token_and_writes_config() {
     let rig = Rig::start();
-    let (address, data) = (&rig.context().address, rig.data().display());
+    let address = &rig.context().address;
+    let data = rig.data().display();
     std::fs::write(
         rig.home().join("server.toml"),
         format!("# ours\nlisten = '{address}'\ndata = '{data}'\n"),
@@ -185,15 +190,15 @@ fn on_the_servers_machine_setup_needs_no_token_and_writes_the_configuration() {
         "pd.example.com\n\n{sid}\nthe-token\n+49 30 23125000\nsmtps://127.0.0.1\n\nlena\nthe-password\n"
     );
     let answers = team_answers("Lena <lena@example.org>", "+49 30 23125001") + &server;
-    // No provider is in force before the restart.
-    let said =
+    // The new providers are not active until the server restarts.
+    let output =
         run_expecting(&rig, 1, &format!("rm -r config; printf '{answers}' | pd setup --config server.toml"));
     assert_contains_all(
-        &said,
+        &output,
         &["found a local server", "[tls] acme = \"letsencrypt\"", "restart the server to apply it"],
     );
-    assert_contains_all(&said, &["restart the server, then run `pd user test lena@example.org`"]);
-    assert!(!said.contains("configure a notification provider, then"), "{said}");
+    assert_contains_all(&output, &["restart the server, then run `pd user test lena@example.org`"]);
+    assert!(!output.contains("configure a notification provider, then"), "{output}");
     let written = run(&rig, "cat server.toml; ls -l twilio-token; pd config check --config server.toml");
     assert_contains_all(
         &written,
@@ -205,7 +210,7 @@ fn on_the_servers_machine_setup_needs_no_token_and_writes_the_configuration() {
             "-rw-r-----",
         ],
     );
-    assert!(!said.contains("the-password") && !written.contains("the-password"));
+    assert!(!output.contains("the-password") && !written.contains("the-password"));
     assert_eq!(run(&rig, "cat twilio-token smtp-password"), "the-tokenthe-password");
     let after = run(
         &rig,
@@ -216,7 +221,7 @@ fn on_the_servers_machine_setup_needs_no_token_and_writes_the_configuration() {
 }
 
 #[test]
-fn a_name_that_the_first_user_shares_with_a_person_is_asked_about() {
+fn name_shared_with_first_user_is_ambiguous() {
     let rig = Rig::start();
     run(
         &rig,

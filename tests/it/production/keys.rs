@@ -1,4 +1,4 @@
-//! Routing keys and tokens over time.
+//! Routing key rotation and token usage tracking.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use pd_kit::rig::{Rig, event};
 use super::{LIMIT, assert_contains_all, run};
 
 #[test]
-fn a_replaced_key_works_until_its_overlap_ends() {
+fn rotated_key_works_until_its_overlap_ends() {
     let mut rig = Rig::prepare("");
     rig.control_clock();
     rig.up();
@@ -43,20 +43,23 @@ fn a_replaced_key_works_until_its_overlap_ends() {
     assert_contains_all(&String::from_utf8_lossy(&rejected.body), &["it was rotated"]);
     assert!(send_webhook(&old).status >= 400 && send_webhook(&new).status < 300);
 
-    // A key that has leaked ends at once, and so do those before it.
-    let (second, third) = (rotate("7d"), rotate("none"));
+    // Rotating a leaked key without overlap revokes it immediately, along with all earlier keys.
+    let second = rotate("7d");
+    let third = rotate("none");
     assert_eq!([&new, &second, &third].map(|key| send(key, "trigger").status), [400, 400, 202]);
 }
 
 #[test]
-fn a_token_shows_its_last_use_also_after_a_restart() {
+fn token_last_use_survives_restart() {
     let mut rig = Rig::start();
     run(&rig, "umask 077; pd key create used -q > used; pd key create unused -q > unused");
     let position = |rig: &Rig| rig.get("/status").json()["status"]["stages"][0]["position"].as_u64().unwrap();
     let last_uses = |rig: &Rig| {
         let tokens = rig.list("/tokens", "tokens");
-        let of = |label: &str| tokens.iter().find(|it| it["label"] == label).unwrap()["last_used_at"].clone();
-        (of("used"), of("unused"))
+        let last_used = |label: &str| {
+            tokens.iter().find(|token| token["label"] == label).unwrap()["last_used_at"].clone()
+        };
+        (last_used("used"), last_used("unused"))
     };
     let before = position(&rig);
     run(&rig, "for it in $(seq 20); do pd list --token-file used; done");

@@ -1,4 +1,4 @@
-//! What a server reports of its disk and its clock, and two servers that watch each other.
+//! Self-monitoring of disk space and clock skew, and two servers that monitor each other.
 
 use std::time::Duration;
 
@@ -9,16 +9,18 @@ use pd_kit::rig::system::SECOND_LOOPBACK;
 use super::{LIMIT, assert_contains_all, own_incident, run};
 
 #[test]
-fn a_full_disk_reaches_a_person_although_senders_are_refused() {
+fn full_disk_pages_while_events_are_rejected() {
     let webhooks = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n";
-    let (mut rig, phone) = (Rig::start_with(webhooks), http::Server::start());
+    let mut rig = Rig::start_with(webhooks);
+    let phone = http::Server::start();
     run(&rig, &format!("pd user contact add me webhook {}; pd user rule add me webhook", phone.url()));
     assert_eq!(rig.term(), Some(0));
     rig.configure(&format!("{webhooks}[limits]\nfree_disk = \"1000000GiB\"\n"));
     rig.keep_address();
     rig.spawn();
-    let has_rung = || phone.requests().iter().any(|it| String::from_utf8_lossy(&it.body).contains("is full"));
-    rig.wait_until("the telephone rings", LIMIT, has_rung);
+    let is_paged =
+        || phone.requests().iter().any(|request| String::from_utf8_lossy(&request.body).contains("is full"));
+    rig.wait_until("the telephone rings", LIMIT, is_paged);
     assert_eq!(rig.trigger("refused").status, 503);
     assert_contains_all(
         &String::from_utf8_lossy(&rig.get("/metrics").body),
@@ -28,7 +30,7 @@ fn a_full_disk_reaches_a_person_although_senders_are_refused() {
 }
 
 #[test]
-fn a_clock_that_jumps_away_from_another_is_an_incident() {
+fn clock_skew_opens_incident() {
     let other = Rig::start();
     let mut rig = Rig::prepare(&format!("[watch]\nclock_url = \"{}\"\n", other.url()));
     rig.control_clock();
@@ -40,7 +42,7 @@ fn a_clock_that_jumps_away_from_another_is_an_incident() {
 }
 
 #[test]
-fn a_server_that_is_gone_is_an_incident_of_the_other() {
+fn dead_server_opens_incident_on_its_watcher() {
     let watcher = Rig::start();
     let url = run(&watcher, "pd heartbeat create pd-2 --service pd --period 10s --grace 1s --jq .url");
     let mut watched = Rig::start_with(&format!(
@@ -56,8 +58,9 @@ fn a_server_that_is_gone_is_an_incident_of_the_other() {
 }
 
 #[test]
-fn the_rules_and_the_dashboard_ask_only_for_what_a_server_has() {
-    let (mut rig, other) = (Rig::prepare(""), Rig::start());
+fn alert_rules_and_dashboard_use_only_exported_metrics() {
+    let mut rig = Rig::prepare("");
+    let other = Rig::start();
     let relay = pd_kit::mocks::smtp::Server::start();
     super::write_certificate(&rig, 4000);
     let tls = format!("[tls]\ncert = 'cert.pem'\nkey = 'key.pem'\nlisten = '{SECOND_LOOPBACK}:0'");
@@ -79,7 +82,7 @@ fn the_rules_and_the_dashboard_ask_only_for_what_a_server_has() {
     for found in selector.captures_iter(&text) {
         let name = format!("{}{{", &found[1]);
         missing.push((name.clone(), String::new()));
-        for pair in label.captures_iter(found.get(2).map_or("", |it| it.as_str())) {
+        for pair in label.captures_iter(found.get(2).map_or("", |labels| labels.as_str())) {
             missing
                 .extend(pair[2].split('|').map(|value| (name.clone(), format!("{}=\"{value}\"", &pair[1]))));
         }

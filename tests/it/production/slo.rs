@@ -1,4 +1,4 @@
-//! `pd report promise`, after failures of each kind.
+//! The SLO report (`pd report promise`) after each kind of failure.
 
 use std::time::Duration;
 
@@ -15,9 +15,10 @@ fn report(rig: &Rig) -> Value {
 }
 
 #[test]
-fn each_miss_is_there_with_its_cause() {
-    let (mut rig, phone) = (Rig::prepare(WEBHOOKS), http::Server::start());
-    // On a clock that stands, no page is late because the machine is busy.
+fn each_slo_miss_is_listed_with_its_cause() {
+    let mut rig = Rig::prepare(WEBHOOKS);
+    let phone = http::Server::start();
+    // The clock is stopped so that a busy machine cannot make a page late.
     let restart_at = |rig: &mut Rig, second: u64, config: &str| {
         rig.stop_clock_at(&(1_800_000_000 + second).to_string());
         rig.configure(config);
@@ -55,7 +56,7 @@ fn each_miss_is_there_with_its_cause() {
         .as_array()
         .unwrap()
         .iter()
-        .map(|it| format!("{} {}", it["summary"], it["cause"]))
+        .map(|miss| format!("{} {}", miss["summary"], miss["cause"]))
         .collect();
     assert_contains_all(
         &misses.join("\n"),
@@ -70,7 +71,7 @@ fn each_miss_is_there_with_its_cause() {
 }
 
 #[test]
-fn refused_senders_lower_the_share_of_accepted_events() {
+fn rejected_requests_lower_the_share_of_accepted_events() {
     let mut rig = Rig::start();
     assert_eq!(rig.trigger("accepted").status, 202);
     assert_eq!(rig.post_event(&json!({"routing_key": "wrong"})).status, 400);

@@ -1,4 +1,4 @@
-//! A server under a supervisor that speaks systemd's protocols. `tests/production` has the real one.
+//! A server under a fake supervisor that implements systemd's protocols. `tests/production` uses the real systemd.
 
 use std::net::TcpListener;
 use std::os::fd::OwnedFd;
@@ -15,7 +15,7 @@ use super::{LIMIT, assert_contains_all};
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn the_supervisor_hears_of_the_start_and_of_loops_that_turn_while_the_store_fails() {
+fn readiness_is_reported_and_watchdog_pings_survive_store_failure() {
     let mut rig = Rig::prepare("");
     let path = rig.home().join("notify");
     let supervisor = UnixDatagram::bind(&path).unwrap();
@@ -34,14 +34,14 @@ fn the_supervisor_hears_of_the_start_and_of_loops_that_turn_while_the_store_fail
     ["FDSTORE=1\nFDNAME=stored-127.0.0.1_0", "READY=1"].into_iter().for_each(wait_for);
     disk.read_only();
     assert_eq!(rig.trigger("refused").status, 503);
-    // More than can have queued up before.
+    // Wait for more pings than could have queued up before the disk failed.
     (0..12).for_each(|_| wait_for("WATCHDOG=1"));
     disk.recover();
     rig.signal(Signal::TERM);
     wait_for("STOPPING=1");
 }
 
-/// Starts a server that gets this socket, as from a `.socket` unit.
+/// Starts a server that inherits `socket`, as with systemd socket activation.
 fn activate(rig: &Rig, socket: &TcpListener, listen: &str) -> super::Running {
     let mut command = Command::new("bash");
     command.args(["-c", r#"exec 3<&0 0</dev/null; LISTEN_PID=$$ LISTEN_FDS=1 exec "$@" 2> log"#, "-"]);
@@ -52,7 +52,7 @@ fn activate(rig: &Rig, socket: &TcpListener, listen: &str) -> super::Running {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "socket activation is a systemd feature")]
-fn a_restart_on_a_passed_socket_refuses_no_sender() {
+fn restart_with_socket_activation_rejects_no_events() {
     let mut rig = Rig::start();
     assert_eq!(rig.term(), Some(0));
     let socket = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -69,7 +69,7 @@ fn a_restart_on_a_passed_socket_refuses_no_sender() {
         }
     }
     let rejected: Vec<_> =
-        load.finish().into_iter().filter(|event| !event.accepted()).map(|it| it.status).collect();
+        load.finish().into_iter().filter(|event| !event.accepted()).map(|event| event.status).collect();
     assert_eq!(rejected, []);
     drop(server);
 
@@ -81,8 +81,9 @@ fn a_restart_on_a_passed_socket_refuses_no_sender() {
 }
 
 #[test]
-fn a_reload_applies_what_is_safe_and_keeps_the_old_after_a_mistake() {
-    let (rig, monitor) = (Rig::start_with("node = 'pd-1'"), pd_kit::mocks::http::Server::start());
+fn reload_applies_safe_changes_and_keeps_old_config_on_error() {
+    let rig = Rig::start_with("node = 'pd-1'");
+    let monitor = pd_kit::mocks::http::Server::start();
     let reload = |config: &str, hint: &str| {
         std::fs::write(rig.home().join("pd.toml"), config).unwrap();
         rig.signal(Signal::HUP);

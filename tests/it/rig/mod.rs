@@ -1,4 +1,4 @@
-//! The rig does what the other tests rely on.
+//! Tests for the parts of the test rig that other tests rely on.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod power_tests;

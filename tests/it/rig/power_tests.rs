@@ -12,24 +12,25 @@ fn build_test_program() -> PathBuf {
     BUILT.get_or_init(|| compile("victim.c", "victim", &[])).clone()
 }
 
-/// Runs `script` in `folder` with the test program, and cuts the power when it waits.
+/// Runs `script` in `folder` with the test program, and simulates a power cut once the program has finished the
+/// script.
 fn run(folder: &Path, script: &str, unsynced: Unsynced) {
-    let supply = SyncTracker::of(folder);
+    let tracker = SyncTracker::of(folder);
     let mut child = Command::new(build_test_program())
         .args(script.split_whitespace().filter(|word| *word != ";"))
         .current_dir(folder)
-        .envs(supply.env())
+        .envs(tracker.env())
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let mut said = [0; 5];
-    child.stdout.take().unwrap().read_exact(&mut said).expect("the victim stopped early");
+    let mut output = [0; 5];
+    child.stdout.take().unwrap().read_exact(&mut output).expect("the victim stopped early");
     child.kill().unwrap();
     child.wait().unwrap();
-    supply.cut(unsynced);
+    tracker.cut(unsynced);
 }
 
-/// The files in `folder`, as `name=<byte>*<count>…`, sorted by name.
+/// Describes the files in `folder` as `name=<byte>*<count>…`, sorted by name.
 fn content(folder: &Path) -> String {
     let mut shown = Vec::new();
     for name in pd_kit::rig::power::list_files(folder) {
@@ -50,7 +51,7 @@ fn content(folder: &Path) -> String {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn what_was_synced_survives_and_nothing_else_does() {
+fn only_synced_data_survives_power_cut() {
     let check = |before: &str, script: &str, expected: &str| {
         let parent = tempfile::tempdir().unwrap();
         let folder = parent.path().join("data");
@@ -100,7 +101,7 @@ fn what_was_synced_survives_and_nothing_else_does() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn what_was_not_synced_is_torn_by_a_seed() {
+fn unsynced_data_is_torn_deterministically_by_seed() {
     let torn = |seed: u64| {
         let parent = tempfile::tempdir().unwrap();
         let folder = parent.path().join("data");
@@ -110,15 +111,15 @@ fn what_was_not_synced_is_torn_by_a_seed() {
         content(&folder)
     };
     let seen: Vec<String> = (0..24).map(torn).collect();
-    // The synced half is always complete. Of the rest, anything from nothing to all survives, with holes.
+    // The synced half is always intact. Any amount of the rest may survive, possibly with holes.
     assert!(seen.iter().all(|content| content.starts_with("f=a*4096")), "{seen:?}");
-    let some = |what: &str, test: &dyn Fn(&str) -> bool| {
+    let assert_any = |what: &str, test: &dyn Fn(&str) -> bool| {
         assert!(seen.iter().any(|content| test(content)), "never {what}: {seen:?}");
     };
-    some("lost whole", &|content| content == "f=a*4096" || content.starts_with("f=a*4096 "));
-    some("with a hole", &|content| content.contains("b*512+0*"));
-    some("with a torn end", &|content| content.split(' ').next().unwrap().contains("+b*"));
-    some("with the new name", &|content| content.contains(" g="));
-    some("without the new name", &|content| !content.contains(" g="));
+    assert_any("lost whole", &|content| content == "f=a*4096" || content.starts_with("f=a*4096 "));
+    assert_any("with a hole", &|content| content.contains("b*512+0*"));
+    assert_any("with a torn end", &|content| content.split(' ').next().unwrap().contains("+b*"));
+    assert_any("with the new name", &|content| content.contains(" g="));
+    assert_any("without the new name", &|content| !content.contains(" g="));
     assert_eq!(torn(7), seen[7]);
 }

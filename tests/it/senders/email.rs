@@ -1,4 +1,4 @@
-//! Mail by SMTP and by `pd ingest mail`, and replies to pages.
+//! Email ingestion over SMTP and with `pd ingest mail`, and email replies to pages.
 
 use std::io::BufReader;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ fn expect(code: &str, reply: String) {
 }
 
 #[test]
-fn mails_open_join_and_resolve_and_count_once() {
+fn emails_open_join_and_resolve_incidents_exactly_once() {
     let mut rig = Rig::start_with(CONFIG);
     rig.add_integration(&["email", "--address", DB, "--settings", &path("docs/senders/mail-rules.toml")]);
     assert!(
@@ -58,7 +58,7 @@ fn mails_open_join_and_resolve_and_count_once() {
 }
 
 #[test]
-fn headers_decide_what_is_automatic_and_an_integration_may_accept_it() {
+fn auto_replies_are_detected_by_header_and_can_be_accepted() {
     let rig = Rig::start_with(CONFIG);
     rig.add_integration(&["email", "--address", DB]);
     let accepts = rig.secret_file("accepts.toml", "email_accepts = ['automatic_replies']");
@@ -84,7 +84,7 @@ fn headers_decide_what_is_automatic_and_an_integration_may_accept_it() {
 }
 
 #[test]
-fn any_login_works_and_grants_nothing() {
+fn any_smtp_login_succeeds_but_grants_nothing() {
     let rig = Rig::start_with(CONFIG);
     rig.add_integration(&["email", "--address", DB]);
     let logins: [&[(&str, &str)]; 5] = [
@@ -107,7 +107,7 @@ fn any_login_works_and_grants_nothing() {
 }
 
 #[test]
-fn a_session_without_a_mail_is_shown() {
+fn smtp_session_without_email_is_reported() {
     let rig = Rig::start_with(CONFIG);
     rig.add_integration(&["email", "--address", DB]);
     let (mut client, _) = Client::connect(&rig);
@@ -132,20 +132,23 @@ fn a_session_without_a_mail_is_shown() {
             client.command(line);
         }
     }
-    let shown = expect_output(&rig, "integration watch --once", &sessions.map(|(_, story)| story));
+    let shown =
+        expect_output(&rig, "integration watch --once", &sessions.map(|(_, description)| description));
     assert_eq!(shown.matches("127.0.0.1 did not send an email").count(), sessions.len(), "{shown}");
     assert!(!shown.contains("c2VjcmV0") && !rig.output().contains("c2VjcmV0"), "{shown}");
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn a_mail_that_cannot_be_stored_is_deferred() {
+fn email_that_cannot_be_stored_is_deferred() {
     let mut rig = Rig::prepare(&format!("{CONFIG}mails_per_minute = 100000"));
     let disk = DiskFaults::install(&mut rig);
     rig.up();
     rig.add_integration(&["email", "--address", DB]);
     rig.secret_file("message", &format!("Delivered-To: {DB}\n{}", email("2", "piped")));
-    let pipe = |more: &str| rig.shell(&format!("pd ingest mail {more} < message")).status.code().unwrap();
+    let pipe = |extra_args: &str| {
+        rig.shell(&format!("pd ingest mail {extra_args} < message")).status.code().unwrap()
+    };
     let (mut client, _) = Client::connect(&rig);
     rig.wait_until_idle();
     disk.read_only();
@@ -160,10 +163,11 @@ fn a_mail_that_cannot_be_stored_is_deferred() {
 }
 
 #[test]
-fn limits_hold_and_nothing_is_smuggled() {
+fn smtp_limits_are_enforced_and_smuggling_is_rejected() {
     let rig = Rig::start_with(&format!("{CONFIG}size = '1MiB'\nconnections = 4\nmails_per_minute = 5"));
     rig.add_integration(&["email", "--address", DB]);
-    let ((mut client, _), (mut smuggler, _)) = (Client::connect(&rig), Client::connect(&rig));
+    let (mut client, _) = Client::connect(&rig);
+    let (mut smuggler, _) = Client::connect(&rig);
     expect("421", Client::connect(&rig).1);
     expect("503", client.command(format!("RCPT TO:<{DB}>")));
     expect("552", client.command("MAIL FROM:<a@example.org> SIZE=2000000"));
@@ -175,26 +179,26 @@ fn limits_hold_and_nothing_is_smuggled() {
     }
     expect("554", smuggler.command(format!("one\n.\r\nMAIL FROM:<>\r\nRCPT TO:<{DB}>\r\nDATA\r\ntwo\r\n.")));
     assert_eq!(smuggler.reply(), "");
-    // A new minute may begin meanwhile.
+    // Send more than twice the per-minute limit, because a new minute may begin in the meantime.
     assert!((0..11).any(|_| client.send(DB, email("1", "bomb")).starts_with("451")));
     expect("421", client.command("x".repeat(3_000)));
     expect_incidents(&rig, &["triggered bomb"]);
 }
 
 #[test]
-fn starttls_forgets_what_came_before_it() {
+fn starttls_discards_buffered_plaintext_commands() {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+    let certified = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
     let mut rig = Rig::prepare(&format!("{CONFIG}cert = 'cert.pem'\nkey = 'key.pem'"));
-    rig.secret_file("cert.pem", &made.cert.pem());
-    rig.secret_file("key.pem", &made.signing_key.serialize_pem());
+    rig.secret_file("cert.pem", &certified.cert.pem());
+    rig.secret_file("key.pem", &certified.signing_key.serialize_pem());
     rig.up();
     rig.add_integration(&["email", "--address", DB]);
     let (mut plain, _) = Client::connect(&rig);
     assert!(plain.command("EHLO ups").contains("STARTTLS"));
     expect("220", plain.command("STARTTLS\r\nMAIL FROM:<injected@example.org>"));
     let mut roots = rustls::RootCertStore::empty();
-    roots.add(made.cert.der().clone()).unwrap();
+    roots.add(certified.cert.der().clone()).unwrap();
     let config =
         Arc::new(rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth());
     let tls = rustls::ClientConnection::new(config, "localhost".try_into().unwrap()).unwrap();
@@ -206,7 +210,7 @@ fn starttls_forgets_what_came_before_it() {
 }
 
 #[test]
-fn a_reply_acts_for_whoever_got_the_page() {
+fn email_reply_acts_as_the_paged_user() {
     let relay = Server::start();
     let rig = Rig::start_with(&format!("{}\nreply_to = 'reply@pd.example.org'\n{CONFIG}", relay.config()));
     add_team(&rig);
@@ -222,9 +226,9 @@ fn a_reply_acts_for_whoever_got_the_page() {
     expect("250", client.send(&to, reply("Auto-Submitted: auto-generated\r\n", "resolve")));
     expect("554", client.send(&to, reply("", "")));
     expect("554", client.send(&to, reply("", "resolve #2")));
-    // A page that is forwarded to an integration ends there.
+    // A page that is forwarded to an integration does not open another incident.
     expect("250", client.send(DB, &page.raw));
-    // Without a command it is a note, and its writer learns that the incident still waits.
+    // A reply without a command becomes a note, and its author is warned that the incident is still unacknowledged.
     let token = to.split(['+', '@']).nth(1).unwrap();
     let warning = client.send(&to, reply("", &format!("Is this my address? {to}")));
     assert!(warning.starts_with("554") && warning.contains("#1 is not acknowledged"), "{warning}");
@@ -245,7 +249,7 @@ fn a_reply_acts_for_whoever_got_the_page() {
     );
     expect("250", client.send(&to, reply("", "resolve")));
     expect_incidents(&rig, &["resolved disk of db is full"]);
-    // Nor does the token get to those who watch what arrives, or read the log.
+    // The reply token must not appear in ingest records, incident details or the server log either.
     expect("250", client.send(DB, format!("{} /a/{token}", email("9", &format!("Fwd: /a/{token}")))));
     expect("550", client.send(&to.replace("reply+", "other+"), reply("", "ack")));
     let ingest_records = expect_output(&rig, "integration watch --once", &["opened #2", "other+REMOVED@"]);

@@ -1,4 +1,4 @@
-//! Senders other than those of Events v2, against the real program.
+//! Alert sources other than Events API v2, tested against the real binary.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod calls;
@@ -19,7 +19,7 @@ fn path(file: &str) -> String {
     format!("{}/{file}", env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Without a token.
+/// Sends a POST request without an API token.
 fn post(rig: &Rig, path: &str, headers: &str, body: &str) -> Response {
     Connection::open(&rig.context().address)
         .unwrap()
@@ -27,15 +27,18 @@ fn post(rig: &Rig, path: &str, headers: &str, body: &str) -> Response {
         .unwrap()
 }
 
-/// Waits until the incidents, other than those of self-monitoring, are these: `STATUS TITLE`, oldest first.
+/// Waits until the incidents match `expected`, which lists them as `STATUS TITLE`, oldest first. Self-monitoring
+/// incidents are ignored.
 #[track_caller]
 fn expect_incidents(rig: &Rig, expected: &[&str]) {
     let mut seen: Vec<String> = Vec::new();
     poll(SOON, || {
         let all = rig.list("/incidents?date_range=all&sort_by=incident_number:asc", "incidents");
-        let all = all.iter().filter(|it| it["service"]["summary"] != "pd");
+        let all = all.iter().filter(|incident| incident["service"]["summary"] != "pd");
         seen = all
-            .map(|it| format!("{} {}", it["status"].as_str().unwrap(), it["title"].as_str().unwrap()))
+            .map(|incident| {
+                format!("{} {}", incident["status"].as_str().unwrap(), incident["title"].as_str().unwrap())
+            })
             .collect();
         seen == expected
     });
@@ -45,13 +48,14 @@ fn expect_incidents(rig: &Rig, expected: &[&str]) {
 /// Waits until a command prints all these texts, and returns its output.
 #[track_caller]
 fn expect_output(rig: &Rig, command: &str, texts: &[&str]) -> String {
-    let mut said = String::new();
+    let mut stdout = String::new();
     let found = poll(SOON, || {
-        said = String::from_utf8_lossy(&rig.pd(&command.split(' ').collect::<Vec<_>>()).stdout).into_owned();
-        texts.iter().all(|text| said.contains(text))
+        stdout =
+            String::from_utf8_lossy(&rig.pd(&command.split(' ').collect::<Vec<_>>()).stdout).into_owned();
+        texts.iter().all(|text| stdout.contains(text))
     });
-    assert!(found, "pd {command} does not say {texts:?}:\n{said}");
-    said
+    assert!(found, "pd {command} does not say {texts:?}:\n{stdout}");
+    stdout
 }
 
 #[track_caller]
@@ -59,7 +63,8 @@ fn expect_ingest_records(rig: &Rig, texts: &[&str]) {
     expect_output(rig, "integration watch --once", texts);
 }
 
-/// Ann and Bob with telephones, on two levels of the first service, and a policy with only Bob.
+/// Adds Ann and Bob with phone numbers, as levels 1 and 2 of the default service's policy, and a second policy with
+/// only Bob.
 fn add_team(rig: &Rig) {
     let user = |name: &str, number: &str| {
         serde_json::json!({

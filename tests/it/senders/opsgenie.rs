@@ -14,10 +14,10 @@ const KEY: &str = "0a1b2c3d-0000-4000-8000-00000000cafe";
 struct Client<'a>(&'a Rig, &'a str);
 
 impl Client<'_> {
-    /// `request` is the method and the path.
+    /// Sends a request. `request` is the method and the path, separated by a space.
     fn send(&self, request: &str, body: &Value) -> Response {
-        let ((method, path), header) =
-            (request.split_once(' ').unwrap(), format!("authorization: GenieKey {}\r\n", self.1));
+        let (method, path) = request.split_once(' ').unwrap();
+        let header = format!("authorization: GenieKey {}\r\n", self.1);
         let body = (!body.is_null()).then(|| body.to_string().into_bytes());
         Connection::open(&self.0.context().address)
             .unwrap()
@@ -31,14 +31,14 @@ impl Client<'_> {
         response.json()["data"].take()
     }
 
-    /// Asks for the result once, and at once.
+    /// Sends a request and immediately fetches its result, without polling.
     fn result(&self, method: &str, path: &str, body: Value) -> Value {
         let response = self.send(&format!("{method} /v2/alerts/{path}"), &body);
         assert_eq!(response.status, 202, "{path}: {response}");
         self.get(&format!("alerts/requests/{}", response.json()["requestId"].as_str().unwrap()))
     }
 
-    /// Returns the alert's id.
+    /// Sends a request, asserts that it succeeded, and returns the alert's ID.
     fn succeed(&self, method: &str, path: &str, body: Value) -> String {
         let result = self.result(method, path, body);
         assert_eq!(result["success"], true, "{path}: {result}");
@@ -53,11 +53,11 @@ fn start() -> Rig {
 }
 
 #[test]
-fn the_id_of_a_request_names_the_alert_that_it_created() {
+fn request_id_identifies_the_alert_it_created() {
     let rig = start();
     let client = Client(&rig, KEY);
-    for new in [json!({"message": "disk"}), json!({"message": "fan", "alias": "fan"})] {
-        let created = client.send("POST /v2/alerts", &new).json();
+    for alert in [json!({"message": "disk"}), json!({"message": "fan", "alias": "fan"})] {
+        let created = client.send("POST /v2/alerts", &alert).json();
         let id = created["requestId"].as_str().unwrap();
         client.succeed("POST", &format!("{id}/close?identifierType=id"), json!({"note": "over"}));
     }
@@ -70,12 +70,12 @@ fn the_id_of_a_request_names_the_alert_that_it_created() {
 fn an_alert_is_created_changed_read_and_closed() {
     let rig = start();
     let client = Client(&rig, KEY);
-    let new = json!({
+    let alert = json!({
         "message": "disk", "alias": "db 1/größe", "priority": "P2", "tags": ["", "a"], "details": {"free": 2, "tags": "own"},
         "responders": [{"type": "team", "name": ""}], "note": "first", "user": "",
     });
-    let id = client.succeed("POST", "", new.clone());
-    assert_eq!(client.succeed("POST", "", new), id);
+    let id = client.succeed("POST", "", alert.clone());
+    assert_eq!(client.succeed("POST", "", alert), id);
     let until = SystemClock::new().now().plus(Duration::from_secs(3600)).to_iso_millis();
     for (method, action, body, field, expected) in [
         ("POST", "acknowledge", Value::Null, "acknowledged", json!(true)),
@@ -106,7 +106,7 @@ fn an_alert_is_created_changed_read_and_closed() {
     }
     let notes = client.get("alerts/1/notes?identifierType=tiny&order=asc");
     assert_eq!(
-        notes.as_array().unwrap().iter().map(|it| &it["note"]).collect::<Vec<_>>(),
+        notes.as_array().unwrap().iter().map(|note| &note["note"]).collect::<Vec<_>>(),
         ["first", "cron: second", "Action: restart"]
     );
     client.succeed("POST", "", json!({"message": "other", "priority": "urgent"}));
@@ -115,14 +115,14 @@ fn an_alert_is_created_changed_read_and_closed() {
     let page = client.send("GET /jsm/ops/integration/v2/alerts?limit=1", &Value::Null).json();
     assert!(page["paging"]["next"].as_str().unwrap().ends_with("offset=1"), "{page}");
     client.succeed("POST", &format!("{id}/close"), json!({}));
-    // The id of a closed alert does not mean its successor.
+    // The ID of a closed alert does not refer to a later alert with the same alias.
     client.succeed("POST", "", json!({"message": "again", "alias": "db 1/größe"}));
     assert_eq!(client.result("POST", &format!("{id}/close"), json!({}))["success"], false);
     expect_incidents(&rig, &["resolved disk full", "triggered other", "triggered again"]);
 }
 
 #[test]
-fn aliases_are_shared_among_opsgenies_senders_only() {
+fn aliases_are_shared_only_among_opsgenie_integrations() {
     let mut rig = start();
     rig.ok(&["service", "create", "shop", "--policy", "default"]);
     let other = rig.ok(&["integration", "add", "shop", "opsgenie", "--jq", ".integration_key"]);
@@ -154,17 +154,15 @@ fn responders_decide_who_is_paged() {
     rig.add_integration(&["opsgenie", "--key", KEY]);
     add_team(&rig);
     let client = Client(&rig, KEY);
-    let (night, ann) = (
-        json!({"type": "escalation", "name": "Night"}),
-        json!({"type": "user", "username": "ann@example.org"}),
-    );
-    for (n, responders, said) in [
+    let night = json!({"type": "escalation", "name": "Night"});
+    let ann = json!({"type": "user", "username": "ann@example.org"});
+    for (n, responders, expected) in [
         (1, json!([night, ann]), ["Level 1 paged bob", "asked ann to help"]),
         (2, json!([ann]), ["Assigned to ann", "Assigned"]),
         (3, json!([{"type": "team", "name": "gone"}]), ["Level 1 paged ann", "team gone"]),
     ] {
         client.succeed("POST", "", json!({"message": "disk", "responders": responders}));
-        expect_output(&rig, &format!("log {n}"), &said);
+        expect_output(&rig, &format!("log {n}"), &expected);
     }
     client.succeed("POST", "3/escalate?identifierType=tiny", json!({"escalation": night}));
     client.succeed("POST", "3/assign?identifierType=tiny", json!({"owner": ann}));
@@ -184,7 +182,7 @@ fn heartbeats_are_pinged_by_name() {
 }
 
 #[test]
-fn a_key_can_be_limited_to_its_own_alerts_or_its_teams() {
+fn key_can_be_scoped_to_own_or_team_alerts() {
     let rig = start();
     let keys = ["1", "2", "3"].map(|digit| KEY.replace("cafe", &digit.repeat(4)));
     let [own, team, colleague] = &keys;
@@ -208,7 +206,7 @@ fn a_key_can_be_limited_to_its_own_alerts_or_its_teams() {
     {
         assert_eq!(Client(&rig, key).result("POST", path, json!({}))["success"], false, "{path}");
     }
-    // An alias that is taken elsewhere must still page.
+    // An alert must still page if its alias is already in use outside the key's scope.
     Client(&rig, own).succeed("POST", "", json!({"message": "own", "alias": "a"}));
     Client(&rig, team).succeed("POST", "b/close", json!({}));
     Client(&rig, own).succeed("POST", "", json!({"message": "own too", "alias": "c"}));

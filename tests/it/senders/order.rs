@@ -1,4 +1,4 @@
-//! Late and repeated webhooks, very large ones, and finding what had no effect.
+//! Out-of-order, duplicate and very large webhooks, and looking up events that had no effect.
 
 use pd_kit::rig::{Rig, event};
 use serde_json::{Value, json};
@@ -7,11 +7,12 @@ use super::webhooks::{body, send};
 use super::{expect_incidents, expect_output};
 
 #[test]
-fn late_events_change_nothing_and_are_found_after_a_kill() {
+fn out_of_order_events_are_ignored_and_listed_after_restart() {
     let mut rig = Rig::start();
     let [prometheus, github] = ["alertmanager", "github"].map(|kind| rig.add_integration(&[kind]));
     let alert = |name: &str, status: &str, hour: u8| {
-        let (start, end) = (format!("2026-01-05T{hour:02}:00:00Z"), format!("2026-01-05T{hour:02}:30:00Z"));
+        let start = format!("2026-01-05T{hour:02}:00:00Z");
+        let end = format!("2026-01-05T{hour:02}:30:00Z");
         let labels =
             json!({"alertname": name, "severity": if name == "Watchdog" { "none" } else { "critical" }});
         let alert = json!({"status": status, "labels": labels, "startsAt": start, "endsAt": end});
@@ -41,12 +42,12 @@ fn late_events_change_nothing_and_are_found_after_a_kill() {
     let workflow = "triggered Workflow Nightly failed on main of example/shop";
     expect_incidents(&rig, &["triggered live", "resolved over", workflow, "triggered disk of last is full"]);
 
-    let found = |rig: &Rig| {
-        let said =
+    let ignored_reasons = |rig: &Rig| {
+        let output =
             expect_output(rig, "integration watch default --since 1h --once -o json", &["resolve: unknown"]);
-        let all: Vec<Value> = serde_json::from_str(&said).unwrap();
+        let all: Vec<Value> = serde_json::from_str(&output).unwrap();
         let results =
-            all.iter().map(|it| it["result"].as_str().unwrap().split(':').next().unwrap().to_owned());
+            all.iter().map(|record| record["result"].as_str().unwrap().split(':').next().unwrap().to_owned());
         results.filter(|result| !result.contains('#')).collect::<Vec<_>>()
     };
     let reasons = [
@@ -56,14 +57,14 @@ fn late_events_change_nothing_and_are_found_after_a_kill() {
         "out of order",
         "no open alert has this dedup key",
     ];
-    assert_eq!(found(&rig), reasons);
+    assert_eq!(ignored_reasons(&rig), reasons);
     rig.restart();
-    assert_eq!(found(&rig), reasons);
+    assert_eq!(ignored_reasons(&rig), reasons);
     assert!(!rig.ok(&["integration", "watch", "pd", "--since", "1h", "--once"]).contains("Watchdog"));
 }
 
 #[test]
-fn a_group_of_six_mebibytes_opens_what_fits_and_ends_whole() {
+fn huge_alert_group_is_capped_and_fully_resolved() {
     let rig = Rig::start();
     let key = rig.add_integration(&["alertmanager"]);
     rig.apply(&json!({"services": [{"name": "default", "escalation_policy": "default", "urgency": "low"}]}));

@@ -1,4 +1,4 @@
-//! Events v1, the Nagios plug-in, and change events.
+//! Events API v1, the Nagios plugin, and change events.
 
 use pd_kit::rig::{Rig, event};
 use serde_json::json;
@@ -6,7 +6,7 @@ use serde_json::json;
 use super::{expect_incidents, expect_ingest_records, expect_output, post};
 
 #[test]
-fn old_senders_share_their_keys_with_new_ones() {
+fn events_v1_and_nagios_share_keys_with_events_v2() {
     let rig = Rig::start();
     let key = &rig.context().routing_key;
     let send = |key: &str, action: &str| {
@@ -20,7 +20,7 @@ fn old_senders_share_their_keys_with_new_ones() {
     assert_eq!((response.status, &response.json()["incident_key"]), (200, &json!("k")));
     assert_eq!(
         [send("short", "trigger"), send(&"0".repeat(32), "trigger"), send(key, "explode")]
-            .map(|it| it.status),
+            .map(|response| response.status),
         [400; 3]
     );
     assert!(!expect_output(&rig, "show k", &["2 %", "https://example.org/disk"]).contains("adjusted"));
@@ -49,7 +49,7 @@ fn old_senders_share_their_keys_with_new_ones() {
 }
 
 #[test]
-fn a_notice_of_nagios_does_not_swallow_the_problem() {
+fn nagios_custom_notification_does_not_mask_later_problem() {
     let rig = Rig::start();
     let send = |key: &str, kind: &str, state: &str| {
         let form = format!(
@@ -73,7 +73,7 @@ fn a_notice_of_nagios_does_not_swallow_the_problem() {
 }
 
 #[test]
-fn a_change_is_shown_with_the_incidents_that_follow() {
+fn change_event_is_shown_on_later_incidents() {
     let mut rig = Rig::start();
     let key = rig.add_integration(&["events"]);
     rig.trigger("before");

@@ -18,7 +18,7 @@ pub(super) fn send(rig: &Rig, key: &str, headers: &str, body: &str) -> u16 {
 }
 
 #[test]
-fn a_group_becomes_alerts_that_survive_a_kill_and_end_one_by_one() {
+fn grouped_alerts_survive_restart_and_resolve_individually() {
     let mut rig = Rig::start();
     let key = rig.add_integration(&["Prometheus"]);
     expect_output(
@@ -39,7 +39,7 @@ fn a_group_becomes_alerts_that_survive_a_kill_and_end_one_by_one() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn all_alerts_of_a_request_are_stored_or_none() {
+fn alerts_in_one_request_are_stored_atomically() {
     let mut rig = Rig::prepare("");
     let disk = DiskFaults::install(&mut rig);
     rig.up();
@@ -61,7 +61,7 @@ fn all_alerts_of_a_request_are_stored_or_none() {
 }
 
 #[test]
-fn with_a_secret_only_signed_requests_count() {
+fn integration_with_secret_accepts_only_signed_requests() {
     let mut rig = Rig::start();
     let file = rig.secret_file("secret", "S3cret\n");
     let sign = |secret: &str, text: &str| {
@@ -81,14 +81,16 @@ fn with_a_secret_only_signed_requests_count() {
         let body = body(kind);
         let signed = |secret| format!("{header}{}\r\n", sign(secret, &body));
         assert_eq!(
-            [String::new(), signed("s3cret"), signed("S3cret")].map(|it| send(&rig, key, &it, &body)),
+            [String::new(), signed("s3cret"), signed("S3cret")]
+                .map(|headers| send(&rig, key, &headers, &body)),
             [401, 401, 202],
             "{kind}"
         );
         assert_eq!(rig.post_event(&event(key, "trigger", "around")).status, 400);
     }
     for (age, status) in [(0, 202), (600, 401)] {
-        let (at, body) = (SystemClock::new().now().as_millis() / 1000 - age, body("grafana"));
+        let at = SystemClock::new().now().as_millis() / 1000 - age;
+        let body = body("grafana");
         let headers = format!(
             "x-grafana-alerting-timestamp: {at}\r\n{}{}\r\n",
             sources[2].1,
@@ -111,12 +113,13 @@ fn with_a_secret_only_signed_requests_count() {
 }
 
 #[test]
-fn sns_is_believed_by_its_signature() {
+fn sns_messages_are_verified_by_signature() {
     let amazon = Server::start();
     amazon.reply_with(Reply::Text(include_str!("../../payloads/sns.pem")));
     amazon.reply_once_with(Reply::Status(500));
     let rig = Rig::start_with(&format!("[cloudwatch]\nsns_url = \"{}\"\n", amazon.url()));
-    let (key, alarm) = (rig.add_integration(&["cloudwatch"]), body("cloudwatch"));
+    let key = rig.add_integration(&["cloudwatch"]);
+    let alarm = body("cloudwatch");
     for (body, status) in [
         (body("sns-subscribe"), 503),
         (body("sns-subscribe"), 202),
@@ -126,23 +129,23 @@ fn sns_is_believed_by_its_signature() {
         ("{}".to_owned(), 400),
         (alarm.clone(), 202),
         (body("cloudwatch-ok"), 202),
-        // A retry after a lost answer opens nothing.
+        // A retry after a lost response does not open another incident.
         (alarm, 202),
     ] {
         assert_eq!(send(&rig, &key, "", &body), status, "{body}");
     }
     rig.trigger("last");
     expect_incidents(&rig, &["resolved Queue is long", "triggered disk of last is full"]);
-    let asked: Vec<_> = amazon.requests().into_iter().skip(1).map(|it| it.path).collect();
-    assert_eq!(asked, ["/SimpleNotificationService-1.pem", "/?Action=ConfirmSubscription&Token=t"]);
+    let requested: Vec<_> = amazon.requests().into_iter().skip(1).map(|request| request.path).collect();
+    assert_eq!(requested, ["/SimpleNotificationService-1.pem", "/?Action=ConfirmSubscription&Token=t"]);
 }
 
 #[test]
-fn settings_are_tried_used_exported_and_applied() {
+fn integration_settings_are_tested_used_exported_and_applied() {
     let rig = Rig::start();
     let key = rig.add_integration(&["webhook", "--settings", &path("docs/senders/pingdom.toml")]);
     rig.add_integration(&["email", "--settings", &path("docs/senders/mail-rules.toml")]);
-    let tried = rig.ok(&[
+    let test_output = rig.ok(&[
         "integration",
         "test",
         &path("tests/payloads/pingdom.json"),
@@ -152,8 +155,9 @@ fn settings_are_tried_used_exported_and_applied() {
         "webhook",
     ]);
     assert!(
-        tried.contains("trigger: Shop is down: Timeout") && tried.contains("would open an incident"),
-        "{tried}"
+        test_output.contains("trigger: Shop is down: Timeout")
+            && test_output.contains("would open an incident"),
+        "{test_output}"
     );
     assert_eq!(send(&rig, &key, "", &body("pingdom")), 202);
     let exported = rig.ok(&["export"]);

@@ -1,4 +1,4 @@
-//! `pd store` and `pd serve`, run as an operator does.
+//! `pd store` and `pd serve`, run the way an operator would run them.
 
 use std::os::unix::fs::FileExt as _;
 
@@ -8,7 +8,7 @@ use pd_kit::conformance::moves::{
 use pd_kit::rig::Rig;
 
 #[test]
-fn files_are_checked_moved_and_served() {
+fn sqlite_store_is_checked_moved_and_served() {
     let mut rig = Rig::start();
     assert_eq!(open_incident(&rig, "first"), 1);
     let data = rig.data().to_str().unwrap().to_owned();
@@ -20,10 +20,10 @@ fn files_are_checked_moved_and_served() {
     assert!(failing_output(&rig, &copy, 1).contains("in use"));
     assert_eq!(rig.term(), Some(0));
 
-    let said = rig.ok(&["store", "init", "sqlite:pd.db"]);
-    assert!(said.contains("`pd serve` creates SQLite databases"), "{said}");
-    let said = rig.ok(&copy);
-    assert!(said.contains("moved") && said.contains("next.db"), "{said}");
+    let stdout = rig.ok(&["store", "init", "sqlite:pd.db"]);
+    assert!(stdout.contains("`pd serve` creates SQLite databases"), "{stdout}");
+    let stdout = rig.ok(&copy);
+    assert!(stdout.contains("moved") && stdout.contains("next.db"), "{stdout}");
     let error = rig.try_up().unwrap_err();
     assert!(error.contains("was moved to") && error.contains("next.db"), "{error}");
     rig.configure("[store]\ndefault = \"sqlite:next.db\"\n");
@@ -32,11 +32,11 @@ fn files_are_checked_moved_and_served() {
     assert_eq!(open_incident(&rig, "second"), 2);
     assert_eq!(rig.term(), Some(0));
 
-    // Overwrites a page in the middle of the file.
+    // Corrupt the database by overwriting pages in the middle of the file.
     let file = std::fs::File::options().write(true).open(rig.data().join("next.db")).unwrap();
     file.write_all_at(&[0xff; 20_000], 20_000).unwrap();
     let output = rig.pd(&["store", "check", "sqlite:next.db", "--data", &data]);
-    let said = text(&output.stdout);
-    assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("integrity\tbad"), "{said}");
+    let stdout = text(&output.stdout);
+    assert_eq!(output.status.code(), Some(1), "{stdout}");
+    assert!(stdout.contains("integrity\tbad"), "{stdout}");
 }

@@ -1,4 +1,4 @@
-//! Creating, checking and moving stores: by the functions behind the command line, and by the real program.
+//! Creating, checking and moving stores, both through the functions behind the CLI and with the real binary.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod binary;

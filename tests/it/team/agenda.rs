@@ -1,4 +1,4 @@
-//! When am I on call: agendas, times in the reader's zone, and overrides and invitations in the app.
+//! On-call agendas, times in the reader's time zone, and overrides and invitations in the web app.
 
 use std::process::Command;
 
@@ -10,7 +10,8 @@ use super::{Office, assert_contains_all, link};
 
 const CALIFORNIA: &str = "America/Los_Angeles";
 
-/// A Tuesday. Bob has this week, and Cleo, who lives in California, has the next. Both are the backup.
+/// Sets up a team on a Tuesday. Bob is on call this week, and Cleo, who lives in California, is on call next week.
+/// Both are also the backup at level 2.
 fn office() -> Office {
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     office.add_signed_in_user("bob", "--zone Europe/London");
@@ -28,7 +29,7 @@ fn as_cleo(office: &Office, line: &str) -> String {
     office.run(&format!("export TZ={CALIFORNIA}; as cleo pd {line}"))
 }
 
-/// Cleo's terminal, which stays open after the command.
+/// Runs a `pd` command in Cleo's terminal, which stays open after the command exits.
 fn terminal(office: &Office, line: &str) -> Screen {
     let pd = office.rig.command();
     let mut shell = Command::new("sh");
@@ -219,19 +220,20 @@ fn app_shows_a_backup_as_off_call() {
 #[test]
 fn manager_invites_only_new_users_with_lesser_roles() {
     let office = office();
-    let (mut bob, mut dan) = (signed_in(&office, "bob"), signed_in(&office, "dan"));
+    let mut bob = signed_in(&office, "bob");
+    let mut dan = signed_in(&office, "dan");
     let form = bob.open(&office.url("/app/invite"));
     let team = office.run("pd team show ops --jq .id");
-    let typed = |email, role| [("email", email), ("role", role), ("team", team.trim())];
-    dan.press(&form, "Send invitation", &typed("eva@example.org", "observer")).shows(403, &[]);
-    bob.press(&form, "Send invitation", &typed("eva@example.org", "user")).shows(403, &["Only an admin"]);
-    bob.press(&form, "Send invitation", &typed("Cleo@example.org", "limited_user")).shows(400, &[]);
+    let fields = |email, role| [("email", email), ("role", role), ("team", team.trim())];
+    dan.press(&form, "Send invitation", &fields("eva@example.org", "observer")).shows(403, &[]);
+    bob.press(&form, "Send invitation", &fields("eva@example.org", "user")).shows(403, &["Only an admin"]);
+    bob.press(&form, "Send invitation", &fields("Cleo@example.org", "limited_user")).shows(400, &[]);
     let with_token = r#"PD_TOKEN=$(pd key create ci --role manager --jq .token) \
         pd api POST /invitations --input - <<< '{"user": {"name": "eva", "email": "eva@example.org"}}'"#;
     assert_contains_all(&office.run_with_exit_code(4, with_token), &["an API token is not enough"]);
     assert!(!office.run("pd user list").contains("eva"));
 
-    let page = bob.press(&form, "Send invitation", &typed("eva@example.org", "limited_user"));
+    let page = bob.press(&form, "Send invitation", &fields("eva@example.org", "limited_user"));
     assert!(!page.shows(200, &["Sending an invitation to eva@example.org."]).html.contains("/login/"));
     assert_contains_all(&office.run("pd team show ops; pd user show eva"), &["eva", "Europe/London"]);
     let invitation = link(&office.wait_for_email("eva", "invited you"), "/login/");

@@ -1,4 +1,4 @@
-//! What the app and the board refuse, and what they weigh.
+//! The web app and the wallboard: access control, page size, and actions.
 
 use pd_kit::office::{SCREENS, office, signed_in, status};
 use pd_kit::rig::browser::{Browser, Page};
@@ -15,29 +15,30 @@ fn get(office: &Office, browser: &Browser, path: &str, headers: &str) -> Respons
 }
 
 #[test]
-fn another_site_and_an_observer_cannot_acknowledge() {
+fn cross_site_form_and_observer_cannot_acknowledge() {
     let office = office();
     office.trigger("shop", "disk full");
     office.run("pd user create 'olga <olga@example.org>' --role observer");
-    let (mut bob, mut olga) = (signed_in(&office, "bob"), signed_in(&office, "olga"));
-    let own = bob.open(&office.url("/app/incidents/1"));
-    let absolute = own.html.replace("action=\"", &format!("action=\"{}", office.url("")));
-    let forged = Page { url: "http://127.0.0.1:1/".parse().unwrap(), html: absolute, ..own.clone() };
+    let mut bob = signed_in(&office, "bob");
+    let mut olga = signed_in(&office, "olga");
+    let page = bob.open(&office.url("/app/incidents/1"));
+    let absolute = page.html.replace("action=\"", &format!("action=\"{}", office.url("")));
+    let forged = Page { url: "http://127.0.0.1:1/".parse().unwrap(), html: absolute, ..page.clone() };
     bob.press(&forged, "Acknowledge", &[]).shows(403, &["did not come from this server"]);
     assert!(
         !olga.open(&office.url("/app/incidents/1")).shows(200, &["disk full"]).text().contains("Resolve")
     );
     for button in ["Acknowledge", "Yes, resolve", "1 hour"] {
-        olga.press(&own, button, &[]).shows(403, &[]);
+        olga.press(&page, button, &[]).shows(403, &[]);
     }
     assert_eq!(status(&office, 1), "triggered");
-    olga.press(&own, "Subscribe to updates", &[]).shows(200, &["Unsubscribe"]);
-    let elsewhere = bob.press(&own, "Acknowledge", &[("back", "//other.example/")]);
-    assert_eq!((elsewhere.url.path(), &*status(&office, 1)), ("/app/", "acknowledged"));
+    olga.press(&page, "Subscribe to updates", &[]).shows(200, &["Unsubscribe"]);
+    let redirected = bob.press(&page, "Acknowledge", &[("back", "//other.example/")]);
+    assert_eq!((redirected.url.path(), &*status(&office, 1)), ("/app/", "acknowledged"));
 }
 
 #[test]
-fn an_incident_that_reached_nobody_is_named_on_every_screen() {
+fn unreached_incident_banner_appears_on_every_screen() {
     let office = office();
     let mut bob = signed_in(&office, "bob");
     let user = pd_kit::rig::paging::user(&office.rig, "nobody", &[]);
@@ -50,7 +51,7 @@ fn an_incident_that_reached_nobody_is_named_on_every_screen() {
 }
 
 #[test]
-fn each_screen_comes_in_one_round_trip_and_in_no_frame() {
+fn each_screen_fits_one_round_trip_and_denies_framing() {
     let office = office();
     office.run(
         "for n in $(seq 60); do pd trigger \"host $RANDOM: check $(echo $n | md5sum)\" --service shop; done",
@@ -65,6 +66,7 @@ fn each_screen_comes_in_one_round_trip_and_in_no_frame() {
             (200, "gzip", "DENY"),
             "{path}"
         );
+        // About 14 kB fit in TCP's initial congestion window, and so arrive in one round trip.
         assert!(page.body.len() + script < 14_000, "{path}: {} and {script} bytes", page.body.len());
         assert_contains_all(
             page.header("content-security-policy"),
@@ -75,7 +77,7 @@ fn each_screen_comes_in_one_round_trip_and_in_no_frame() {
 }
 
 #[test]
-fn a_live_page_is_sent_again_only_when_something_has_happened() {
+fn live_page_is_resent_only_after_a_change() {
     let office = office();
     let bob = signed_in(&office, "bob");
     office.rig.wait_until_idle();
@@ -94,28 +96,31 @@ fn a_form_that_is_sent_twice_pages_once() {
     let mut bob = signed_in(&office, "bob");
     let form = bob.open(&office.url("/app/page"));
     let dan = office.run("pd user show dan --jq .id");
-    let typed = [("whom", dan.trim()), ("title", "the door is stuck"), ("details", ""), ("urgency", "high")];
+    let fields = [("whom", dan.trim()), ("title", "the door is stuck"), ("details", ""), ("urgency", "high")];
     for _ in 0..2 {
-        assert_eq!(bob.press(&form, "Send page", &typed).url.path(), "/app/incidents/1");
+        assert_eq!(bob.press(&form, "Send page", &fields).url.path(), "/app/incidents/1");
     }
     office.wait_for_email("dan", "the door is stuck");
     assert_eq!(office.run("pd list -q").lines().count(), 1);
 }
 
 #[test]
-fn the_link_of_a_board_opens_that_board_and_nothing_else() {
+fn wallboard_link_grants_access_to_that_board_only() {
     let office = office();
     office.trigger("shop", "disk full");
     office.trigger("default", "of another team");
     let url = office.run("pd feed create --board store --jq .url");
-    let (secret, mut screen) = (url.trim().rsplit('/').next().unwrap(), Browser::default());
+    let secret = url.trim().rsplit('/').next().unwrap();
+    let mut screen = Browser::default();
     let text = screen.open(url.trim()).shows(200, &["disk full", "bob"]).text();
     assert!(!text.contains("of another team") && !text.contains('@') && screen.cookies.is_empty(), "{text}");
     let calendar = office.run("pd feed create --user bob --jq .url");
-    let (place, other) = calendar.trim().rsplit_once('/').unwrap();
-    let other = other.trim_end_matches(".ics");
-    assert_eq!(screen.open(&format!("{place}/{secret}.ics")).status, 404);
-    screen.open(&office.url(&format!("/board/{other}"))).shows(404, &["This board link is no longer valid"]);
+    let (calendar_base, calendar_file) = calendar.trim().rsplit_once('/').unwrap();
+    let calendar_secret = calendar_file.trim_end_matches(".ics");
+    assert_eq!(screen.open(&format!("{calendar_base}/{secret}.ics")).status, 404);
+    screen
+        .open(&office.url(&format!("/board/{calendar_secret}")))
+        .shows(404, &["This board link is no longer valid"]);
     let mut connection = Connection::open(&office.rig.context().address).unwrap();
     assert_eq!(connection.request("GET", "/incidents", secret, None).unwrap().status, 401);
     assert_eq!(connection.request("POST", &format!("/board/{secret}"), "", None).unwrap().status, 405);
@@ -125,14 +130,17 @@ fn the_link_of_a_board_opens_that_board_and_nothing_else() {
 }
 
 #[test]
-fn every_action_on_an_incident_does_what_its_button_says() {
+fn every_incident_button_performs_its_action() {
     let office = office();
     office.trigger("shop", "disk full");
     office.trigger("shop", "queue grows");
-    let (mut bob, mut carol) = (signed_in(&office, "bob"), signed_in(&office, "carol"));
+    let mut bob = signed_in(&office, "bob");
+    let mut carol = signed_in(&office, "carol");
     let id = |name: &str| office.run(&format!("pd user show {name} --jq .id")).trim().to_owned();
-    let (carols, dans, url) = (id("carol"), id("dan"), office.url("/app/incidents/1"));
-    // The button, what is typed, and what the page shows afterwards.
+    let carol_id = id("carol");
+    let dan_id = id("dan");
+    let url = office.url("/app/incidents/1");
+    // The button, the form fields, and the text that the page shows afterward.
     type Step<'a> = (&'a str, &'a [(&'a str, &'a str)], &'a [&'a str]);
     let steps: [Step<'_>; 15] = [
         ("4 hours", &[], &["◔ Snoozed", "Snoozed #1 until "]),
@@ -144,16 +152,20 @@ fn every_action_on_an_incident_does_what_its_button_says() {
         ("Save title", &[("text", "disk of db-1")], &["#1 disk of db-1", "Renamed #1"]),
         ("Save link", &[("value", "https://wiki.example/disks"), ("text", "the runbook")], &["the runbook"]),
         ("Send update", &[("text", "we are on it")], &["we are on it"]),
-        ("Assign", &[("value", &carols)], &["Assigned tocarol", "Assigned #1 to carol. Paging carol (email"]),
-        ("Set lead", &[("value", &dans)], &["Leaddan", "dan is now the lead of #1. Paging dan (email"]),
+        (
+            "Assign",
+            &[("value", &carol_id)],
+            &["Assigned tocarol", "Assigned #1 to carol. Paging carol (email"],
+        ),
+        ("Set lead", &[("value", &dan_id)], &["Leaddan", "dan is now the lead of #1. Paging dan (email"]),
         ("Set bridge", &[("text", "meet.example/1")], &["Bridgehttps://meet.example/1"]),
-        ("Send request", &[("value", &carols), ("text", "you know disks")], &["Help requested"]),
+        ("Send request", &[("value", &carol_id), ("text", "you know disks")], &["Help requested"]),
         ("Acknowledge", &[], &["Acknowledged by you", "Acknowledged #1."]),
         ("Not worth it", &[], &["You rated #1 as not worth a page."]),
     ];
     let mut page = bob.open(&url);
-    for (button, typed, outcome) in steps {
-        page = bob.press(&page, button, typed);
+    for (button, fields, outcome) in steps {
+        page = bob.press(&page, button, fields);
         page.shows(200, outcome);
     }
     let now = carol.open(&office.url("/app/"));
@@ -165,13 +177,14 @@ fn every_action_on_an_incident_does_what_its_button_says() {
 }
 
 #[test]
-fn a_colleague_takes_a_shift_and_ones_own_settings_change() {
+fn cover_time_off_and_own_settings_are_managed_in_app() {
     let office = office();
-    let (mut bob, mut carol) = (signed_in(&office, "bob"), signed_in(&office, "carol"));
+    let mut bob = signed_in(&office, "bob");
+    let mut carol = signed_in(&office, "carol");
     let page = bob.open(&office.url("/app/on_call"));
-    let asked = bob.press(&page, "Send request", &[]);
-    asked.shows(200, &["Cover requested for 1 shift. Asking "]);
-    assert!(!bob.press(&asked, "Withdraw", &[]).text().contains("Cover requests"));
+    let requested = bob.press(&page, "Send request", &[]);
+    requested.shows(200, &["Cover requested for 1 shift. Asking "]);
+    assert!(!bob.press(&requested, "Withdraw", &[]).text().contains("Cover requests"));
     bob.press(&page, "Send request", &[("note", "dentist")]);
     let now = carol.open(&office.url("/app/"));
     carol
@@ -183,12 +196,12 @@ fn a_colleague_takes_a_shift_and_ones_own_settings_change() {
         !bob.press(&time_off, "Cancel", &[]).shows(200, &["Time off canceled."]).text().contains("Off: ")
     );
 
-    let own = bob.open(&office.url("/app/me"));
-    bob.press(&own, "Save", &[("zone", "Mars/Olympus")]).shows(400, &["Mars/Olympus", "Back to the app"]);
-    bob.press(&own, "Save", &[("zone", "Asia/Tokyo")]);
+    let profile = bob.open(&office.url("/app/me"));
+    bob.press(&profile, "Save", &[("zone", "Mars/Olympus")]).shows(400, &["Mars/Olympus", "Back to the app"]);
+    bob.press(&profile, "Save", &[("zone", "Asia/Tokyo")]);
     assert_contains_all(&office.run("pd user show bob"), &["Asia/Tokyo"]);
     let method =
-        own.html.split("name=\"method\"><option value=\"").nth(1).unwrap().split('"').next().unwrap();
-    bob.press(&own, "Add rule", &[("method", method), ("urgency", "high"), ("minutes", "7")])
+        profile.html.split("name=\"method\"><option value=\"").nth(1).unwrap().split('"').next().unwrap();
+    bob.press(&profile, "Add rule", &[("method", method), ("urgency", "high"), ("minutes", "7")])
         .shows(200, &["Notification rule added: ▲ High urgency, after 7m, by "]);
 }

@@ -1,4 +1,5 @@
-//! What the app, the wallboard and the pages behind links show during an incident, and what they report after an action.
+//! What the app, the wallboard and the signed-link pages show during an incident, and what they report after an
+//! action.
 
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ fn id(office: &Office, kind: &str, name: &str) -> String {
     office.run(&format!("pd {kind} show {name} --jq .id")).trim().to_owned()
 }
 
-/// Opens an incident on this service for each title and priority level.
+/// Opens an incident on `service` for each pair of title and priority level.
 fn open_incidents(office: &Office, service: &str, incidents: impl IntoIterator<Item = (String, usize)>) {
     let service = id(office, "service", service);
     let priorities = office.rig.list("/priorities", "priorities");
@@ -22,7 +23,7 @@ fn open_incidents(office: &Office, service: &str, incidents: impl IntoIterator<I
     }
 }
 
-/// #1 is a P1, followed by 16 incidents of P3 to P5 on two services.
+/// Sets up an alert storm: #1 is a P1, followed by 16 incidents of priority P3 to P5 on two services.
 fn storm() -> Office {
     let office = office();
     office.run("pd service create search --policy ops");
@@ -127,14 +128,14 @@ fn incidents_that_i_respond_to_lead_or_inherit_are_mine() {
 }
 
 #[test]
-fn a_page_from_the_app_names_its_recipient_repeats_and_notifies_the_requester() {
+fn manual_page_names_recipient_repeats_and_notifies_requester() {
     let office = office();
     let mut carol = signed_in(&office, "carol");
     let form = carol.open(&office.url("/app/page"));
     let dan = id(&office, "user", "dan");
-    let typed = [("whom", dan.as_str()), ("title", "the door is stuck"), ("urgency", "high")];
+    let fields = [("whom", dan.as_str()), ("title", "the door is stuck"), ("urgency", "high")];
     carol
-        .press(&form, "Send page", &typed)
+        .press(&form, "Send page", &fields)
         .shows(200, &["Opened incident #1. Paging dan (email", "Serviceshop"]);
     for _ in 0..3 {
         assert_contains_all(&office.wait_for_email("dan", "the door is stuck"), &["is paging you"]);
@@ -264,7 +265,7 @@ fn every_page_starts_with_the_briefing_and_links_only_a_safe_bridge() {
 }
 
 #[test]
-fn an_acknowledge_link_takes_one_tap_only_with_its_recipients_session() {
+fn one_tap_acknowledge_requires_recipients_session() {
     let office = office();
     let mut bob = signed_in(&office, "bob");
     let forged = Browser { cookies: [("pd".to_owned(), "guess".to_owned())].into(), ..Browser::default() };
@@ -280,7 +281,7 @@ fn an_acknowledge_link_takes_one_tap_only_with_its_recipients_session() {
 }
 
 #[test]
-fn an_archived_incident_takes_notes_links_and_updates_and_offers_its_postmortem() {
+fn archived_incident_accepts_additions_and_offers_postmortem() {
     let office = office();
     office.trigger("shop", "disk full");
     office.run("pd subscribe 1 --user dan; pd resolve 1; pd user set bob --zone Asia/Tokyo");
@@ -304,7 +305,7 @@ fn an_archived_incident_takes_notes_links_and_updates_and_offers_its_postmortem(
 }
 
 #[test]
-fn each_step_of_signing_in_asks_for_one_thing() {
+fn each_sign_in_step_has_one_input_and_primary_action() {
     let office = office();
     let mut browser = Browser::default();
     let first = browser.open(&office.url("/login"));

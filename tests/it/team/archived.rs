@@ -1,4 +1,5 @@
-//! An incident two days later: notes, links, updates and the postmortem. Each topology runs this on its own store.
+//! Notes, links, status updates and the postmortem on an archived incident. Each topology runs these tests against
+//! its own store.
 
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ fn archive(office: &Office, number: u32) {
 }
 
 #[test]
-fn an_archived_incident_takes_notes_links_and_updates() {
+fn archived_incident_accepts_notes_links_and_updates() {
     let office = office();
     office.run("pd subscribe --service shop --user boss");
     office.trigger("shop", "checkout <b>is</b> | down");

@@ -1,4 +1,4 @@
-//! Calendars that are given by a URL.
+//! Time-off calendars that are imported from a URL or a file.
 
 use std::time::Duration;
 
@@ -19,8 +19,9 @@ macro_rules! leave {
 }
 
 #[test]
-fn a_calendar_is_read_again_and_keeps_its_content_while_it_cannot_be() {
-    let (office, provider) = (Office::open_at(Some("2041-01-08T12:00:00Z"), ""), Server::start());
+fn calendar_is_refreshed_and_keeps_content_when_refresh_fails() {
+    let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
+    let provider = Server::start();
     provider.reply_with(leave!("20410114", "20410116"));
     office.run(&format!(
         "for name in bob cleo; do pd user create $name@example.org --zone UTC; done
@@ -49,18 +50,20 @@ fn a_calendar_is_read_again_and_keeps_its_content_while_it_cannot_be() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "listens on 127.0.0.2")]
-fn a_calendar_at_a_private_address_needs_the_administrators_leave() {
-    let (office, provider) = (Office::open(""), Server::start_at([127, 0, 0, 2].into()));
-    let said = office
+fn calendar_at_private_address_must_be_allowlisted() {
+    let office = Office::open("");
+    let provider = Server::start_at([127, 0, 0, 2].into());
+    let output = office
         .run_with_exit_code(1, &format!("pd calendar import {} --name leave --user ann", provider.url()));
-    assert_contains_all(&said, &["allow"]);
+    assert_contains_all(&output, &["allow"]);
     let allowed = Server::start();
     allowed.reply_with(Reply::Redirect(302, provider.url()));
     office.run_with_exit_code(1, &format!("pd calendar import {} --name leave --user ann", allowed.url()));
     assert_eq!(provider.connections(), 0);
 }
 
-/// A feed with these all-day events in January 2041: title, first day and the day after the last.
+/// Builds a feed of all-day events in January 2041. Each event is a title, its first day, and the day after its
+/// last.
 macro_rules! feed {
     ($(($title:literal, $start:literal, $end:literal)),+) => {
         Reply::Text(concat!(
@@ -72,7 +75,7 @@ macro_rules! feed {
     };
 }
 
-/// Each period of time off as a name and its start.
+/// Returns each period of time off as the user's name followed by the start time.
 fn time_off(office: &Office) -> Vec<String> {
     let absences = office.rig.list("/absences?since=2041-01-08T12:00Z&until=2041-02-01T00:00Z", "absences");
     let text = |value: &serde_json::Value| value.as_str().unwrap().to_owned();
@@ -83,8 +86,9 @@ fn time_off(office: &Office) -> Vec<String> {
 }
 
 #[test]
-fn a_company_feed_takes_only_the_named_user_off_call_and_refreshes_keep_the_filter() {
-    let (office, provider) = (Office::open_at(Some("2041-01-08T12:00:00Z"), ""), Server::start());
+fn company_feed_matches_users_by_name_and_keeps_filter_on_refresh() {
+    let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
+    let provider = Server::start();
     provider.reply_with(feed![
         ("Bob Stone (Vacation - 2 days)", "14", "16"),
         ("[Paid vacation] Cleo Fox", "17", "18"),
@@ -134,7 +138,7 @@ fn a_company_feed_takes_only_the_named_user_off_call_and_refreshes_keep_the_filt
 }
 
 #[test]
-fn only_out_of_office_events_of_an_outlook_feed_count() {
+fn exchange_feed_counts_only_out_of_office_events() {
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     let events =
         [("Busy", "BUSY", 14), ("Tentative", "TENTATIVE", 15), ("Away", "OOF", 16), ("Free", "FREE", 17)];
@@ -162,11 +166,12 @@ fn only_out_of_office_events_of_an_outlook_feed_count() {
 }
 
 #[test]
-fn an_unfiltered_calendar_keeps_its_meaning_until_the_suggested_command_is_run() {
-    let (office, provider) = (Office::open_at(Some("2041-01-08T12:00:00Z"), ""), Server::start());
+fn unfiltered_calendar_is_unchanged_until_suggested_fix_is_run() {
+    let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
+    let provider = Server::start();
     provider.reply_with(feed![("bob (Vacation - 2 days)", "14", "16")]);
     office.run("for name in bob cleo; do pd user create $name@example.org --zone UTC; done");
-    // Like the calendars of earlier releases, a list of times has no filter.
+    // A calendar that is created from a list of times has no filter, like calendars from earlier releases.
     let users = office.run("pd user show bob -q; pd user show cleo -q");
     let users: Vec<_> = users.lines().map(|id| serde_json::json!({"id": id})).collect();
     let body = serde_json::json!({"calendar": {"name": "HR's feed", "users": users, "absences": []}});
@@ -183,8 +188,9 @@ fn an_unfiltered_calendar_keeps_its_meaning_until_the_suggested_command_is_run()
 }
 
 #[test]
-fn doubtful_events_leave_everyone_on_call_and_are_reported() {
-    let (office, provider) = (Office::open_at(Some("2041-01-08T12:00:00Z"), ""), Server::start());
+fn ambiguous_events_leave_everyone_on_call_and_are_reported() {
+    let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
+    let provider = Server::start();
     office.run("for name in bob cleo; do pd user create $name@example.org --zone UTC; done");
     let import = format!("pd calendar import {} --name leave --user bob --user cleo", provider.url());
     provider.reply_with(Reply::Status(404));
@@ -205,7 +211,7 @@ fn doubtful_events_leave_everyone_on_call_and_are_reported() {
         &["with 1 event", "unmatched names: Annie (1 event); Yara (1 event)"],
     );
 
-    // A refresh that takes an event away from everyone is what an upgrade from 0.4.0 looks like.
+    // Simulate an upgrade from 0.4.0: after a refresh, an event that applied to all users applies to none.
     provider.reply_with(feed![("Company holiday", "16", "17")]);
     office.run(&import);
     assert_eq!(time_off(&office).len(), 2);
@@ -246,7 +252,8 @@ fn doubtful_events_leave_everyone_on_call_and_are_reported() {
 
 #[test]
 fn importing_again_replaces_the_calendars_of_all_time_zones() {
-    let (office, provider) = (Office::open_at(Some("2041-01-08T12:00:00Z"), ""), Server::start());
+    let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
+    let provider = Server::start();
     office
         .run("pd user create bob@example.org --zone UTC; pd user create cleo@example.org --zone Asia/Tokyo");
     let import = format!("pd calendar import {} --name holidays", provider.url());
@@ -267,7 +274,8 @@ fn importing_again_replaces_the_calendars_of_all_time_zones() {
 
 #[test]
 fn a_responder_can_change_only_their_own_calendar() {
-    let (office, provider) = (Office::open_at(Some("2041-01-08T12:00:00Z"), ""), Server::start());
+    let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
+    let provider = Server::start();
     office.run("for name in bob cleo; do pd user create $name@example.org --zone UTC --role responder; done");
     provider.reply_with(feed![("Vacation", "16", "17")]);
     office.run(&format!("pd calendar import {} --name cleo --user cleo", provider.url()));

@@ -1,4 +1,4 @@
-//! `set`, `edit` and `delete`, swaps, and standing subscriptions.
+//! `set`, `edit` and `delete`, shift swaps, and ongoing subscriptions.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ pub(super) fn office() -> Office {
 }
 
 #[test]
-fn every_kind_is_changed_renamed_edited_and_deleted_by_the_same_verbs() {
+fn every_object_kind_supports_set_rename_edit_and_delete() {
     let office = office();
     office.run(
         "pd channel create list email ops@example.org; pd heartbeat create backup --service shop --period 1d
@@ -25,7 +25,7 @@ fn every_kind_is_changed_renamed_edited_and_deleted_by_the_same_verbs() {
          pd webhook create http://127.0.0.1:9/hook --description tickets
          pd forward create shop alertmanager http://127.0.0.1:9 --name copy",
     );
-    // So that nothing refers to what is deleted.
+    // Ordered so that nothing still refers to an object when it is deleted.
     for (kind, name, options, in_file) in [
         ("forward", "copy", "--address http://127.0.0.1:19", "127.0.0.1:19"),
         ("webhook", "tickets", "--event resolved --service shop", "[\"incident.resolved\"]"),
@@ -37,7 +37,8 @@ fn every_kind_is_changed_renamed_edited_and_deleted_by_the_same_verbs() {
         ("schedule", "primary", "--description nights", "nights"),
         ("team", "ops", "--add dan --role observer", "observer"),
     ] {
-        let (set, before) = (format!("pd {kind} set {name} {options}"), office.run("pd export"));
+        let set = format!("pd {kind} set {name} {options}");
+        let before = office.run("pd export");
         assert_contains_all(&office.run(&format!("{set} --dry-run")), &["1 to change", "(dry run)"]);
         assert_eq!(office.run("pd export"), before, "{kind}");
         assert!(!before.contains(in_file), "{kind}: {before}");
@@ -50,8 +51,8 @@ fn every_kind_is_changed_renamed_edited_and_deleted_by_the_same_verbs() {
             "pd {kind} set {name} --name second; TMPDIR=$HOME EDITOR='sed -i.bak s/second/third/' pd {kind} edit second"
         ));
         assert_eq!(ids(), known, "{kind}: it is the same object");
-        let asks_again = office.run(&format!("pd {kind} delete --help")).contains("--confirm");
-        office.run(&format!("pd {kind} delete third {}", if asks_again { "--confirm third" } else { "" }));
+        let needs_confirm = office.run(&format!("pd {kind} delete --help")).contains("--confirm");
+        office.run(&format!("pd {kind} delete third {}", if needs_confirm { "--confirm third" } else { "" }));
         assert!(!office.run("pd export").contains("third"), "{kind}");
     }
 }
@@ -90,11 +91,11 @@ fn levels_members_and_layers_are_changed_by_commands() {
 }
 
 #[test]
-fn an_edit_that_cannot_be_applied_changes_nothing_and_keeps_the_text() {
+fn failed_edit_changes_nothing_and_saves_the_draft() {
     let office = office();
-    let said = office
+    let output = office
         .run_with_exit_code(1, "TMPDIR=$HOME EDITOR='sed -i.bak s/cleo@/nobody@/' pd schedule edit primary");
-    assert_contains_all(&said, &["nobody@example.org", "your edits are saved in"]);
+    assert_contains_all(&output, &["nobody@example.org", "your edits are saved in"]);
     assert_contains_all(&office.run("cat pd-*.toml; pd export --only schedules"), &["nobody@", "cleo@"]);
     assert_contains_all(
         &office.run_with_exit_code(2, "EDITOR=false pd team edit ops"),
@@ -103,7 +104,7 @@ fn an_edit_that_cannot_be_applied_changes_nothing_and_keeps_the_text() {
 }
 
 #[test]
-fn users_change_themselves_but_not_their_role() {
+fn users_can_edit_their_profile_but_not_their_role() {
     let office = office();
     office.add_signed_in_user("eva", "--role limited_user");
     assert_contains_all(
@@ -127,7 +128,7 @@ fn users_change_themselves_but_not_their_role() {
 }
 
 #[test]
-fn an_undo_after_a_swap_takes_the_swap_back_and_both_are_told() {
+fn undo_reverts_swap_and_users_are_notified() {
     let office = office();
     office.trigger("shop", "disk full");
     office.run("pd ack 1; pd override swap primary --user bob --with cleo");
@@ -142,7 +143,7 @@ fn an_undo_after_a_swap_takes_the_swap_back_and_both_are_told() {
 }
 
 #[test]
-fn who_only_watches_gets_status_updates_and_the_weekly_report() {
+fn observer_gets_status_updates_and_weekly_report() {
     let office = office();
     office.add_signed_in_user("boss", "--role observer --zone UTC");
     office.run("as boss pd subscribe --service shop; pd service create lab --policy ops");
@@ -159,5 +160,5 @@ fn who_only_watches_gets_status_updates_and_the_weekly_report() {
         &["shop: 1 incident, acknowledged after", "1 interruption"],
     );
     office.run("as boss pd subscribe --service shop --remove; pd update 1 'all is well'");
-    assert_eq!(office.unread_subjects().iter().find(|it| it.starts_with("boss")), None);
+    assert_eq!(office.unread_subjects().iter().find(|email| email.starts_with("boss")), None);
 }

@@ -1,4 +1,4 @@
-//! Entering, correcting and removing contact methods, and what `pd check` says about them.
+//! Adding, correcting and removing contact methods, and what `pd check` reports about them.
 
 use pd_kit::mocks::http::Server;
 use pd_kit::office::signed_in;
@@ -64,26 +64,26 @@ fn changing_an_address_keeps_its_notification_rules() {
         std::fs::write(office.rig.home().join("bob.toml"), file).unwrap();
         office.run("pd apply -f bob.toml --yes")
     };
-    let pages = |address: &str| {
+    let assert_rule_uses = |address: &str| {
         let shown = office.run("pd user show bob");
         assert_contains_all(&shown, &[&format!("high urgency, after 5 min: email {address} (m)")]);
         assert_eq!(shown.matches("(m)").count(), 2, "one contact method and one rule: {shown}");
     };
     apply("one@example.org");
     apply("two@example.org");
-    pages("two@example.org");
+    assert_rule_uses("two@example.org");
     assert_contains_all(
         &office.run("pd user contact set bob m three@example.org"),
         &["kept 1 notification rule"],
     );
-    pages("three@example.org");
+    assert_rule_uses("three@example.org");
 
     let mut bob = signed_in(&office, "bob");
     let page = bob.open(&office.url("/app/me"));
     page.shows(200, &["This also removes its notification rules: ▲ High urgency, after 5m"]);
     bob.press(&page, "Update address", &[("address", "four@example.org")])
         .shows(200, &["Contact method updated"]);
-    pages("four@example.org");
+    assert_rule_uses("four@example.org");
     assert_contains_all(
         &office.run("pd user contact remove bob m"),
         &["1 notification rule (high urgency, after 5 min)"],

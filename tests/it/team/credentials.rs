@@ -1,4 +1,5 @@
-//! Where sign-in codes go, what derived credentials inherit, and what a lost device or a departure revokes.
+//! Where sign-in codes are sent, which limits derived credentials inherit, and what is revoked after a lost device
+//! or offboarding.
 
 use std::time::Duration;
 
@@ -15,7 +16,8 @@ fn request_code_by_phone(office: &Office, name: &str) {
     browser.press(&page, "Send code to my phone", &[("email", &format!("{name}@example.org"))]);
 }
 
-/// Bob adds an ntfy topic and verifies it. `options` choose his credential. Returns the verification code.
+/// Adds an ntfy topic for Bob and verifies it, using the credential that `options` selects. Returns the
+/// verification code.
 fn add_phone(office: &Office, phones: &ntfy::Server, topic: &str, options: &str) -> String {
     let before = phones.published().len();
     office.run(&format!(
@@ -43,7 +45,9 @@ fn is_signed_in(office: &Office, browser: &Browser) -> bool {
 
 #[test]
 fn codes_never_go_to_a_shared_room_or_a_webhook() {
-    let (room, hook, bot) = (teams::Server::start(), http::Server::start(), telegram::Server::start());
+    let room = teams::Server::start();
+    let hook = http::Server::start();
+    let bot = telegram::Server::start();
     let token_file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&token_file, telegram::TOKEN).unwrap();
     let office = Office::open(&format!(
@@ -75,7 +79,8 @@ fn codes_never_go_to_a_shared_room_or_a_webhook() {
 #[test]
 fn a_phone_added_with_a_restricted_token_gets_pages_but_no_codes() {
     for limit in ["--role limited_user", "--expires 1h"] {
-        let (office, phones) = (office(), ntfy::Server::start());
+        let office = office();
+        let phones = ntfy::Server::start();
         office.run(&format!(
             "pd user set bob --role admin; umask 077; pd key create ci --user bob {limit} -q > token"
         ));
@@ -94,7 +99,8 @@ fn a_phone_added_with_a_restricted_token_gets_pages_but_no_codes() {
 
 #[test]
 fn a_verified_phone_gets_codes_and_is_notified_when_it_is_removed() {
-    let (office, phones) = (office(), ntfy::Server::start());
+    let office = office();
+    let phones = ntfy::Server::start();
     add_phone(&office, &phones, "bob", "");
     request_code_by_phone(&office, "bob");
     office.rig.wait_until("the code", LIMIT, || has_code(&phones));
@@ -127,7 +133,7 @@ fn correcting_an_email_redirects_the_invitation_and_revokes_the_first() {
     let first = link(&office.wait_for_email("hanna", "invited you"), "/login/link/");
     office.run("pd user set Hana --email hana@example.org");
     office.wait_for_email("hanna", "no longer receives pd sign-in codes");
-    // With the same flags, as after an interrupted command.
+    // Invite again with the same flags, as a user would after an interrupted command.
     office.run("pd user invite hana@example.org --name Hana --role user");
     let second = link(&office.wait_for_email("hana", "invited you"), "/login/link/");
     assert_eq!([&first, &second].map(|url| Browser::default().open(url).status), [403, 200]);
@@ -154,7 +160,8 @@ fn a_former_email_with_its_own_label_gets_no_codes() {
 
 #[test]
 fn the_verification_code_on_a_lost_phone_is_revoked() {
-    let (office, phones) = (office(), ntfy::Server::start());
+    let office = office();
+    let phones = ntfy::Server::start();
     let code = add_phone(&office, &phones, "bob", "");
     office.run("pd user revoke bob");
     assert_contains_all(&office.run("pd user show bob"), &["not sign-in codes"]);
@@ -162,7 +169,7 @@ fn the_verification_code_on_a_lost_phone_is_revoked() {
 }
 
 #[test]
-fn a_lost_phone_is_one_command_that_keeps_api_tokens() {
+fn user_revoke_ends_sessions_and_links_but_keeps_api_tokens() {
     let office = office();
     let phone = signed_in(&office, "bob");
     let (_, _, code_link) = ask_for_code(&office, &mut Browser::default(), "bob");
@@ -220,7 +227,7 @@ fn offboarding_revokes_what_the_user_created_and_lists_the_account_tokens() {
 }
 
 #[test]
-fn an_assigned_observer_responds_in_the_app_and_the_cli_but_changes_nothing_else() {
+fn observer_can_respond_only_to_assigned_incidents() {
     let office = office();
     office.add_signed_in_user("olga", "--role observer");
     office.run("pd policy create watch olga; pd service create docs --policy watch");

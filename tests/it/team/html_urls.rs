@@ -12,14 +12,14 @@ use super::{LIMIT, Office};
 
 const ACCEPT_HTML: &str = "accept: text/html,*/*;q=0.8\r\n";
 
-/// The browser of this user, or of a stranger.
+/// Returns a browser that is signed in as `name`, or an anonymous one if `name` is `None`.
 fn browser(office: &Office, name: Option<&str>) -> Browser {
     let mut browser = name.map(|name| signed_in(office, name)).unwrap_or_default();
     browser.headers = ACCEPT_HTML.to_owned();
     browser
 }
 
-/// Adds each `html_url` with the object that has it.
+/// Adds every `html_url` in `json` to `found`, along with the object that contains it.
 fn collect(json: &Value, found: &mut BTreeMap<String, Value>) {
     if let Some(url) = json["html_url"].as_str() {
         found.insert(url.to_owned(), json.clone());
@@ -30,7 +30,7 @@ fn collect(json: &Value, found: &mut BTreeMap<String, Value>) {
     }
 }
 
-/// From every GET endpoint that needs no ID, and those about incident 1.
+/// Collects the `html_url`s from every GET endpoint that needs no ID, and from the endpoints for incident 1.
 fn html_urls(office: &Office) -> BTreeMap<String, Value> {
     let mut found = BTreeMap::new();
     for route in pd_api::table().iter().filter(|route| route.method == "GET" && route.path != "/stream") {
@@ -93,8 +93,8 @@ fn signing_in_returns_to_the_object_and_api_clients_still_get_401() {
     let mut bob = browser(&office, None);
     let sign_in = bob.open(url.trim());
     let code = office.run("pd user login bob --jq .code");
-    let typed = [("email", "bob@example.org"), ("code", code.trim())];
-    bob.press(&sign_in, "Sign in", &typed).shows(200, &["shop", "On call now", "bob level 1"]);
+    let fields = [("email", "bob@example.org"), ("code", code.trim())];
+    bob.press(&sign_in, "Sign in", &fields).shows(200, &["shop", "On call now", "bob level 1"]);
 
     let path = url.trim().strip_prefix(&office.url("")).unwrap();
     for headers in ["accept: */*\r\n".to_owned(), format!("{ACCEPT_HTML}authorization: Bearer wrong\r\n")] {

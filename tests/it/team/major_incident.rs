@@ -6,7 +6,8 @@ use serde_json::json;
 
 use super::{LIMIT, Office, assert_contains_all};
 
-/// Bob is on call for `shop`, then Dan. Carol is in the rotation. `search` pages Dan. Each policy posts to a mailing list.
+/// Sets up a team in which `shop` pages Bob and then Dan, and `search` pages Dan. Carol shares Bob's rotation. Each
+/// policy also posts to a mailing list.
 pub(super) fn office() -> Office {
     let office = Office::open("");
     for name in ["bob", "carol", "dan"] {
@@ -39,7 +40,7 @@ fn numbers(table: &str) -> Vec<&str> {
 }
 
 #[test]
-fn the_p1_leads_the_table_but_not_json() {
+fn table_sorts_by_importance_but_json_does_not() {
     let office = office();
     office.trigger("shop", "checkout is down");
     office.run("pd priority P1 1; pd ack 1");
@@ -56,7 +57,7 @@ fn the_p1_leads_the_table_but_not_json() {
     assert_eq!(office.run("pd list --jq '[.[].incident_number]'").replace([' ', '\n'], ""), "[6,5,4,3,2,1]");
     assert_eq!(numbers(&office.run("pd list --priority P1,P5")), ["#1", "#6", "#5"]);
 
-    // Pages of the list neither skip nor repeat an incident where the resolved ones begin.
+    // Pagination neither skips nor repeats an incident at the boundary between open and resolved ones.
     office.run("pd resolve 3 6");
     let page = |offset| {
         office.rig.list(&format!("/incidents?order=importance&limit=3&offset={offset}"), "incidents")
@@ -73,8 +74,8 @@ fn the_p1_leads_the_table_but_not_json() {
 #[test]
 fn a_page_says_who_sent_it_repeats_and_escalates() {
     let office = office();
-    let said = office.run("as dan pd page carol the replica is stuck");
-    assert_contains_all(&said, &["opened #1 the replica is stuck on service shop", "paging carol (email "]);
+    let output = office.run("as dan pd page carol the replica is stuck");
+    assert_contains_all(&output, &["opened #1 the replica is stuck on service shop", "paging carol (email "]);
     assert_contains_all(&office.wait_for_email("carol", "the replica is stuck"), &["Dan is paging you"]);
     for attempt in [2, 3] {
         office.wait(Duration::from_mins(5));
@@ -93,12 +94,12 @@ fn a_page_says_who_sent_it_repeats_and_escalates() {
 #[test]
 fn paging_a_service_shows_the_delivery_until_it_is_acknowledged() {
     let office = office();
-    let said = office.run(
+    let output = office.run(
         "(until pd log 1 2>/dev/null | grep -q 'Notified bob'; do sleep 0.2; done; as bob pd ack 1 >/dev/null) &
          pd page shop 'refunds fail' --wait --timeout 80s",
     );
     assert_contains_all(
-        &said,
+        &output,
         &[
             "paging bob (email bob@example.org)",
             "Notified bob by email",
@@ -180,9 +181,9 @@ fn updates_and_the_resolution_follow_a_merge() {
     office.run("pd priority P1 2; pd merge 2 --into 1");
     office.wait_for_email("search-list", "[#2] Merged into #1: search is down");
 
-    let said = office.run("pd update 1 'we found the cause'");
+    let output = office.run("pd update 1 'we found the cause'");
     assert_contains_all(
-        &said,
+        &output,
         &["notifying ", "channel shop-list", "channel search-list", "boss (email boss@example.org)"],
     );
     for name in ["boss", "shop-list", "search-list"] {
@@ -203,7 +204,7 @@ fn updates_and_the_resolution_follow_a_merge() {
 }
 
 #[test]
-fn a_bundle_leads_with_what_is_still_triggered() {
+fn bundle_subject_prefers_still_triggered_incidents() {
     let office = office();
     office.trigger("shop", "first");
     office.wait_for_email("shop-list", "first");
@@ -218,7 +219,7 @@ fn a_bundle_leads_with_what_is_still_triggered() {
 }
 
 #[test]
-fn show_groups_a_storm_and_recalls_the_last_fix() {
+fn show_groups_alerts_and_lists_previous_resolution() {
     let office = office();
     office.run("pd trigger 'gateway errors' --service shop -k gateway; pd wait gateway --for resolved --timeout 1s || true");
     office.rig.wait_until("it is open", LIMIT, || office.run("pd list").contains("gateway errors"));
@@ -288,7 +289,7 @@ fn a_resolution_that_is_bundled_with_an_update_is_not_dropped() {
 }
 
 #[test]
-fn setup_refuses_the_configuration_of_another_server() {
+fn setup_rejects_the_configuration_of_another_server() {
     let office = office();
     let output = office.run(
         "echo 'listen = \"127.0.0.1:9\"' > other.toml; pd setup --config other.toml </dev/null 2>&1 || true",

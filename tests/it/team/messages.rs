@@ -1,4 +1,4 @@
-//! Messages agree with what happened.
+//! Notifications and command output accurately describe what happened.
 
 use pd_kit::office::signed_in;
 
@@ -6,7 +6,7 @@ use super::assert_contains_all;
 use super::changes::office;
 
 #[test]
-fn a_regained_shift_is_announced_to_its_real_end() {
+fn regained_shift_notice_states_the_actual_end() {
     let office = office();
     office.run("pd override create primary --user cleo --for 2h");
     office.wait_for_email("bob", "You are no longer on call for primary from now");
@@ -69,7 +69,7 @@ fn choosing_a_user_who_cannot_be_paged_gives_a_warning() {
 }
 
 #[test]
-fn hints_lead_somewhere() {
+fn errors_and_confirmations_are_specific() {
     let office = office();
     office.trigger("shop", "disk full");
     let failure = |line: &str| office.run(&format!("{line} 2>&1 || true"));
@@ -94,7 +94,7 @@ fn tables_show_effective_roles_and_names() {
 }
 
 #[test]
-fn reversed_days_of_time_off_are_rejected_in_the_terms_of_the_form() {
+fn reversed_time_off_range_error_uses_form_labels() {
     let office = office();
     let mut bob = signed_in(&office, "bob");
     let page = bob.open(&office.url("/app/on_call/away?first=2041-01-20&last=2041-01-15"));
@@ -102,7 +102,7 @@ fn reversed_days_of_time_off_are_rejected_in_the_terms_of_the_form() {
 }
 
 #[test]
-fn setup_says_when_it_adds_a_user_instead_of_taking_over_the_initial_one() {
+fn setup_reports_adding_user_instead_of_converting_initial_one() {
     let office = office();
     office.run("pd user contact add me email first@example.org");
     let answers = r"web\nUTC\nZoe <zoe@example.org>\n\n\n\n\n\n\n\n";

@@ -1,4 +1,5 @@
-//! A team that runs itself, by the real program: joining, signing in, the app, holidays, cover, changes and leaving.
+//! Team self-service with the real binary: joining, signing in, the web app, time off, shift cover, changes and
+//! offboarding.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod agenda;

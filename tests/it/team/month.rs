@@ -1,4 +1,4 @@
-//! A month of eight people in two zones, by commands alone.
+//! A month in the life of a team of eight in two time zones, managed entirely with commands.
 
 use pd_kit::mocks::ntfy;
 use pd_kit::rig::browser::Browser;
@@ -9,9 +9,10 @@ const BERLIN: [&str; 4] = ["anke", "bob", "cleo", "dan"];
 const SINGAPORE: [&str; 4] = ["eva", "fen", "gus", "ida"];
 
 #[test]
-fn a_team_runs_itself_for_a_month() {
+fn team_manages_on_call_for_a_month() {
     // A Monday.
-    let (office, phones) = (Office::open_at(Some("2041-01-07T13:00:00Z"), ""), ntfy::Server::start());
+    let office = Office::open_at(Some("2041-01-07T13:00:00Z"), "");
+    let phones = ntfy::Server::start();
     set_up(&office, &phones);
     for step in [member_joins, take_time_off, request_cover, hand_off, change_rotation, member_leaves] {
         step(&office, &phones);
@@ -50,7 +51,7 @@ fn on_call(office: &Office, at: &str) -> String {
     list.trim().to_lowercase()
 }
 
-/// Each has got shifts, and lost others.
+/// Checks that each of these users was notified of both gained and lost shifts.
 fn expect_shift_notices(office: &Office, names: &[&str]) {
     for name in names {
         office.wait_for_email(name, "You are on call for sun");
@@ -58,18 +59,21 @@ fn expect_shift_notices(office: &Office, names: &[&str]) {
     }
 }
 
-/// From the invitation to a test page that is answered, and a terminal that is signed in.
+/// Onboards a user: accepts the invitation, acknowledges a test page, and signs in to the CLI.
 fn join(office: &Office, phones: &ntfy::Server, name: &str) {
     assert_contains_all(&office.run("pd check || true"), &[&format!("{name} was invited")]);
     let mut browser = Browser::default();
     let invitation = browser.open(&link(&office.wait_for_email(name, "anke invited you"), "/login/link/"));
-    let own = browser.press(&invitation, "Sign in", &[]);
-    let own =
-        browser.press(&own, "Add", &[("channel", "ntfy"), ("address", &format!("{}/{name}", phones.url()))]);
+    let profile = browser.press(&invitation, "Sign in", &[]);
+    let profile = browser.press(
+        &profile,
+        "Add",
+        &[("channel", "ntfy"), ("address", &format!("{}/{name}", phones.url()))],
+    );
     assert_contains_all(&office.run("pd check || true"), &["has signed in but not acknowledged a test page"]);
-    browser.press(&own, "Send me a test page", &[]).shows(200, &["A test page is on its way"]);
+    browser.press(&profile, "Send me a test page", &[]).shows(200, &["A test page is on its way"]);
     office.wait_for_email(name, "est");
-    let test_page = || phones.published().into_iter().find(|it| it["topic"] == name);
+    let test_page = || phones.published().into_iter().find(|message| message["topic"] == name);
     office.rig.wait_until("the telephone rings", LIMIT, || test_page().is_some());
     let page = browser.open(test_page().unwrap()["click"].as_str().unwrap());
     browser.press(&page, "Confirm receipt", &[]);
@@ -98,7 +102,7 @@ fn take_time_off(office: &Office, _: &ntfy::Server) {
     office.run("as bob pd away 'jan 14..jan 20'");
     office.wait_for_email("cleo", "You are on call for sun from Mon 14 Jan 13:00");
     office.go_to("2041-01-15T14:00:00Z");
-    // The second level names Bob.
+    // Level 2 targets Bob directly, but he is on time off, so only Fen is paged.
     office.trigger("shop", "disk full");
     office.wait_for_email("cleo", "disk full");
     office.run("pd escalate 1");
@@ -108,13 +112,13 @@ fn take_time_off(office: &Office, _: &ntfy::Server) {
 
 fn request_cover(office: &Office, _: &ntfy::Server) {
     office.run("as cleo pd cover ask 'jan 18 18:00..23:00' --note 'a concert'");
-    let asked = ["anke", "dan", "hana", "eva", "fen", "gus", "ida"]
+    let requests = ["anke", "dan", "hana", "eva", "fen", "gus", "ida"]
         .map(|name| office.wait_for_email(name, "Can you cover for cleo"));
-    assert_contains_all(&asked[1], &["from Fri 18 Jan 18:00", "a concert"]);
-    assert_contains_all(&asked[3], &["from Sat 19 Jan 01:00", "Asia/Singapore"]);
+    assert_contains_all(&requests[1], &["from Fri 18 Jan 18:00", "a concert"]);
+    assert_contains_all(&requests[3], &["from Sat 19 Jan 01:00", "Asia/Singapore"]);
     office.go_to("2041-01-15T15:00:00Z");
     let mut browser = Browser::default();
-    let [dan, hana] = [1, 2].map(|place| browser.open(&link(&asked[place], "/cover/")));
+    let [dan, hana] = [1, 2].map(|index| browser.open(&link(&requests[index], "/cover/")));
     browser.press(&dan, "Accept", &[]).shows(200, &["Cover confirmed"]);
     browser.press(&hana, "Accept", &[]).shows(409, &["dan has already taken these shifts"]);
     assert_contains_all(

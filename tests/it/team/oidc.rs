@@ -1,4 +1,4 @@
-//! Signing in at an identity provider: the shapes of the large ones' tokens, and bad tokens.
+//! SSO with OpenID Connect: the token formats of the major identity providers, and invalid tokens.
 
 use std::time::Duration;
 
@@ -22,11 +22,13 @@ struct Company {
 }
 
 impl Company {
-    /// With the user Bob.
+    /// Starts an identity provider and a server that has the user Bob.
     fn new(path: &str, settings: &str) -> Self {
-        let (provider, secret) = (Server::start(path), tempfile::NamedTempFile::new().unwrap());
+        let provider = Server::start(path);
+        let secret = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&secret, format!("{CLIENT_SECRET}\n")).unwrap();
-        let (issuer, file) = (provider.issuer(), secret.path().display());
+        let issuer = provider.issuer();
+        let file = secret.path().display();
         let office = Office::open(&format!(
             "trusted_proxies = ['127.0.0.1']\n[oidc]\nname = 'Work'\nissuer = '{issuer}'\nclient_id = '{CLIENT_ID}'\n\
              client_secret_file = '{file}'\n{settings}"
@@ -39,7 +41,7 @@ impl Company {
         self.sign_in_as(Account { claims, ..Account::default() })
     }
 
-    /// Each time from another address, since attempts are limited.
+    /// Signs in as `account`. Each attempt comes from a different IP address, because attempts are rate limited.
     fn sign_in_as(&self, account: Account) -> Page {
         self.provider.set_account(account);
         let headers =
@@ -56,19 +58,20 @@ impl Company {
     }
 }
 
-fn bob(more: &Value) -> Value {
+fn bob(extra_claims: &Value) -> Value {
     let mut claims = json!({"sub": "1", "email": "bob@example.org", "email_verified": true});
-    claims.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+    claims.as_object_mut().unwrap().extend(extra_claims.as_object().unwrap().clone());
     claims
 }
 
 #[test]
-fn entra_confirms_no_address_and_may_leave_the_groups_out() {
+fn entra_tokens_lack_email_verified_and_may_omit_groups() {
     let company = Company::new("/tenant/v2.0", &format!("trust_email = true\n{ROLES}"));
     let account = json!({"sub": "a", "oid": "o-1", "preferred_username": "Bob@example.org", "groups": ["ops", "other"]});
     company.sign_in(account).shows(200, &["Bob"]);
     assert_eq!(company.role("bob"), "user");
-    // Another registration of the application, a new address, and over 200 groups.
+    // The same account after the application is registered again, with a new email address and more than 200
+    // groups.
     let overage =
         json!({"sub": "b", "oid": "o-1", "email": "robert@example.org", "_claim_names": {"groups": "src1"}});
     company.provider.replace_key();
@@ -79,7 +82,7 @@ fn entra_confirms_no_address_and_may_leave_the_groups_out() {
 }
 
 #[test]
-fn google_has_no_groups_and_accounts_of_anybody() {
+fn google_sign_in_requires_hosted_domain_and_existing_user() {
     let company = Company::new("", "domain = 'example.org'");
     company.sign_in(bob(&json!({}))).shows(403, &["does not belong to example.org"]);
     company.sign_in(bob(&json!({"hd": "example.org", "azp": CLIENT_ID}))).shows(200, &["Bob"]);
@@ -89,7 +92,7 @@ fn google_has_no_groups_and_accounts_of_anybody() {
 }
 
 #[test]
-fn okta_has_the_profile_and_the_groups_only_at_its_other_endpoint() {
+fn okta_profile_and_groups_come_from_userinfo() {
     let company = Company::new("/oauth2/default", ROLES);
     let hana = |sub: &str, groups: &[&str]| Account {
         claims: json!({"sub": "00u1", "ver": 1, "amr": ["pwd"]}),
@@ -111,27 +114,28 @@ fn okta_has_the_profile_and_the_groups_only_at_its_other_endpoint() {
 }
 
 #[test]
-fn authentik_confirms_no_address_so_users_connect_their_accounts() {
+fn authentik_unverified_email_requires_account_linking() {
     let company = Company::new("/application/o/pd/", "");
     let claims = bob(&json!({"email_verified": false}));
     company.sign_in(claims.clone()).shows(403, &["did not return a verified email address", "trust_email"]);
     let mut browser = signed_in(&company.office, "bob");
-    let own = browser.open(&company.office.url("/app/me"));
-    browser.follow(&own, "Link your Work account").shows(200, &["Bob"]);
+    let profile = browser.open(&company.office.url("/app/me"));
+    browser.follow(&profile, "Link your Work account").shows(200, &["Bob"]);
     company.sign_in(claims.clone()).shows(200, &["Bob"]);
-    for (signature, cure) in [
+    for (signature, hint) in [
         (Signature::ByClientSecret, "select a signing key"),
         (Signature::Encrypted, "remove the application's encryption key"),
     ] {
         company
             .sign_in_as(Account { claims: claims.clone(), signature, ..Account::default() })
-            .shows(403, &[cure]);
+            .shows(403, &[hint]);
     }
 }
 
 #[test]
-fn bad_tokens_are_refused_with_the_reason() {
-    let (company, now) = (Company::new("", ""), SystemClock::new().now().as_millis() / 1000);
+fn bad_tokens_are_rejected_with_the_reason() {
+    let company = Company::new("", "");
+    let now = SystemClock::new().now().as_millis() / 1000;
     for (claims, reason) in [
         (json!({"iss": "https://other.example"}), "was issued by `https://other.example`"),
         (json!({"iss": null}), "was issued by ``"),
@@ -159,8 +163,9 @@ fn bad_tokens_are_refused_with_the_reason() {
 }
 
 #[test]
-fn a_provider_that_is_away_keeps_nobody_out() {
-    let (mut company, mut browser) = (Company::new("", ""), Browser::default());
+fn identity_provider_outage_does_not_lock_users_out() {
+    let mut company = Company::new("", "");
+    let mut browser = Browser::default();
     company.provider.go_down();
     company.office.rig.restart();
     company.sign_in(bob(&json!({}))).shows(503, &["Work is unavailable", "sign in with a code instead"]);
@@ -193,8 +198,9 @@ fn the_groups_scope_is_requested_only_from_providers_that_have_it() {
 }
 
 #[test]
-fn lasting_access_needs_a_recent_authentication_at_the_provider() {
-    let (company, mut browser) = (Company::new("", ""), Browser::default());
+fn creating_token_requires_recent_sso_authentication() {
+    let company = Company::new("", "");
+    let mut browser = Browser::default();
     let authenticated = |ago: Duration| {
         let auth_time = SystemClock::new().now().minus(ago).as_millis() / 1000;
         company
@@ -203,20 +209,21 @@ fn lasting_access_needs_a_recent_authentication_at_the_provider() {
     };
     authenticated(Duration::from_hours(24));
     let login = browser.open(&company.office.url("/app/me"));
-    let own = browser.follow(&login, "Sign in with Work");
+    let profile = browser.follow(&login, "Sign in with Work");
     assert_eq!(company.provider.requested("max_age"), None);
-    let again = browser.press(&own, "Create token", &[("label", "script")]);
+    let again = browser.press(&profile, "Create token", &[("label", "script")]);
     again.shows(200, &["Sign in again to continue"]);
     browser.follow(&again, "Sign in with Work").shows(403, &["last authenticated you at"]);
     assert_eq!(company.provider.requested("max_age").unwrap(), "300");
     authenticated(Duration::ZERO);
-    let own = browser.follow(&again, "Sign in with Work");
-    browser.press(&own, "Create token", &[("label", "script")]).shows(200, &["Your new token"]);
+    let profile = browser.follow(&again, "Sign in with Work");
+    browser.press(&profile, "Create token", &[("label", "script")]).shows(200, &["Your new token"]);
 }
 
 #[test]
 fn two_tabs_and_a_whole_office_can_sign_in_at_the_same_time() {
-    let (company, mut browser) = (Company::new("", ""), Browser::default());
+    let company = Company::new("", "");
+    let mut browser = Browser::default();
     company.provider.set_account(Account { claims: bob(&json!({})), ..Account::default() });
     let provider_urls = [(); 2].map(|()| {
         let response = Connection::open(&company.office.rig.context().address)

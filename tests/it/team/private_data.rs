@@ -1,4 +1,4 @@
-//! Plants a routing key, a password and a reason for leave, and looks for them in every output, as each role.
+//! Plants a routing key, a password and a reason for time off, then searches every output for them as each role.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -17,7 +17,7 @@ const FEED: &str = "BEGIN:VCALENDAR\r\nBEGIN:VEVENT\r\nSUMMARY:dan - sick leave,
 const INCLUDES: &str =
     "include[]=integrations&include[]=services&include[]=contact_methods&include[]=channels";
 
-/// The response to every GET route that has an object to show.
+/// Returns the concatenated responses of every GET route for which an object exists.
 fn api_responses(office: &Office, token: &str) -> String {
     let get = |token: &str, path: &str| {
         let mut connection = Connection::open(&office.rig.context().address).unwrap();
@@ -62,7 +62,8 @@ fn open_stream(office: &Office, token: &str) -> TcpStream {
 }
 
 fn read_until(stream: &mut TcpStream, end: &str) -> String {
-    let (mut text, mut buffer) = (String::new(), [0; 65_536]);
+    let mut text = String::new();
+    let mut buffer = [0; 65_536];
     while !text.contains(end) {
         let length = stream.read(&mut buffer).unwrap();
         assert!(length > 0, "{text}");
@@ -76,17 +77,18 @@ fn token_of(office: &Office, name: &str) -> String {
 }
 
 #[track_caller]
-fn assert_hidden(place: &str, text: &str, secrets: &[&str]) {
+fn assert_hidden(label: &str, text: &str, secrets: &[&str]) {
     for secret in secrets {
         let line = text.lines().find(|line| line.contains(secret));
-        assert!(line.is_none(), "{place} shows {secret}: {line:?}");
+        assert!(line.is_none(), "{label} shows {secret}: {line:?}");
     }
 }
 
 #[test]
 fn no_output_shows_what_a_role_may_not_read() {
-    let (office, provider, receiver) =
-        (office_at(Some("2041-01-08T12:00:00Z")), Server::start(), Server::start());
+    let office = office_at(Some("2041-01-08T12:00:00Z"));
+    let provider = Server::start();
+    let receiver = Server::start();
     provider.reply_with(Reply::Text(FEED));
     let key = office.rig.context().routing_key.clone();
     let with_password = |server: &Server| server.url().replace("://", &format!("://pd:{PASSWORD}@"));
@@ -132,7 +134,7 @@ fn no_output_shows_what_a_role_may_not_read() {
         assert!(!search.contains("failed"), "{search}");
     }
 
-    // A filter would show who is ill without showing a title.
+    // Filtering is restricted too, because a filter would reveal who is sick even though event titles stay hidden.
     for command in
         ["preview leave --only sick", "set leave --exclude sick --dry-run", "set leave --events all --yes"]
     {
@@ -188,7 +190,8 @@ fn a_stream_delivers_nothing_after_its_user_is_offboarded() {
 fn many_changes_by_one_user_do_not_push_others_out_of_the_audit_log() {
     let office = Office::open("");
     office.add_signed_in_user("olga", "--role observer");
-    let (token, id) = (token_of(&office, "olga"), office.run("pd user show olga -q"));
+    let token = token_of(&office, "olga");
+    let id = office.run("pd user show olga -q");
     let mut connection = Connection::open(&office.rig.context().address).unwrap();
     for number in 0..pd_domain::system::audit::RESPONDER_CHANGES_MAX + 20 {
         let body = serde_json::json!({"user": {"name": format!("olga {number}")}}).to_string();

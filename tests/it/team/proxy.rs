@@ -1,4 +1,4 @@
-//! Sign-in with the headers that reverse proxies and other sites on the domain cause.
+//! Signing in when reverse proxies, or other sites on the same domain, add headers and cookies.
 
 use pd_kit::office::signed_in;
 use pd_kit::rig::http::{Connection, Response};
@@ -11,7 +11,7 @@ fn office() -> Office {
     office
 }
 
-/// Posts a valid code with these header lines.
+/// Posts a valid sign-in code with these header lines.
 fn sign_in(office: &Office, headers: &str) -> Response {
     let body = format!("email=bob@example.org&code={}", office.run("pd user login bob --jq .code").trim());
     let head = format!(
@@ -36,7 +36,7 @@ fn the_cookie_is_secure_and_the_redirect_relative_behind_any_tls_proxy() {
 }
 
 #[test]
-fn a_form_from_an_unknown_address_names_the_setting() {
+fn form_from_unknown_origin_is_rejected_with_public_url_hint() {
     let office = office();
     let response = sign_in(&office, "host: 127.0.0.1:7433\r\norigin: http://pager.example\r\n");
     assert_eq!(response.status, 403);
@@ -48,11 +48,11 @@ fn a_form_from_an_unknown_address_names_the_setting() {
 #[test]
 fn cookies_of_other_sites_do_not_hide_the_session() {
     let office = office();
-    let own = signed_in(&office, "bob").cookies["pd"].clone();
+    let session = signed_in(&office, "bob").cookies["pd"].clone();
     for foreign in ["name=Jürgen".to_owned(), "pd=other".to_owned(), format!("jwt={}", "x".repeat(30_000))] {
         let mut connection = Connection::open(&office.rig.context().address).unwrap();
         let response =
-            connection.request_with("GET", "/app/me", &format!("cookie: {foreign}; pd={own}\r\n"), None);
+            connection.request_with("GET", "/app/me", &format!("cookie: {foreign}; pd={session}\r\n"), None);
         assert_eq!(response.unwrap().status, 200, "{foreign:.20}");
     }
 }

@@ -9,15 +9,16 @@ use pd_kit::rig::browser::{Browser, Page};
 
 use super::{LIMIT, Office, assert_contains_all};
 
-/// Sends what the script sends.
+/// Subscribes to push notifications by posting the same form as the page's script.
 fn subscribe(office: &Office, browser: &mut Browser) -> Subscription {
-    let (subscription, own) = (Subscription::start(), browser.open(&office.url("/app/me")));
-    let given = subscription.to_json();
-    let [endpoint, public, auth] =
-        ["/endpoint", "/keys/p256dh", "/keys/auth"].map(|it| given.pointer(it).unwrap().as_str().unwrap());
+    let subscription = Subscription::start();
+    let profile = browser.open(&office.url("/app/me"));
+    let json = subscription.to_json();
+    let [endpoint, public, auth] = ["/endpoint", "/keys/p256dh", "/keys/auth"]
+        .map(|pointer| json.pointer(pointer).unwrap().as_str().unwrap());
     let form = Page {
-        html: own.html.replace("<button class=\"main\">Turn", "<input name=\"address\"><button>Turn"),
-        ..own
+        html: profile.html.replace("<button class=\"main\">Turn", "<input name=\"address\"><button>Turn"),
+        ..profile
     };
     browser
         .press(&form, "Turn on push", &[("address", &format!("{endpoint}#{public}.{auth}"))])
@@ -26,7 +27,7 @@ fn subscribe(office: &Office, browser: &mut Browser) -> Subscription {
 }
 
 #[test]
-fn a_throttled_push_is_sent_again_and_an_ended_subscription_is_told() {
+fn throttled_push_is_retried_and_expired_subscription_is_reported() {
     let office = office();
     let mut bob = signed_in(&office, "bob");
     let subscription = subscribe(&office, &mut bob);
@@ -83,7 +84,7 @@ fn push_survives_applying_an_older_file_and_a_renewed_subscription() {
 }
 
 #[test]
-fn an_evicted_session_takes_its_push_subscription_along() {
+fn evicting_a_session_removes_its_push_subscription() {
     let office = office();
     subscribe(&office, &mut signed_in(&office, "bob"));
     office.wait(Duration::from_hours(48));
@@ -95,7 +96,7 @@ fn an_evicted_session_takes_its_push_subscription_along() {
 }
 
 #[test]
-fn push_outlasts_signing_in_again_and_ends_with_the_session() {
+fn push_survives_new_sign_in_but_not_session_revocation() {
     let office = office();
     let mut bob = signed_in(&office, "bob");
     let subscription = subscribe(&office, &mut bob);
@@ -105,7 +106,7 @@ fn push_outlasts_signing_in_again_and_ends_with_the_session() {
     subscription.service.wait_for(1, LIMIT);
     office.run("pd resolve 1; pd session end --user bob");
     office.rig.wait_until_idle();
-    // Ends the first page's bundling window.
+    // Let the first page's bundling window elapse.
     office.wait(Duration::from_secs(30));
     let before = subscription.service.requests().len();
     office.trigger("shop", "queue grows");

@@ -42,7 +42,7 @@ fn overrides_swaps_and_the_check_warn_about_conflicts() {
 }
 
 #[test]
-fn edits_and_offboarding_leave_the_hours_of_the_past_alone() {
+fn edits_and_offboarding_do_not_change_past_on_call_hours() {
     let office = office();
     office.run(
         "pd user set bob --zone Asia/Tokyo
@@ -75,7 +75,7 @@ fn edits_and_offboarding_leave_the_hours_of_the_past_alone() {
 }
 
 #[test]
-fn a_level_pages_a_team_as_it_is_now() {
+fn level_pages_the_current_members_of_a_team() {
     let office = office();
     office.run(
         "pd team create ops; pd team set ops --add bob; pd schedule create ops --weekly dan --zone UTC

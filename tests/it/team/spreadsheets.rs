@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Office, assert_contains_all};
 
-/// It is Tuesday, 8 January 2041, at noon.
+/// Sets up three users, with the clock at noon on Tuesday, January 8, 2041.
 fn office() -> Office {
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     office.run(
@@ -18,7 +18,7 @@ fn write(office: &Office, name: &str, text: &str) {
     office.run(&format!("cat > {name} <<'END'\n{text}\nEND"));
 }
 
-/// The start, end and email address of each shift from now on.
+/// Summarizes each upcoming shift as its start, its end, and the local part of the user's email address.
 fn shifts(office: &Office, schedule: &str) -> String {
     let export = format!("pd schedule export {schedule} --since now --days 20 --no-header | cut -d, -f2,3,5");
     let short = office.run(&export).replace("2041-01-", "").replace("@example.org", "");
@@ -30,7 +30,7 @@ fn shifts(office: &Office, schedule: &str) -> String {
 }
 
 #[test]
-fn people_are_imported_once_and_keep_what_they_have() {
+fn people_import_is_idempotent_and_keeps_existing_data() {
     let office = office();
     assert_contains_all(&office.run("pd import people people.csv"), &["nothing to do"]);
     assert_contains_all(&office.run("pd team show web"), &["Bob", "=Cleo"]);
@@ -153,7 +153,7 @@ fn a_new_schedule_is_fully_covered() {
 }
 
 #[test]
-fn an_empty_phone_and_a_no_break_space() {
+fn empty_phone_is_accepted_and_no_break_space_is_reported() {
     let office = office();
     assert_contains_all(&office.run("pd user create eve@example.org --phone '' --zone UTC"), &["1 created"]);
     for (name, text) in [("a.toml", "[[teams]]\nname\u{a0}= \"x\""), ("a.yaml", "teams:\n- name:\u{a0}x")] {
@@ -166,7 +166,7 @@ fn an_empty_phone_and_a_no_break_space() {
 }
 
 #[test]
-fn the_plan_shows_what_was_understood() {
+fn plan_shows_how_rows_were_parsed() {
     let office = office();
     write(&office, "rota.csv", "Week,Hours,Name\nFeb 4-10,6-10pm,Bob\nFeb 11-17,6-10pm,Dan");
     let import = "pd import rota rota.csv --schedule evenings --zone Asia/Tokyo --per day --dry-run";
@@ -262,7 +262,7 @@ fn monthly_grids_keep_each_others_days() {
         &["nothing to do", "the later overrides are kept, starting with Dan's"],
     );
 
-    // An empty day of the file's own month is cleared.
+    // An empty day is cleared if it falls in the month that the file covers.
     write(&office, "first.csv", &format!("{header}\n2041-01-28,Bob,Bob,Bob,,,,"));
     assert_contains_all(&import("first.csv"), &["1 removed"]);
     assert_contains_all(&import("second.csv"), &["nothing to do"]);

@@ -1,5 +1,5 @@
-//! A team runs an outage from the terminal UI, from the first page to the postmortem. Each person has their own
-//! terminal of 80x24 and their own mailbox.
+//! A team handles an outage in the terminal UI, from the first page to the postmortem. Each person has their own
+//! 80x24 terminal and their own mailbox.
 
 use std::process::Command;
 use std::time::Duration;
@@ -33,7 +33,7 @@ fn outage_from_first_page_to_postmortem() {
 }
 
 #[test]
-fn page_decline_and_cover() {
+fn users_page_decline_help_and_cover_shifts() {
     let office = team();
     let bob = terminal(&office, "bob");
     choose(&bob, "P", "checkout (service)", "dan\r");
@@ -67,7 +67,7 @@ fn page_decline_and_cover() {
     bob.wait_for_text("Off call; next ");
 }
 
-/// On a Tuesday, with Bob on call and Cleo next.
+/// Sets up a team on a Tuesday, with Bob on call and Cleo next in the rotation.
 fn team() -> Office {
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     for name in ["bob", "cleo", "dan", "eve"] {
@@ -108,7 +108,7 @@ fn wait_for_count(office: &Office, name: &str, expected: u64) {
     office.rig.wait_until(&format!("{expected} incidents are {name}"), LIMIT, counted);
 }
 
-/// This person's terminal UI, on the server's clock.
+/// Starts the terminal UI as this user, sharing the server's clock.
 fn terminal(office: &Office, name: &str) -> Screen {
     let pd = office.rig.command();
     let mut shell = Command::new("sh");
@@ -128,12 +128,13 @@ fn choose(screen: &Screen, key: &str, loaded_entry: &str, keys: &str) {
     screen.type_keys(keys);
 }
 
-/// For a message that may be wrapped.
+/// Waits for `words` to appear on the screen, even if they wrap across lines.
 fn wait_for_words(screen: &Screen, words: &str) {
     screen.wait(words, || screen.text().split_whitespace().collect::<Vec<_>>().join(" ").contains(words));
 }
 
-/// #1 is an earlier occurrence, #2 the P1, #3 its symptom in another service, and the next 50 are minor.
+/// Opens the incidents: #1 is an earlier occurrence, #2 is the P1, #3 is a symptom of it in another service, and
+/// the next 50 are minor.
 fn raise_alerts(office: &Office) {
     alert(office, "checkout", "web-1", "Checkout is returning 500s");
     wait_for_count(office, "opened", 1);
@@ -190,7 +191,7 @@ fn gather_responders(office: &Office, bob: &Screen) {
     bob.wait_for_text("joined: dan, eve");
 }
 
-/// Sue subscribed only to the service of the incident that was merged.
+/// Posts status updates, which reach Sue even though she subscribed only to the merged incident's service.
 fn post_updates(office: &Office, bob: &Screen) {
     for message in ["We suspect the 2.4.1 deploy", "The rollback has started"] {
         bob.type_keys("u");
@@ -202,14 +203,15 @@ fn post_updates(office: &Office, bob: &Screen) {
     }
 }
 
-/// Returns Cleo's terminal, with the details of the P1.
+/// Hands the shift over to Cleo. Returns her terminal, which shows the details of the P1.
 fn hand_off(office: &Office, bob: &Screen) -> Screen {
     bob.type_keys("7");
     bob.wait_for_text("on call now for primary");
     bob.type_keys("NWatch the error rate\r");
     bob.wait_for_text("saved the handoff note for the next shift on primary");
     bob.type_keys("1");
-    // Only incidents from before a shift are handed over, and an override starts at a whole second.
+    // Only incidents that were opened before a shift starts are handed over, and override start times have
+    // one-second resolution.
     office.wait(Duration::from_secs(60));
 
     let cleo = terminal(office, "cleo");
@@ -232,7 +234,7 @@ fn hand_off(office: &Office, bob: &Screen) -> Screen {
 
 fn write_postmortem(office: &Office) {
     office.wait(Duration::from_hours(48));
-    // Any input makes the server notice the time.
+    // Any input makes the server notice that the clock has advanced.
     alert(office, "batch", "job-1", "Export job 1 is late");
     wait_for_count(office, "resolved", 0);
 

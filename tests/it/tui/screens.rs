@@ -1,4 +1,4 @@
-//! All screens except that of incidents, with a server that has something to show on each.
+//! Every screen except the incident list, against a server that has data for each of them.
 
 use pd_kit::rig::Rig;
 use pd_kit::rig::screen::Screen;
@@ -32,8 +32,8 @@ escalation_policy = "database"
 "#;
 
 #[test]
-fn each_screen_shows_what_the_server_has() {
-    // On its own terminal, so that users can be paged on the console.
+fn each_screen_shows_server_data() {
+    // The server runs in a terminal, so that users can be paged on the console.
     let rig = Rig::start_on_terminal();
     let file = rig.home().join("team.toml");
     std::fs::write(&file, TEAM).unwrap();
@@ -52,7 +52,7 @@ fn each_screen_shows_what_the_server_has() {
     screen.type_keys("j\r");
     screen.wait_for_text("used by  database");
 
-    // Another user is on call: the data must be fetched again.
+    // Changing who is on call must make the UI fetch the data again.
     screen.type_keys("\u{1b}");
     screen.wait_for_text("Always");
     rig.ok(&["override", "create", "primary", "--user", "ann", "--for", "2h"]);

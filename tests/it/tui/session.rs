@@ -1,4 +1,4 @@
-//! A session in the terminal UI: filter, acknowledge, undo, lose the server and reconnect.
+//! Terminal UI sessions: filtering, acknowledging, undoing, losing the connection and reconnecting.
 
 use pd_kit::rig::Rig;
 use pd_kit::rig::screen::Screen;
@@ -15,16 +15,16 @@ fn server_with_incidents(keys: &[&str]) -> Rig {
     rig
 }
 
-/// The statuses of the incidents whose title contains this word.
+/// Returns the statuses of the incidents whose title contains `word`.
 fn statuses(rig: &Rig, word: &str) -> Vec<String> {
     let all =
         rig.list("/incidents?statuses[]=triggered&statuses[]=acknowledged&statuses[]=resolved", "incidents");
-    let of = all.iter().filter(|it| it["title"].as_str().unwrap().contains(word));
-    of.map(|it| it["status"].as_str().unwrap().to_owned()).collect()
+    let matching = all.iter().filter(|incident| incident["title"].as_str().unwrap().contains(word));
+    matching.map(|incident| incident["status"].as_str().unwrap().to_owned()).collect()
 }
 
 #[test]
-fn filter_acknowledge_undo_and_a_server_that_goes_and_comes() {
+fn filter_acknowledge_undo_and_reconnect_after_outage() {
     let mut rig = server_with_incidents(&["alpha-1", "alpha-2", "beta-1"]);
     rig.keep_address();
     let mut screen = Screen::run_pd(&rig, 100, 24, &["tui"], &[]);
@@ -68,7 +68,7 @@ fn filter_acknowledge_undo_and_a_server_that_goes_and_comes() {
 }
 
 #[test]
-fn pd_alone_opens_it_and_a_note_is_written_in_the_editor() {
+fn bare_pd_opens_tui_and_notes_use_the_editor() {
     let rig = server_with_incidents(&["alpha-1"]);
     let editor = ("EDITOR", "sed -i.bak '1s/^/restarted the replica/'");
     let mut screen = Screen::run_pd(&rig, 80, 24, &[], &[editor, ("TMPDIR", "."), ("BROWSER", "echo >seen")]);
@@ -92,7 +92,7 @@ fn pd_alone_opens_it_and_a_note_is_written_in_the_editor() {
 }
 
 #[test]
-fn it_stops_and_goes_on_and_leaves_the_terminal_as_it_was() {
+fn suspend_resume_and_exit_restore_the_terminal() {
     let rig = server_with_incidents(&["alpha-1"]);
     let mut screen = Screen::run_pd(&rig, 80, 24, &["tui"], &[]);
     screen.wait_for_text("disk of alpha-1 is full");
@@ -102,7 +102,7 @@ fn it_stops_and_goes_on_and_leaves_the_terminal_as_it_was() {
     screen.signal(Signal::CONT);
     screen.wait("it has the screen again", || screen.is_full_screen());
     screen.wait_for_text("disk of alpha-1 is full");
-    // It still reads keys.
+    // The UI still reads keys after it resumes.
     screen.type_keys("?");
     screen.wait_for_text("keys: incidents");
     screen.type_keys("q");
@@ -120,17 +120,17 @@ fn it_stops_and_goes_on_and_leaves_the_terminal_as_it_was() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
-fn nothing_to_do_costs_nearly_nothing() {
+fn idle_tui_rarely_wakes_up() {
     let rig = server_with_incidents(&["alpha-1"]);
     let screen = Screen::run_pd(&rig, 80, 24, &["tui"], &[]);
     screen.wait_for_text("disk of alpha-1 is full");
     std::thread::sleep(std::time::Duration::from_secs(1));
-    // It redraws once a second. Redrawing at the full frame rate would take 25 wakeups per second.
+    // The UI redraws once a second. Redrawing at the full frame rate would take 25 wakeups per second.
     assert_idle(screen.pid(), std::time::Duration::from_secs(5), 20);
 }
 
 #[test]
-fn a_token_that_is_not_accepted_is_said() {
+fn rejected_token_is_reported() {
     let rig = server_with_incidents(&[]);
     let mut screen = Screen::run_pd(&rig, 160, 24, &["tui"], &[("PD_TOKEN", "nobody-has-this-token")]);
     screen.wait_for_text("token rejected");
@@ -139,7 +139,7 @@ fn a_token_that_is_not_accepted_is_said() {
 }
 
 #[test]
-fn without_a_terminal_it_says_what_to_do_instead() {
+fn tui_without_terminal_suggests_pd_list() {
     let rig = Rig::prepare("");
     let output = rig.pd(&["tui"]);
     assert_eq!(output.status.code(), Some(2));
@@ -149,8 +149,9 @@ fn without_a_terminal_it_says_what_to_do_instead() {
 }
 
 #[test]
-fn the_palette_goes_to_another_context() {
-    let (rig, other) = (server_with_incidents(&["alpha-1"]), server_with_incidents(&["gamma-1"]));
+fn command_palette_switches_context() {
+    let rig = server_with_incidents(&["alpha-1"]);
+    let other = server_with_incidents(&["gamma-1"]);
     let add = |name: &str, token: &[&str]| {
         let url = other.url();
         rig.ok(&[&["context", "add", name, "--url", &url], token].concat());

@@ -1,4 +1,5 @@
-//! Checks that the documents' screens are what the real program shows; `PD_UPDATE_README=1` writes them.
+//! Checks that the screens shown in the docs match what the real binary displays. Set `PD_UPDATE_README=1` to
+//! update them.
 
 use pd_kit::rig::Rig;
 use pd_kit::rig::screen::Screen;
@@ -6,7 +7,7 @@ use serde_json::json;
 
 const TUI_GUIDE: &str = "docs/guides/tui.md";
 
-/// What times and ages in the documents are set to, since the program shows others in each run.
+/// Fixed values that replace times and ages in the docs, because the real ones differ on every run.
 const CLOCK: &str = "02:14:07";
 const AGE: &str = "4s";
 
@@ -24,19 +25,19 @@ fn normalize_word(word: &str) -> String {
     }
     let is_age = bare.strip_suffix(['s', 'm']).is_some_and(|number| number.parse::<u8>().is_ok());
     if is_age {
-        // An age is aligned to the right of its column.
+        // Ages are right-aligned in their column.
         return format!("{}{}", " ".repeat(bare.len() - AGE.len()), word.replace(bare, AGE));
     }
     word.to_owned()
 }
 
-/// The lines of the screen without anything that differs between runs.
+/// Returns the text on the screen, with everything that differs between runs normalized.
 fn screen_lines(screen: &Screen) -> String {
     let lines: Vec<String> = screen.text().lines().map(normalize_line).collect();
     lines.join("\n").trim_end().to_owned()
 }
 
-/// The page's block after the marker with this name.
+/// Returns the code block that follows the marker for `name` in a docs page.
 fn block<'p>(page: &'p str, name: &str) -> &'p str {
     let begin = format!("<!-- screen: {name} -->\n\n```text\n");
     let from = page.find(&begin).unwrap_or_else(|| panic!("no page has the screen `{name}`")) + begin.len();
@@ -45,16 +46,16 @@ fn block<'p>(page: &'p str, name: &str) -> &'p str {
 }
 
 #[test]
-fn the_walk_in_the_readme_is_what_is_shown() {
-    // On its own terminal, so that users can be paged on the console.
+fn documented_screens_match_actual_output() {
+    // The server runs in a terminal, so that users can be paged on the console.
     let rig = Rig::start_on_terminal();
-    let happened = [
+    let alerts = [
         ("TLS certificate expires in 9 days", "web-2", "warning"),
         ("replica is 40 seconds behind", "db-2", "error"),
         ("disk full on db-1", "db-1", "critical"),
         ("checkout is returning 500s", "shop-1", "critical"),
     ];
-    for (summary, source, severity) in happened {
+    for (summary, source, severity) in alerts {
         let event = json!({
             "routing_key": rig.context().routing_key,
             "event_action": "trigger",
@@ -65,7 +66,7 @@ fn the_walk_in_the_readme_is_what_is_shown() {
         rig.wait_until(
             "each is an incident before the next comes",
             std::time::Duration::from_secs(40),
-            || rig.list("/incidents", "incidents").iter().any(|it| it["title"] == summary),
+            || rig.list("/incidents", "incidents").iter().any(|incident| incident["title"] == summary),
         );
     }
     let mut screen = Screen::with_size(&rig.command(), 90, 16);

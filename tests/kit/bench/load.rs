@@ -1,5 +1,5 @@
-//! The load generator: keep-alive connections on one thread, each with one request at a time. They use as little
-//! processor time as possible, because they share the machine with the server.
+//! The load generator. It runs keep-alive connections on a single thread, each with one request in flight. It uses
+//! as little CPU as possible, because it shares the machine with the server.
 
 use std::cell::RefCell;
 use std::io;
@@ -11,7 +11,7 @@ use pd_base::clock::{Clock, SystemClock};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-/// The placeholder for the dedup key, with the length of a key.
+/// The placeholder for the dedup key. It has the same length as the keys that replace it.
 pub const KEY: &str = "key-0000000000000000";
 
 /// A request whose dedup key can be changed in place.
@@ -23,12 +23,12 @@ pub struct Template {
 }
 
 impl Template {
-    /// A typical trigger of a monitoring system.
+    /// Builds a typical trigger event from a monitoring system.
     pub fn trigger(host: &str, routing_key: &str) -> Self {
         Self::trigger_with(host, routing_key, 0)
     }
 
-    /// The same with this many bytes of details.
+    /// Builds a typical trigger event with `details` bytes of custom details.
     pub fn trigger_with(host: &str, routing_key: &str, details: usize) -> Self {
         let mut body = serde_json::json!({
             "routing_key": routing_key,
@@ -49,7 +49,7 @@ impl Template {
         Self::post(host, "/v2/enqueue", &body.to_string())
     }
 
-    /// Any request, with [`KEY`] in its body.
+    /// Builds an arbitrary POST request. Each [`KEY`] in the body is replaced when the request is sent.
     pub fn post(host: &str, path: &str, body: &str) -> Self {
         let head = format!(
             "POST {path} HTTP/1.1\r\nhost: {host}\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n",
@@ -80,7 +80,7 @@ impl Template {
 #[derive(Clone, Copy)]
 pub enum End {
     After(Duration),
-    /// After this number of accepted events.
+    /// Stop after this many events have been accepted.
     Accepted(u64),
 }
 
@@ -91,31 +91,32 @@ pub struct Plan {
     pub template: Template,
     pub connections: usize,
     pub end: End,
-    /// The number of the first dedup key; `None`: all events have the same key.
+    /// The number of the first dedup key, or `None` to use the same key for all events.
     pub keys_from: Option<u64>,
-    /// How long a sender waits before it repeats a refused event.
+    /// How long a client waits before it retries a rejected event.
     pub pause: Duration,
-    /// The shortest interval between accepted events of a connection; zero: the next one follows the response at once.
+    /// The minimum interval between accepted events on one connection. If zero, the next event is sent as soon as
+    /// the response arrives.
     pub every: Duration,
 }
 
-/// The result of a load.
+/// The results of a load run.
 #[derive(Clone, Default, Debug)]
 pub struct Load {
     pub accepted: u64,
-    /// Responses other than a success.
+    /// The number of responses that were not successful.
     pub rejected: u64,
     pub took: Duration,
-    /// The processor time that the server used.
+    /// The CPU time that the server used.
     pub used: Duration,
-    /// From the first byte sent to the response, of accepted events; sorted.
+    /// Sorted latencies of accepted events, from the first byte sent until the response arrives.
     latencies: Vec<Duration>,
-    /// The same for refused events.
+    /// Sorted latencies of rejected events.
     rejections: Vec<Duration>,
 }
 
 impl Load {
-    /// A result in which every request succeeded.
+    /// Builds the results of a run in which every request succeeded.
     pub fn of(mut latencies: Vec<Duration>, took: Duration) -> Self {
         latencies.sort_unstable();
         Self { accepted: latencies.len() as u64, took, latencies, ..Self::default() }
@@ -125,20 +126,20 @@ impl Load {
         self.accepted as f64 / self.took.as_secs_f64()
     }
 
-    /// This quantile of the latencies of accepted events.
-    pub fn latency(&self, share: f64) -> Duration {
-        quantile(&self.latencies, share)
+    /// Returns the given latency quantile for accepted events.
+    pub fn latency(&self, fraction: f64) -> Duration {
+        quantile(&self.latencies, fraction)
     }
 
-    /// This quantile of the latencies of refusals.
-    pub fn rejection_latency(&self, share: f64) -> Duration {
-        quantile(&self.rejections, share)
+    /// Returns the given latency quantile for rejected events.
+    pub fn rejection_latency(&self, fraction: f64) -> Duration {
+        quantile(&self.rejections, fraction)
     }
 }
 
-fn quantile(sorted: &[Duration], share: f64) -> Duration {
+fn quantile(sorted: &[Duration], fraction: f64) -> Duration {
     let last = sorted.len().saturating_sub(1);
-    let at = (last as f64 * share).round() as usize;
+    let at = (last as f64 * fraction).round() as usize;
     sorted.get(at).copied().unwrap_or_default()
 }
 
@@ -193,7 +194,8 @@ async fn run_clients(plan: &Plan) -> Load {
     let clients: Vec<_> = open
         .into_iter()
         .map(|stream| {
-            let (template, shared) = (plan.template.clone(), Rc::clone(&shared));
+            let template = plan.template.clone();
+            let shared = Rc::clone(&shared);
             tokio::task::spawn_local(send(stream, template, shared, plan.pause, plan.every))
         })
         .collect();
@@ -215,7 +217,7 @@ async fn send(
     every: Duration,
 ) -> io::Result<()> {
     let mut buffer = vec![0; 4096];
-    let mut again = None;
+    let mut retry_key = None;
     loop {
         let (sent_at, key) = {
             let mut shared = shared.borrow_mut();
@@ -223,7 +225,7 @@ async fn send(
             if now >= shared.ends_at || shared.load.accepted >= shared.accepted_max {
                 return Ok(());
             }
-            let key = again.take().unwrap_or_else(|| match &mut shared.next_key {
+            let key = retry_key.take().unwrap_or_else(|| match &mut shared.next_key {
                 Some(next) => {
                     *next += 1;
                     *next - 1
@@ -243,7 +245,7 @@ async fn send(
             } else {
                 shared.load.rejected += 1;
                 shared.load.rejections.push(took);
-                again = Some(key);
+                retry_key = Some(key);
             }
             took
         };
@@ -272,7 +274,7 @@ async fn read_status(stream: &mut TcpStream, buffer: &mut [u8]) -> io::Result<[u
     }
 }
 
-/// The length of the response that starts here; `None`: its head is not complete.
+/// Returns the total length of the response at the start of the buffer, or `None` if its headers are incomplete.
 fn response_length(response: &[u8]) -> Option<usize> {
     let head = response.windows(4).position(|four| four == b"\r\n\r\n")?;
     let name = b"content-length: ";

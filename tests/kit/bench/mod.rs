@@ -1,10 +1,11 @@
-//! What several benchmarks need: load, figures of the real server, and states for the rules alone.
+//! Shared code for benchmarks: a load generator, measurements of the real server, and states for benchmarking the
+//! rules alone.
 
 pub mod load;
 pub mod rules;
 pub mod server;
 
-/// The middle one of some rates or times; of two in the middle, the larger.
+/// Returns the median. For an even number of values, this is the larger of the two middle ones.
 pub fn median<T: PartialOrd>(mut values: Vec<T>) -> T {
     values.sort_by(|one, other| one.partial_cmp(other).expect("a measurement is a number"));
     values.swap_remove(values.len() / 2)

@@ -1,4 +1,4 @@
-//! Inputs and states for benchmarks of the pure rules, and their timing.
+//! Inputs, states and a timing helper for benchmarks of the pure rules.
 
 use std::time::Duration;
 
@@ -16,10 +16,10 @@ use pd_domain::state::State;
 use pd_domain::user::Role;
 use uuid::Uuid;
 
-/// When everything is decided.
+/// The fixed time at which all inputs are decided.
 pub const NOW: Timestamp = Timestamp::from_millis(1_767_225_600_000);
 
-/// A new installation, whose service pages its owner.
+/// Returns the state of a new installation, whose only service pages the owner.
 pub fn installation() -> State {
     let bootstrap = Bootstrap {
         id_key: IdKey::new([1, 2]),
@@ -46,7 +46,7 @@ pub fn user(name: &str, role: Role) -> NewUser {
     }
 }
 
-/// Triggers an alert of its own for the installation's service.
+/// Returns a trigger event for the installation's service, with a distinct dedup key for each `n`.
 pub fn event(n: usize) -> Input {
     let key = routing_key();
     let body = format!(
@@ -80,10 +80,10 @@ pub fn command(id: Uuid, user: Option<UserId>, operation: Operation) -> Input {
     Input::Command(Box::new(Command { id, actor, accepted_at: NOW, idempotency_key: None, operation }))
 }
 
-/// As the owner, once there is one.
+/// Decides an operation and updates `state`. The actor is the owner, if one exists yet.
 ///
 /// # Panics
-/// If it is rejected.
+/// Panics if the operation is rejected.
 pub fn submit(state: &mut State, operation: Operation) -> CommandOutput {
     let id = Uuid::from_u128(state.command_results.len() as u128 + 1);
     let user = state.account.as_ref().map(|account| account.fallback_user);
@@ -94,13 +94,13 @@ pub fn submit(state: &mut State, operation: Operation) -> CommandOutput {
     }
 }
 
-/// The median time of so many runs, without that for dropping what they return.
+/// Returns the median duration of `runs` calls, excluding the time to drop their results.
 pub fn median<T>(runs: usize, mut run: impl FnMut() -> T) -> Duration {
     let clock = SystemClock::new();
     let timed = |_| {
-        let began = clock.monotonic();
+        let started_at = clock.monotonic();
         let _result = std::hint::black_box(run());
-        clock.monotonic().saturating_sub(began)
+        clock.monotonic().saturating_sub(started_at)
     };
     super::median((0..runs).map(timed).collect())
 }

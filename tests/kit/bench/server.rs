@@ -1,4 +1,4 @@
-//! What the benchmarks need of the real server besides the load: metrics, process statistics, contact methods.
+//! Helpers for benchmarking the real server: metrics, process statistics and contact methods.
 
 use std::time::Duration;
 
@@ -11,42 +11,45 @@ use crate::rig::{self, Rig};
 /// The interval at which metrics are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// While all that a process may claim is being sent, no work counts as undone, and no input is decided.
+/// How long the stages must be inactive to count as done. They also look inactive while a process is sending as
+/// many messages as it may claim, because no work is pending and no input is decided.
 const QUIET: Duration = Duration::from_millis(500);
 
-/// A trigger for this server.
+/// Returns a trigger request template for this server.
 pub fn template(rig: &Rig) -> Template {
     Template::trigger(&rig.context().address, &rig.context().routing_key)
 }
 
-/// The value of the metric whose line starts with `line`; 0 if there is none.
+/// Returns the value of the metric whose line starts with `line`, or 0 if there is none.
 pub fn metric(rig: &Rig, line: &str) -> f64 {
     let text = String::from_utf8(rig.get("/metrics").body).unwrap();
     let found = text.lines().find_map(|l| l.strip_prefix(line)?.trim().parse().ok());
     found.unwrap_or(0.0)
 }
 
-/// The number of incidents opened so far.
+/// Returns the number of incidents opened so far.
 pub fn opened(rig: &Rig) -> u64 {
     metric(rig, "pd_incidents_opened_total{}") as u64
 }
 
-/// Waits until this many incidents were opened, and returns how long that took; `None` if it takes longer than `limit`.
+/// Waits until `count` incidents have been opened. Returns how long that took, or `None` if it exceeds `limit`.
 pub fn wait_opened(rig: &Rig, count: u64, limit: Duration) -> Option<Duration> {
     wait(limit, || opened(rig) >= count)
 }
 
-/// Waits until neither stage has anything to do, and returns when they decided their last input.
+/// Waits until both stages are idle, and returns how long it took until they decided their last input.
 pub fn wait_done(rig: &Rig, limit: Duration) -> Option<Duration> {
     let clock = SystemClock::new();
-    let (mut known, mut busy_at) = (f64::NAN, Duration::ZERO);
+    let mut last_inputs = f64::NAN;
+    let mut busy_at = Duration::ZERO;
     wait(limit, || {
         let inputs = metric(rig, "pd_stage_inputs_total{stage=\"incidents\"}")
             + metric(rig, "pd_stage_inputs_total{stage=\"notify\"}");
-        let undone = metric(rig, "pd_oldest_undone_seconds{stage=\"incidents\"}")
+        let pending = metric(rig, "pd_oldest_undone_seconds{stage=\"incidents\"}")
             + metric(rig, "pd_oldest_undone_seconds{stage=\"notify\"}");
-        if undone > 0.0 || inputs != known {
-            (known, busy_at) = (inputs, clock.monotonic());
+        if pending > 0.0 || inputs != last_inputs {
+            last_inputs = inputs;
+            busy_at = clock.monotonic();
         }
         clock.monotonic() - busy_at >= QUIET
     })?;
@@ -72,12 +75,12 @@ fn wait(limit: Duration, mut condition: impl FnMut() -> bool) -> Option<Duration
     }
 }
 
-/// Replaces the contact methods of the first user by a webhook to this address.
+/// Replaces the first user's contact methods with a webhook to `url`.
 pub fn page_by_webhook(rig: &Rig, url: &str) {
     let user = rig.rest("GET", "/users/me", None)["user"]["id"].as_str().unwrap().to_owned();
     let methods = rig.list(&format!("/users/{user}/contact_methods"), "contact_methods");
     let new = json!({"contact_method": {"type": "webhook_contact_method", "label": "bench", "address": url}});
-    let made = rig.rest("POST", &format!("/users/{user}/contact_methods"), Some(&new));
+    let created = rig.rest("POST", &format!("/users/{user}/contact_methods"), Some(&new));
     let rules = rig.list(&format!("/users/{user}/notification_rules"), "notification_rules");
     for rule in rules {
         rig.rest("DELETE", &format!("/users/{user}/notification_rules/{}", text(&rule, "id")), None);
@@ -87,7 +90,7 @@ pub fn page_by_webhook(rig: &Rig, url: &str) {
             "type": "assignment_notification_rule",
             "start_delay_in_minutes": 0,
             "urgency": urgency,
-            "contact_method": {"id": made["contact_method"]["id"], "type": "webhook_contact_method_reference"},
+            "contact_method": {"id": created["contact_method"]["id"], "type": "webhook_contact_method_reference"},
         }});
         rig.rest("POST", &format!("/users/{user}/notification_rules"), Some(&rule));
     }
@@ -100,38 +103,38 @@ fn text<'a>(value: &'a Value, name: &str) -> &'a str {
     value[name].as_str().unwrap()
 }
 
-/// The resident memory of a process, in bytes.
+/// Returns a process's resident memory, in bytes.
 pub fn resident(pid: u32) -> u64 {
     let kilobytes = number(&format!("/proc/{pid}/status"), "VmRSS:");
     kilobytes * 1024
 }
 
-/// The part of it that the system cannot read again from files.
+/// Returns a process's anonymous resident memory, in bytes. This is the part that is not backed by files.
 pub fn resident_anonymous(pid: u32) -> u64 {
     number(&format!("/proc/{pid}/status"), "RssAnon:") * 1024
 }
 
-/// The most resident memory that it ever had.
+/// Returns a process's peak resident memory, in bytes.
 pub fn resident_peak(pid: u32) -> u64 {
     number(&format!("/proc/{pid}/status"), "VmHWM:") * 1024
 }
 
-/// The number of write calls of a process, of any kind.
+/// Returns the number of write system calls of any kind that a process has made.
 pub fn write_calls(pid: u32) -> u64 {
     number(&format!("/proc/{pid}/io"), "syscw:")
 }
 
-/// The number of bytes that a process has caused to be written to disks.
+/// Returns the number of bytes that a process has caused to be written to disk.
 pub fn written(pid: u32) -> u64 {
     number(&format!("/proc/{pid}/io"), "write_bytes:")
 }
 
-/// The processor time that a process has used.
+/// Returns the CPU time that a process has used.
 pub fn cpu_time(pid: u32) -> Duration {
     parse_cpu_time(&std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap())
 }
 
-/// The same for its running threads whose names begin with one of these.
+/// Returns the CPU time used by a process's running threads whose names start with one of `names`.
 pub fn thread_cpu_time(pid: u32, names: &[&str]) -> Duration {
     let threads = std::fs::read_dir(format!("/proc/{pid}/task")).unwrap();
     let stats = threads.filter_map(|thread| std::fs::read_to_string(thread.ok()?.path().join("stat")).ok());
@@ -140,11 +143,11 @@ pub fn thread_cpu_time(pid: u32, names: &[&str]) -> Duration {
 }
 
 fn parse_cpu_time(stat: &str) -> Duration {
-    // The name may contain anything but ends at the last parenthesis; user and system time are fields 12 and 13 after
-    // it.
+    // The process name may contain any character, but it ends at the last parenthesis. User and system time are the
+    // 12th and 13th fields after it.
     let fields: Vec<&str> = stat.rsplit(')').next().unwrap().split_whitespace().collect();
     let ticks: u64 = fields[11].parse::<u64>().unwrap() + fields[12].parse::<u64>().unwrap();
-    // Linux always reports ticks of 10 ms to programs.
+    // Linux always reports times to user space in ticks of 10 ms.
     Duration::from_millis(ticks * 10)
 }
 
@@ -154,7 +157,7 @@ fn number(path: &str, name: &str) -> u64 {
     line.split_whitespace().next().unwrap().parse().unwrap()
 }
 
-/// Waits until the server is idle after its start.
+/// Waits until the server is healthy after startup.
 pub fn settle(rig: &Rig) {
     assert!(rig::poll(Duration::from_secs(60), || rig.get("/health").status == 200));
 }

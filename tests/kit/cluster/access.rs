@@ -1,4 +1,4 @@
-//! Using a cluster: its addresses, keyspaces, and places to run a server in.
+//! Non-destructive access to a cluster: its addresses, its keyspaces, and the places where a server can run.
 
 use std::net::{IpAddr, SocketAddr};
 use std::panic::resume_unwind;
@@ -12,23 +12,23 @@ use super::network::{Member, Network};
 use super::{DATACENTERS, Datacenter, NODES, REPLICATION};
 use crate::rig::poll;
 
-/// How long it may take until every node knows a new keyspace.
+/// How long to wait for a new keyspace to reach every node.
 const KEYSPACE_TIMEOUT: Duration = Duration::from_secs(120);
-/// How long each network operation of a statement may take.
+/// Timeout for each network operation while executing a statement.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What tests may use of a cluster without breaking it.
+/// The cluster operations that tests can use without disrupting other tests.
 pub struct Access {
     pub network: Network,
     /// Number of keyspace names used so far.
     keyspaces: Mutex<u32>,
 }
 
-/// Where a server can run: beside the nodes of a datacenter.
+/// A network location where a server can run, next to the nodes of one datacenter.
 pub struct Place {
-    /// Where a server here listens, and others reach it.
+    /// The address that a server in this place listens on and is reachable at.
     pub address: IpAddr,
-    /// Its network namespace, if it has one.
+    /// The place's network namespace, if it has one.
     namespace: Option<PathBuf>,
 }
 
@@ -37,7 +37,7 @@ impl Access {
         Self { network, keyspaces: Mutex::new(0) }
     }
 
-    /// The address of a node, which serves CQL on port 9042.
+    /// Returns the address of a node, which serves CQL on port 9042.
     pub fn address(&self, node: u8) -> IpAddr {
         self.network.address(Member::Node(node))
     }
@@ -46,19 +46,19 @@ impl Access {
         NODES.map(|node| SocketAddr::new(self.address(node), PORT)).collect()
     }
 
-    /// The store URL of a keyspace, with this datacenter as the preferred one.
+    /// Returns the store URL for a keyspace, with `datacenter` as the preferred datacenter.
     pub fn url(&self, keyspace: &str, datacenter: Datacenter) -> String {
         let hosts: Vec<_> = self.contact_points().iter().map(SocketAddr::to_string).collect();
         format!("cassandra://{}/{keyspace}?dc={}", hosts.join(","), datacenter.name())
     }
 
-    /// Creates a new keyspace, waits until every node knows it, and returns its name.
+    /// Creates a new keyspace, waits until it exists on every node, and returns its name.
     pub fn keyspace(&self) -> String {
         static SCHEMA_LOCK: Mutex<()> = Mutex::new(());
         let name = self.keyspace_name();
         let create = format!("CREATE KEYSPACE IF NOT EXISTS {name} WITH replication = {REPLICATION}");
-        // One at a time: nodes are slow to learn several new schemas at once.
-        let _one = SCHEMA_LOCK.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        // Create one keyspace at a time, because nodes are slow to apply concurrent schema changes.
+        let _guard = SCHEMA_LOCK.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         self.retry_statement(1, &create);
         for node in NODES {
             self.retry_statement(node, &format!("USE {name}"));
@@ -66,29 +66,29 @@ impl Access {
         name
     }
 
-    /// An unused name, for a test that creates the keyspace itself.
+    /// Returns an unused keyspace name, for a test that creates the keyspace itself.
     pub fn keyspace_name(&self) -> String {
         let mut keyspaces = self.keyspaces.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         *keyspaces += 1;
         format!("pd_{keyspaces}")
     }
 
-    /// Retries a statement on this node until it succeeds. It must be repeatable.
+    /// Retries an idempotent statement on this node until it succeeds.
     fn retry_statement(&self, node: u8, statement: &str) {
-        let mut said = String::new();
+        let mut last_error = String::new();
         let done = poll(KEYSPACE_TIMEOUT, || {
             let result = cql::execute(self.address(node), statement, Consistency::Quorum, STATEMENT_TIMEOUT);
-            result.map_err(|error| said = error.to_string()).is_ok()
+            result.map_err(|error| last_error = error.to_string()).is_ok()
         });
-        assert!(done, "node {node}: {statement}: {said}");
+        assert!(done, "node {node}: {statement}: {last_error}");
     }
 
-    /// Where servers reach this process, such as a receiver of webhooks in it.
+    /// Returns the address at which servers can reach the test process, for example to call its webhook receiver.
     pub fn tests(&self) -> IpAddr {
         self.network.address(Member::Tests)
     }
 
-    /// The place for a server in this datacenter. Without root, all places are this machine itself.
+    /// Returns the place for a server in this datacenter. Without root, all places share the host's network.
     pub fn place(&self, datacenter: Datacenter) -> Place {
         let member = Member::Place(datacenter);
         Place { address: self.network.address(member), namespace: self.network.namespace_of(member) }
@@ -115,22 +115,24 @@ fn enter_network_namespace(_path: &Path) {
 }
 
 impl Place {
-    /// Runs `what` in the place's network namespace, on a separate thread. Sockets that it opens stay in the namespace.
-    pub fn inside<T: Send>(&self, what: impl FnOnce() -> T + Send) -> T {
+    /// Runs the closure on a separate thread in the place's network namespace. Sockets that it opens stay in the
+    /// namespace.
+    pub fn inside<T: Send>(&self, action: impl FnOnce() -> T + Send) -> T {
         let enter = || {
-            if let Some(space) = &self.namespace {
-                enter_network_namespace(space);
+            if let Some(namespace) = &self.namespace {
+                enter_network_namespace(namespace);
             }
-            what()
+            action()
         };
         std::thread::scope(|scope| scope.spawn(enter).join().unwrap_or_else(|panic| resume_unwind(panic)))
     }
 
-    /// A command that runs this program in the place. The process is that of the program itself, so signals reach it.
+    /// Returns a command that runs `program` in this place. There is no wrapper process, so signals reach the
+    /// program directly.
     pub fn command(&self, program: &str) -> Command {
-        let Some(space) = &self.namespace else { return Command::new(program) };
+        let Some(namespace) = &self.namespace else { return Command::new(program) };
         let mut command = Command::new("nsenter");
-        command.arg(format!("--net={}", space.display())).arg(program);
+        command.arg(format!("--net={}", namespace.display())).arg(program);
         command
     }
 }

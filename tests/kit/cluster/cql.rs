@@ -1,13 +1,14 @@
-//! Single CQL statements to one specific node, which a driver that balances load does not promise.
+//! A minimal CQL client that sends single statements to one specific node, which a load-balancing driver cannot
+//! guarantee.
 
 use std::io::{Error, ErrorKind, Read as _, Result, Write as _};
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::time::Duration;
 
-/// The port that every node serves clients on.
+/// The port on which every node serves clients.
 pub(super) const PORT: u16 = 9042;
 
-/// How many nodes must have answered. The values are those of the protocol.
+/// How many replicas must respond. The discriminants are the protocol's values.
 #[derive(Clone, Copy, Debug)]
 pub enum Consistency {
     One = 1,
@@ -22,25 +23,25 @@ const STARTUP: u8 = 1;
 const AUTHENTICATE: u8 = 3;
 const AUTH_RESPONSE: u8 = 15;
 const QUERY: u8 = 7;
-/// A flag of a query: omit the columns' names from the answer.
+/// The query flag that omits column metadata from the response.
 const NO_METADATA: u8 = 2;
-/// The kind of an answer with rows.
+/// The result kind of a response that contains rows.
 const ROWS: u32 = 2;
-/// The largest accepted answer. Statements here have small ones.
+/// Maximum response size in bytes. The statements used here have small responses.
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 /// Runs a statement with this node as its coordinator. `limit` applies to each network operation.
 ///
 /// # Errors
-/// When the node cannot be reached, does not answer in time, or refuses the statement.
+/// Returns an error if the node is unreachable, times out, or rejects the statement.
 pub fn execute(node: IpAddr, statement: &str, consistency: Consistency, limit: Duration) -> Result<()> {
     run_statement(node, None, statement, consistency, limit).map(|_| ())
 }
 
-/// The same on a node that requires a login.
+/// Runs a statement on a node that requires authentication.
 ///
 /// # Errors
-/// As [`execute`].
+/// Fails in the same cases as [`execute`].
 pub fn execute_as(
     node: IpAddr,
     (user, password): (&str, &str),
@@ -51,28 +52,29 @@ pub fn execute_as(
     run_statement(node, Some(&login), statement, Consistency::One, limit).map(|_| ())
 }
 
-/// Runs a query of a small table on this node alone, and returns the number of rows.
+/// Queries a small table on this node only, and returns the number of rows.
 ///
 /// # Errors
-/// As [`execute`].
+/// Fails in the same cases as [`execute`].
 pub fn rows(node: IpAddr, query: &str, limit: Duration) -> Result<u32> {
     let response = run_statement(node, None, query, Consistency::One, limit)?;
     let number = |at: usize| {
         response.get(at..at + 4).map(|bytes| u32::from_be_bytes(bytes.try_into().expect("four bytes")))
     };
-    // The kind of the answer, flags, and the number of columns; then the number of rows, because names are omitted.
+    // The body starts with the result kind, the flags and the column count. Column metadata is omitted, so the row
+    // count comes next.
     match (number(0), number(12)) {
         (Some(ROWS), Some(rows)) => Ok(rows),
         _ => Err(Error::new(ErrorKind::InvalidData, "not an answer with rows")),
     }
 }
 
-/// An opaque value that is equal on nodes with the same schema.
+/// Returns an opaque value that is equal on nodes with the same schema.
 pub(super) fn schema_version(node: IpAddr, limit: Duration) -> Result<Vec<u8>> {
     run_statement(node, None, "SELECT schema_version FROM system.local", Consistency::One, limit)
 }
 
-/// Runs a statement on a new connection, and returns the body of the answer.
+/// Runs a statement on a new connection, and returns the response body.
 fn run_statement(
     node: IpAddr,
     login: Option<&str>,
@@ -101,7 +103,7 @@ fn run_statement(
     exchange(&mut stream, QUERY, &query).map(|(_, body)| body)
 }
 
-/// Sends a request, and returns the kind and the body of the answer.
+/// Sends a request, and returns the response's opcode and body.
 fn exchange(stream: &mut TcpStream, operation: u8, body: &[u8]) -> Result<(u8, Vec<u8>)> {
     let mut frame = vec![VERSION, 0, 0, 0, operation];
     frame.extend(u32::try_from(body.len()).expect("short").to_be_bytes());
@@ -118,7 +120,7 @@ fn exchange(stream: &mut TcpStream, operation: u8, body: &[u8]) -> Result<(u8, V
     if head[4] != ERROR {
         return Ok((head[4], response));
     }
-    // A code of four bytes, then a text with a length of two bytes.
+    // An error body is a four-byte code, followed by a message with a two-byte length prefix.
     let length = response.get(4..6).map_or(0, |bytes| usize::from(u16::from_be_bytes([bytes[0], bytes[1]])));
     let text = response.get(6..6 + length).unwrap_or_default();
     Err(Error::other(String::from_utf8_lossy(text).into_owned()))

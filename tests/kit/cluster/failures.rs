@@ -1,4 +1,4 @@
-//! Breaking a cluster: nodes that die, freeze or lose unsynced data, and networks that lose packets.
+//! Fault injection: nodes that crash, freeze or lose unsynced data, and networks that drop packets.
 
 use std::sync::MutexGuard;
 use std::time::Duration;
@@ -14,12 +14,12 @@ use crate::rig::power::Unsynced;
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(300);
 
 impl Cluster {
-    /// Kills these nodes with SIGKILL, and waits for their end.
+    /// Kills these nodes with SIGKILL, and waits for them to exit.
     pub fn kill(&self, nodes: &[u8]) {
         self.for_each_node(nodes, Node::kill);
     }
 
-    /// Freezes these nodes, whatever they are doing: connections stay open, and nothing answers.
+    /// Freezes these nodes immediately. Their connections stay open, but they stop responding.
     pub fn freeze(&self, nodes: &[u8]) {
         self.for_each_node(nodes, |node| node.freeze());
     }
@@ -33,14 +33,15 @@ impl Cluster {
     pub fn start_nodes(&self, nodes: &[u8]) {
         self.spawn_nodes(nodes);
         for &number in nodes {
-            let mut lives = true;
+            let mut is_running = true;
             let serves = poll(START_TIMEOUT, || {
                 std::thread::sleep(Duration::from_millis(100));
-                lives = self.is_running(number);
+                is_running = self.is_running(number);
                 let address = self.address(number);
-                !lives || cql::execute(address, "USE system", Consistency::One, STATEMENT_TIMEOUT).is_ok()
+                !is_running
+                    || cql::execute(address, "USE system", Consistency::One, STATEMENT_TIMEOUT).is_ok()
             });
-            assert!(serves && lives, "node {number} did not come up\n{}", self.logs());
+            assert!(serves && is_running, "node {number} did not come up\n{}", self.logs());
         }
     }
 
@@ -54,29 +55,31 @@ impl Cluster {
         self.nodes()[usize::from(node - 1)].is_running()
     }
 
-    /// Restarts these nodes with a simulated power supply, which [`cut_power`](Self::cut_power) needs. What their
-    /// commit logs hold at that moment counts as synced. Slower: every sync also goes into an image of the disk.
+    /// Restarts these nodes with a simulated power supply, which [`cut_power`](Self::cut_power) requires. The
+    /// existing contents of their commit logs count as synced. The nodes then run more slowly, because every sync
+    /// is also written to a disk image.
     pub fn add_power_supply(&self, nodes: &[u8]) {
         self.kill(nodes);
         self.for_each_node(nodes, Node::add_power_supply);
         self.start_nodes(nodes);
     }
 
-    /// Cuts the power of these nodes at the same moment: they end, and after the next start their commit logs hold only
-    /// what was synced, and perhaps some of the rest. Data files keep everything that was written.
+    /// Cuts the power to these nodes simultaneously. On the next start, their commit logs contain what was synced,
+    /// and possibly some unsynced data. Data files keep everything that was written.
     pub fn cut_power(&self, nodes: &[u8], unsynced: Unsynced) {
-        // Frozen first, so that all of them stop at the same moment.
+        // Freeze them first, so that they all stop at the same moment.
         self.freeze(nodes);
         self.kill(nodes);
         self.for_each_node(nodes, |node| node.cut_power(unsynced));
     }
 
-    /// Silently drops every packet from one of `from` to one of `to`; the way back stays open.
+    /// Silently drops all packets from any member of `from` to any member of `to`. The reverse direction is not
+    /// affected.
     pub fn drop_packets(&self, from: &[Member], to: &[Member]) {
         from.iter().for_each(|&from| self.network.set_lost(from, to, true));
     }
 
-    /// Silently drops every packet between one of `these` and one of `those`.
+    /// Silently drops all packets between the two groups, in both directions.
     pub fn partition(&self, these: &[Member], those: &[Member]) {
         self.drop_packets(these, those);
         self.drop_packets(those, these);
@@ -92,10 +95,10 @@ impl Cluster {
         self.network.heal();
     }
 
-    /// Undoes every failure, and waits until the cluster has recovered.
+    /// Undoes all injected faults, and waits until the cluster has recovered.
     ///
     /// # Panics
-    /// When it does not recover; prints the nodes' last log lines.
+    /// Panics with the nodes' last log lines if the cluster does not recover.
     pub fn repair(&self) {
         let all: Vec<u8> = NODES.collect();
         self.heal();
@@ -118,9 +121,9 @@ impl Cluster {
         }
     }
 
-    fn for_each_node(&self, nodes: &[u8], mut what: impl FnMut(&mut Node)) {
+    fn for_each_node(&self, nodes: &[u8], mut action: impl FnMut(&mut Node)) {
         let mut all = self.nodes();
-        nodes.iter().for_each(|&number| what(&mut all[usize::from(number - 1)]));
+        nodes.iter().for_each(|&number| action(&mut all[usize::from(number - 1)]));
     }
 
     fn nodes(&self) -> MutexGuard<'_, Vec<Node>> {
@@ -129,7 +132,7 @@ impl Cluster {
 }
 
 impl Datacenter {
-    /// Its nodes and its place, for partitions between datacenters.
+    /// Returns the datacenter's nodes and its server place, for partitions between datacenters.
     pub fn members(self) -> Vec<Member> {
         self.nodes().iter().map(|&node| Member::Node(node)).chain([Member::Place(self)]).collect()
     }

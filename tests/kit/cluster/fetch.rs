@@ -1,22 +1,22 @@
-//! Java and the jars of a Cassandra node: found on the machine, or fetched once for all runs of this user.
+//! Finds Java and the Cassandra jars. Missing jars are downloaded once into a per-user cache.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// What is needed to start a node.
+/// The tools needed to start a node.
 pub struct Tools {
-    /// The program `java`, version 17.
+    /// The path of a Java 17 binary.
     pub java: PathBuf,
     pub jars: String,
 }
 
-/// A registry may be unavailable for a moment.
+/// Maximum number of download attempts, because the registry may be briefly unavailable.
 const TRIES: usize = 3;
 /// How long one attempt may take, in seconds.
 const TRY_SECONDS: &str = "600";
 
-/// Finds or fetches the tools. The error says in one line what is missing.
+/// Finds or downloads the tools. The error is a one-line description of what is missing.
 pub fn tools() -> Result<Tools, String> {
     for program in ["bash", "flock", "setpriv"] {
         program_output(Path::new(program), "--version").ok_or_else(|| format!("{program} is missing"))?;
@@ -35,23 +35,23 @@ pub fn tools() -> Result<Tools, String> {
     Ok(Tools { java, jars: jars.join(":") })
 }
 
-/// The first Java of version 17: from `JAVA_HOME`, the path, or a package.
+/// Returns the first Java 17 binary found in `JAVA_HOME`, on `PATH`, or among the system packages.
 fn java() -> Option<PathBuf> {
-    let set = std::env::var_os("JAVA_HOME").map(|home| Path::new(&home).join("bin/java"));
+    let from_java_home = std::env::var_os("JAVA_HOME").map(|home| Path::new(&home).join("bin/java"));
     let packages = fs::read_dir("/usr/lib/jvm").into_iter().flatten().flatten();
     let packaged = packages.map(|entry| entry.path().join("bin/java"));
-    let all = set.into_iter().chain([PathBuf::from("java")]).chain(packaged);
+    let all = from_java_home.into_iter().chain([PathBuf::from("java")]).chain(packaged);
     all.into_iter()
-        .find(|java| program_output(java, "-version").is_some_and(|said| said.contains("version \"17")))
+        .find(|java| program_output(java, "-version").is_some_and(|output| output.contains("version \"17")))
 }
 
-/// The output of a program with this argument, if the program exists.
+/// Runs a program with one argument and returns its output, or `None` if it cannot be run.
 fn program_output(program: &Path, argument: &str) -> Option<String> {
     let output = Command::new(program).arg(argument).stdin(Stdio::null()).output().ok()?;
     Some(String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr))
 }
 
-/// The directory for the jars of this version.
+/// Returns the cache directory for the jars of the Cassandra version in `pom.xml`.
 fn jars_dir() -> Result<PathBuf, String> {
     let cache = match (std::env::var_os("XDG_CACHE_HOME"), std::env::var_os("HOME")) {
         (Some(cache), _) if !cache.is_empty() => PathBuf::from(cache),
@@ -65,18 +65,18 @@ fn jars_dir() -> Result<PathBuf, String> {
     Ok(cache.join("pd-ci/cassandra").join(version))
 }
 
-/// Fetches into a temporary directory first, so that the final one is always complete.
+/// Downloads the jars into a temporary directory and then renames it, so that `folder` is never incomplete.
 fn fetch(folder: &Path) -> Result<(), String> {
     let parent = folder.parent().expect("a folder in a cache");
     fs::create_dir_all(parent).map_err(|error| format!("{}: {error}", parent.display()))?;
-    // Held to the end: another run may be fetching, too.
+    // Hold the lock until we are done, because another test run may also be downloading.
     let lock = File::create(parent.join("lock")).unwrap();
     lock.lock().unwrap();
     if folder.exists() {
         return Ok(());
     }
     let part = folder.with_extension("part");
-    let mut said = String::new();
+    let mut last_error = String::new();
     for _ in 0..TRIES {
         let _ = fs::remove_dir_all(&part);
         let mut output = String::from("-DoutputDirectory=");
@@ -92,7 +92,7 @@ fn fetch(folder: &Path) -> Result<(), String> {
             fs::rename(&part, folder).unwrap();
             return Ok(());
         }
-        said = String::from_utf8_lossy(&result.stdout).trim().replace('\n', "; ");
+        last_error = String::from_utf8_lossy(&result.stdout).trim().replace('\n', "; ");
     }
-    Err(format!("Cassandra could not be fetched: {said}"))
+    Err(format!("Cassandra could not be fetched: {last_error}"))
 }

@@ -1,4 +1,4 @@
-//! Access to the one cluster of a test run: shared by many tests, or exclusive to one.
+//! Controls access to a test run's single cluster, which is either shared by many tests or held exclusively by one.
 
 use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -6,18 +6,19 @@ use std::sync::{Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use super::{Access, Cluster, Speed};
 
-/// Shared access. Take it once per test: a second one in the same test deadlocks with a test that waits for exclusive
-/// access.
+/// A guard for shared access. Take it only once per test, because taking it again deadlocks if another test is
+/// waiting for exclusive access.
 pub struct Shared(&'static Cluster);
 
-/// Exclusive access. Dropping it repairs the cluster.
+/// A guard for exclusive access. Dropping it repairs the cluster.
 pub struct Alone(&'static Cluster);
 
-/// The tests that use the cluster.
+/// Tracks the tests that are using or waiting for the cluster.
 struct AccessState {
     sharing: u32,
     alone: bool,
-    /// Tests that wait for exclusive access. They have priority: shared access is given only when there are none.
+    /// The number of tests waiting for exclusive access. They have priority, so shared access is only granted when
+    /// this is zero.
     waiting: u32,
 }
 
@@ -27,34 +28,34 @@ static CHANGED: Condvar = Condvar::new();
 /// Waits for shared access.
 pub fn shared() -> Shared {
     let cluster = cluster();
-    let mut inside = lock_state();
-    while inside.alone || inside.waiting > 0 {
-        inside = wait(inside);
+    let mut state = lock_state();
+    while state.alone || state.waiting > 0 {
+        state = wait(state);
     }
-    inside.sharing += 1;
+    state.sharing += 1;
     Shared(cluster)
 }
 
-/// Waits for exclusive access, to break the cluster.
+/// Waits for exclusive access, which a test needs in order to inject faults.
 pub fn alone() -> Alone {
     let cluster = cluster();
-    let mut inside = lock_state();
-    inside.waiting += 1;
-    while inside.alone || inside.sharing > 0 {
-        inside = wait(inside);
+    let mut state = lock_state();
+    state.waiting += 1;
+    while state.alone || state.sharing > 0 {
+        state = wait(state);
     }
-    inside.waiting -= 1;
-    inside.alone = true;
+    state.waiting -= 1;
+    state.alone = true;
     Alone(cluster)
 }
 
-/// As [`alone`], for tests that drop packets.
+/// Like [`alone`], but also asserts that this machine can drop packets.
 pub fn alone_with_partitions() -> Alone {
     assert!(cluster().network.can_partition(), "network partitions need root and iproute2");
     alone()
 }
 
-/// The cluster of this process, started by the first test that needs it. Panics if a tool is missing.
+/// Returns this process's cluster, starting it on first use. Panics if a required tool is missing.
 fn cluster() -> &'static Cluster {
     static CLUSTER: OnceLock<Result<Cluster, String>> = OnceLock::new();
     let started = CLUSTER.get_or_init(|| Cluster::start(Speed::Start));
@@ -65,8 +66,8 @@ fn lock_state() -> MutexGuard<'static, AccessState> {
     STATE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn wait(inside: MutexGuard<'static, AccessState>) -> MutexGuard<'static, AccessState> {
-    CHANGED.wait(inside).unwrap_or_else(PoisonError::into_inner)
+fn wait(state: MutexGuard<'static, AccessState>) -> MutexGuard<'static, AccessState> {
+    CHANGED.wait(state).unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Deref for Shared {
@@ -94,11 +95,12 @@ impl Deref for Alone {
 
 impl Drop for Alone {
     fn drop(&mut self) {
-        // The next test gets access in any case: a broken cluster shows as its failure rather than as a deadlock.
-        let mended = catch_unwind(AssertUnwindSafe(|| self.0.repair()));
+        // Release access even if the repair panics, so that a broken cluster fails the next test instead of
+        // deadlocking it.
+        let repaired = catch_unwind(AssertUnwindSafe(|| self.0.repair()));
         lock_state().alone = false;
         CHANGED.notify_all();
-        if let Err(panic) = mended
+        if let Err(panic) = repaired
             && !std::thread::panicking()
         {
             resume_unwind(panic);

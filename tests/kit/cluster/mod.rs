@@ -1,8 +1,9 @@
-//! Five real Cassandra nodes in three datacenters, started once for all tests of a run, with failures to inject.
+//! A real Cassandra cluster of five nodes in three datacenters, with fault injection. It is started once and shared
+//! by all tests in a run.
 //!
-//! A test that only uses the cluster calls [`shared`]; one that breaks something calls [`alone`]. Exclusive access excludes
-//! all other tests, and the cluster is repaired before the next one gets it. A benchmark starts its own with
-//! [`Cluster::start`]. Calls block.
+//! A test that only uses the cluster calls [`shared`], and a test that injects faults calls [`alone`]. Exclusive
+//! access blocks all other tests, and the cluster is repaired before the next test gets it. A benchmark starts its
+//! own cluster with [`Cluster::start`]. All calls are blocking.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod access;
@@ -32,24 +33,26 @@ use network::Network;
 use node::{ClusterSettings, Node};
 use supervisor::Supervisor;
 
-/// The nodes' numbers.
+/// The node numbers.
 pub const NODES: RangeInclusive<u8> = 1..=5;
 pub const DATACENTERS: [Datacenter; 3] = [Datacenter::One, Datacenter::Two, Datacenter::Three];
-/// The replication of all keyspaces in tests: every node has everything.
+/// The replication settings for all test keyspaces. Every node holds a replica of all data.
 pub const REPLICATION: &str = "{'class': 'NetworkTopologyStrategy', 'dc1': 2, 'dc2': 2, 'dc3': 1}";
 
-/// How long it may take until all nodes serve. Generous: the machine may be busy with other tests.
+/// How long to wait until all nodes serve clients. This is generous because the machine may be busy with other
+/// tests.
 const START_TIMEOUT: Duration = Duration::from_secs(300);
-/// How long nodes that serve may take to find each other, and how often they are started until they do.
+/// How long to wait for running nodes to discover each other.
 const RING_TIMEOUT: Duration = Duration::from_secs(150);
+/// Maximum number of attempts to start the cluster.
 const STARTS_MAX: u32 = 4;
-/// After this long without success, a change of the schema makes nodes ask for missing tables.
+/// How often to alter the schema while writes keep failing, which prompts nodes to fetch missing tables.
 const SCHEMA_CHANGE_INTERVAL: Duration = Duration::from_secs(10);
-/// How long nodes that reach each other may take to agree on the schema.
+/// How long to wait for connected nodes to agree on the schema.
 const SCHEMA_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long each network operation of a statement may take.
+/// Timeout for each network operation while executing a statement.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The table whose writes show that the cluster is complete.
+/// The table that is written to check that all nodes are reachable.
 const HEALTH: &str = "pd_cluster.health";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -62,27 +65,27 @@ pub enum Datacenter {
     Three,
 }
 
-/// What the JVMs of the nodes are optimised for.
+/// What the nodes' JVMs are optimized for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Speed {
-    /// A quick start, and little load on the machine: for tests.
+    /// Fast startup and low load on the machine, for tests.
     Start,
-    /// Cassandra's full speed: for benchmarks.
+    /// Peak performance, for benchmarks.
     Work,
 }
 
-/// A running cluster. It ends when dropped, and at the latest with this process.
+/// A running cluster. It is stopped when dropped, or at the latest when this process exits.
 ///
-/// [`Access`] has the methods to use it, `failures` those to break it.
+/// The methods for using it are on [`Access`], and those for injecting faults are in `failures`.
 pub struct Cluster {
     access: Access,
     pub nodes: Mutex<Vec<Node>>,
-    // Last, because dropping it ends what the other fields refer to.
+    // Declared last, because dropping it tears down the resources that the other fields refer to.
     pub supervisor: Supervisor,
 }
 
 impl Datacenter {
-    /// Its name in Cassandra.
+    /// Returns the datacenter's name in Cassandra.
     pub fn name(self) -> &'static str {
         ["dc1", "dc2", "dc3"][self as usize]
     }
@@ -101,10 +104,10 @@ impl Cluster {
     /// Starts all nodes and waits until each of them sees all others.
     ///
     /// # Errors
-    /// A line that says what is missing on this machine.
+    /// Returns a one-line message if a prerequisite is missing on this machine.
     ///
     /// # Panics
-    /// When the nodes do not come up.
+    /// Panics if the nodes do not come up.
     pub fn start(speed: Speed) -> Result<Self, String> {
         let tools = fetch::tools()?;
         let statements = [
@@ -118,12 +121,12 @@ impl Cluster {
             for statement in &statements {
                 cluster.retry_on_any_node(statement);
             }
-            // Nodes that start together on a busy machine may fail to find each other for many minutes. Starting them
-            // again is quicker.
+            // Nodes that start together on a busy machine may fail to discover each other for many minutes.
+            // Restarting them is quicker than waiting.
             let ring = cluster.see_each_other(&NODES.collect::<Vec<_>>(), Consistency::All, RING_TIMEOUT);
             match ring.and_then(|()| cluster.wait_for_schema_agreement()) {
                 Ok(()) => return Ok(cluster),
-                Err(said) => assert!(attempts < STARTS_MAX, "{said}\n{}", cluster.logs()),
+                Err(error) => assert!(attempts < STARTS_MAX, "{error}\n{}", cluster.logs()),
             }
             attempts += 1;
         }
@@ -142,43 +145,47 @@ impl Cluster {
         Self { access: Access::new(network), nodes, supervisor }
     }
 
-    /// Retries a repeatable statement until some node has executed it, because nodes of a new ring are not ready yet.
+    /// Retries an idempotent statement until it succeeds, because the nodes of a new ring are not ready
+    /// immediately.
     fn retry_on_any_node(&self, statement: &str) {
-        let mut said = String::new();
+        let mut last_error = String::new();
         let done = poll(START_TIMEOUT, || {
             let result = cql::execute(self.address(1), statement, Consistency::Quorum, STATEMENT_TIMEOUT);
-            result.map_err(|error| said = error.to_string()).is_ok()
+            result.map_err(|error| last_error = error.to_string()).is_ok()
         });
-        assert!(done, "{statement}: {said}\n{}", self.logs());
+        assert!(done, "{statement}: {last_error}\n{}", self.logs());
     }
 
-    /// Waits until every node serves clients and reaches all others, so that a write to all succeeds.
+    /// Waits until every node serves clients and can reach all the others, so that a write at consistency `ALL`
+    /// succeeds.
     ///
     /// # Panics
-    /// After `limit`; prints the nodes' last log lines.
+    /// Panics with the nodes' last log lines if this takes longer than `limit`.
     pub fn wait_until_whole(&self, limit: Duration) {
         self.wait_until_see_each_other(&NODES.collect::<Vec<_>>(), Consistency::All, limit);
     }
 
-    /// Waits until each of these nodes, as a coordinator, writes with this consistency.
+    /// Waits until each of these nodes can coordinate a write at the given consistency level.
     ///
     /// # Panics
-    /// After `limit`; prints the nodes' last log lines.
+    /// Panics with the nodes' last log lines if this takes longer than `limit`.
     pub fn wait_until_see_each_other(&self, nodes: &[u8], consistency: Consistency, limit: Duration) {
-        if let Err(said) = self.see_each_other(nodes, consistency, limit) {
-            panic!("{said}\n{}", self.logs());
+        if let Err(error) = self.see_each_other(nodes, consistency, limit) {
+            panic!("{error}\n{}", self.logs());
         }
     }
 
     fn see_each_other(&self, nodes: &[u8], consistency: Consistency, limit: Duration) -> Result<(), String> {
         let statement = format!("INSERT INTO {HEALTH} (id, at) VALUES (0, now())");
         for &number in nodes {
-            let (clock, mut nudges, mut said) = (SystemClock::new(), 0, String::new());
-            let whole = poll(limit, || {
+            let clock = SystemClock::new();
+            let mut nudges = 0;
+            let mut last_error = String::new();
+            let succeeded = poll(limit, || {
                 let result = cql::execute(self.address(number), &statement, consistency, STATEMENT_TIMEOUT);
                 if result.is_err() {
                     std::thread::sleep(Duration::from_millis(200));
-                    // A node that missed the table asks for it when the schema changes.
+                    // A node that missed the table's creation fetches it on the next schema change.
                     if clock.monotonic() > SCHEMA_CHANGE_INTERVAL * (nudges + 1) {
                         nudges += 1;
                         let alter = format!("ALTER TABLE {HEALTH} WITH comment = '{number} {nudges}'");
@@ -186,10 +193,10 @@ impl Cluster {
                             cql::execute(self.address(number), &alter, Consistency::One, STATEMENT_TIMEOUT);
                     }
                 }
-                result.map_err(|error| said = error.to_string()).is_ok()
+                result.map_err(|error| last_error = error.to_string()).is_ok()
             });
-            if !whole {
-                return Err(format!("node {number} does not write to all: {said}"));
+            if !succeeded {
+                return Err(format!("node {number} does not write to all: {last_error}"));
             }
         }
         Ok(())

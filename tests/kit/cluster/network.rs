@@ -1,4 +1,5 @@
-//! The network of the nodes and of the servers beside them: network namespaces as root, else loopback addresses.
+//! The network that connects the nodes and the servers. It uses network namespaces when running as root, and
+//! loopback addresses otherwise.
 
 use std::fs;
 use std::io::Write as _;
@@ -11,18 +12,19 @@ use super::supervisor::{Process, Supervisor};
 use super::{DATACENTERS, Datacenter, NODES};
 use crate::rig::poll;
 
-/// Number of networks to choose from: the /24 in 198.18.0.0/15, which is reserved for tests of networks.
+/// Number of subnets to choose from. These are the /24 subnets of 198.18.0.0/15, which is reserved for network
+/// testing.
 const NETWORKS: u32 = 512;
 const NAMESPACE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The last byte of an unused link address.
+/// The last byte of a MAC address that no member uses.
 const UNUSED_ADDRESS: u8 = 0xff;
 
-/// A participant of the network.
+/// A participant in the network.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Member {
     /// A Cassandra node, numbered from 1.
     Node(u8),
-    /// A server beside the nodes of a datacenter.
+    /// A server next to the nodes of a datacenter.
     Place(Datacenter),
     /// The process that runs the tests, and everything else outside the cluster.
     Tests,
@@ -30,10 +32,10 @@ pub enum Member {
 
 /// The network of one cluster.
 pub enum Network {
-    /// A namespace for each member, connected by a bridge in another one, to which this process has a link. Link
-    /// addresses are never resolved: each member has the complete table from the start.
+    /// Each member has its own namespace. A bridge in a separate namespace connects them, and this process has a
+    /// link to that bridge. ARP is never used, because each member starts with a complete neighbor table.
     Namespaces { net: [u8; 3], link: String, holders: Vec<(Member, Process)> },
-    /// Addresses of this machine. The listener reserves them.
+    /// Loopback addresses on this machine. The listener reserves the subnet against other test runs.
     Loopback { net: [u8; 3], _claim: TcpListener },
 }
 
@@ -43,7 +45,7 @@ impl Member {
         NODES.map(Self::Node).chain(places).chain([Self::Tests])
     }
 
-    /// The last byte of its address, and of its link address.
+    /// Returns the last byte of the member's IP address and MAC address.
     fn number(self) -> u8 {
         match self {
             Self::Node(number) => number,
@@ -54,10 +56,10 @@ impl Member {
 }
 
 impl Network {
-    /// Network namespaces, if this process may create them.
+    /// Creates the network, using namespaces if this process may create them, and loopback addresses otherwise.
     ///
     /// # Panics
-    /// When creating them fails although it is permitted.
+    /// Panics if namespaces are permitted but cannot be created.
     pub fn create(supervisor: &Supervisor) -> Self {
         if rustix::process::geteuid().is_root() && can_create_namespaces() {
             Self::namespaces(supervisor)
@@ -83,7 +85,8 @@ impl Network {
         let holders: Vec<_> = members
             .map(|member| (member, namespace(supervisor, &format!("net{}", member.number()))))
             .collect();
-        // A link's name can exist only once, so two runs at the same time get different ones, and different networks.
+        // Link names are unique on a machine, so concurrent runs end up with different links and therefore
+        // different subnets.
         let start = std::process::id();
         let (net, link) = (0..NETWORKS)
             .find_map(|step| {
@@ -94,14 +97,15 @@ impl Network {
                 let add = format!("link add {link} address {mac} type veth peer name up0 netns {}", hub.id());
                 match ip(None, &add) {
                     Ok(()) => Some((net, link)),
-                    Err(said) if said.contains("File exists") => None,
-                    Err(said) => panic!("no network for the cluster: {said}"),
+                    Err(error) if error.contains("File exists") => None,
+                    Err(error) => panic!("no network for the cluster: {error}"),
                 }
             })
             .expect("a free network");
         let mut lines = "link add br0 type bridge\nlink set br0 up\nlink set up0 master br0 up\n".to_owned();
         for (member, holder) in &holders {
-            let (number, id) = (member.number(), holder.id());
+            let number = member.number();
+            let id = holder.id();
             let mac = mac(number);
             lines += &format!("link add m{number} type veth peer name eth0 address {mac} netns {id}\n");
             lines += &format!("link set m{number} master br0 up\n");
@@ -112,7 +116,7 @@ impl Network {
         network
     }
 
-    /// Gives a member its address and the link addresses of all others.
+    /// Assigns a member its IP address, and adds the MAC addresses of all other members to its neighbor table.
     fn configure(&self, member: Member) {
         let Self::Namespaces { link, .. } = self else { return };
         let own = self.address(member);
@@ -127,7 +131,7 @@ impl Network {
         ip(holder, &lines).unwrap();
     }
 
-    /// The namespace of a member, and the name of its device there.
+    /// Returns the process that holds a member's namespace, and the name of the member's device in it.
     fn namespace_and_device(&self, member: Member) -> (Option<Process>, &str) {
         let Self::Namespaces { link, holders, .. } = self else { return (None, "lo") };
         match holders.iter().find(|(holder, _)| *holder == member) {
@@ -136,13 +140,14 @@ impl Network {
         }
     }
 
-    /// The line for `ip` that sets the link address of a member.
+    /// Returns the `ip` command that sets a member's MAC address in the neighbor table.
     fn neighbor(&self, member: Member, device: &str, number: u8) -> String {
-        let (address, mac) = (self.address(member), mac(number));
+        let address = self.address(member);
+        let mac = mac(number);
         format!("neigh replace {address} lladdr {mac} dev {device} nud permanent\n")
     }
 
-    /// The link from this process to the others, if there is one.
+    /// Returns the name of the link from this process to the other members, if there is one.
     pub fn link(&self) -> Option<&str> {
         match self {
             Self::Namespaces { link, .. } => Some(link),
@@ -155,7 +160,7 @@ impl Network {
         matches!(self, Self::Namespaces { .. })
     }
 
-    /// The address of a member. Without namespaces, places and tests share 127.0.0.1.
+    /// Returns a member's IP address. Without namespaces, the places and the test process share 127.0.0.1.
     pub fn address(&self, member: Member) -> IpAddr {
         match (self, member) {
             (Self::Loopback { net, .. }, Member::Node(number)) => address(*net, number),
@@ -164,14 +169,14 @@ impl Network {
         }
     }
 
-    /// The namespace of a member; `None` where all share one.
+    /// Returns the path of a member's namespace, or `None` if the member uses the host's network.
     pub fn namespace_of(&self, member: Member) -> Option<PathBuf> {
         self.namespace_and_device(member).0.map(namespace_path)
     }
 
     /// Starts or stops silently dropping every packet from `from` to `to`.
     ///
-    /// The packets are sent to a link address that does not exist.
+    /// This works by sending the packets to a MAC address that does not exist.
     pub fn set_lost(&self, from: Member, to: &[Member], lost: bool) {
         assert!(self.can_partition(), "packets are only lost in network namespaces");
         let (holder, device) = self.namespace_and_device(from);
@@ -199,7 +204,8 @@ fn mac(last: u8) -> String {
     format!("02:70:64:00:00:{last:02x}")
 }
 
-/// A process that holds a new network namespace. The namespace ends with it, and with that the links into it.
+/// Starts a process that holds a new network namespace. When the process exits, the namespace and its links are
+/// removed.
 fn namespace(supervisor: &Supervisor, name: &str) -> Process {
     let process = supervisor.run(name, "exec unshare --net sleep infinity\n");
     let ours = fs::read_link("/proc/self/ns/net").ok();
@@ -211,7 +217,7 @@ fn namespace(supervisor: &Supervisor, name: &str) -> Process {
     process
 }
 
-/// Whether network namespaces are permitted: root in a container may lack the right.
+/// Whether this process may create network namespaces. Even root may lack the capability in a container.
 fn can_create_namespaces() -> bool {
     let runs = |program: &str, arguments: &[&str]| {
         let mut command = Command::new(program);
@@ -227,7 +233,7 @@ fn namespace_path(process: Process) -> PathBuf {
     Path::new("/proc").join(process.id().to_string()).join("ns/net")
 }
 
-/// Runs lines of `ip` in the namespace of that process.
+/// Runs a batch of `ip` commands in the given process's namespace, or in our own if it is `None`.
 fn ip(inside: Option<Process>, lines: &str) -> Result<(), String> {
     let mut command = Command::new(if inside.is_some() { "nsenter" } else { "ip" });
     if let Some(process) = inside {
@@ -237,6 +243,6 @@ fn ip(inside: Option<Process>, lines: &str) -> Result<(), String> {
     let mut child = command.spawn().map_err(|error| format!("ip: {error}"))?;
     child.stdin.take().expect("piped").write_all(lines.as_bytes()).unwrap();
     let output = child.wait_with_output().unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
-    if output.status.success() { Ok(()) } else { Err(format!("{}\n{lines}", said.trim())) }
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    if output.status.success() { Ok(()) } else { Err(format!("{}\n{lines}", stderr.trim())) }
 }

@@ -1,4 +1,4 @@
-//! One Cassandra node: its configuration, its process, and how it is killed and started again.
+//! A single Cassandra node: its configuration, its process, and how to kill and restart it.
 
 use std::fs;
 use std::net::IpAddr;
@@ -12,7 +12,7 @@ use super::supervisor::{Process, Supervisor};
 use super::{Datacenter, Speed};
 use crate::rig::power::{SyncTracker, Unsynced, list_files};
 
-/// The heap of a node. It needs about as much memory again outside of it.
+/// The JVM heap size of a node. A node needs about the same amount again off-heap.
 const HEAP: &str = "384M";
 
 /// A node, running or not.
@@ -21,16 +21,16 @@ pub struct Node {
     home: PathBuf,
     process: Option<Process>,
     power_supply: Option<SyncTracker>,
-    /// The prefix that runs a command in its network namespace.
+    /// The command prefix that enters the node's network namespace.
     enter_namespace: String,
     command: String,
-    /// Runs a Java class from Cassandra's jars.
+    /// The command prefix that runs a Java class from Cassandra's jars.
     java: String,
-    /// The configuration without what a simulated power supply requires.
+    /// The contents of `cassandra.yaml`, without the extra setting that a simulated power supply requires.
     configuration: String,
 }
 
-/// What all nodes of a cluster share.
+/// The settings that all nodes of a cluster share.
 pub(super) struct ClusterSettings<'a> {
     pub(super) supervisor: &'a Supervisor,
     pub(super) tools: &'a Tools,
@@ -39,19 +39,19 @@ pub(super) struct ClusterSettings<'a> {
 }
 
 impl Node {
-    /// Writes the files of a node. `space` is its network namespace.
+    /// Writes a node's configuration files. The node will run in the given network namespace, if any.
     pub(super) fn prepare(
         common: &ClusterSettings<'_>,
         number: u8,
         address: IpAddr,
-        space: Option<&Path>,
+        namespace: Option<&Path>,
     ) -> Self {
         let name = format!("n{number}");
         let home = common.supervisor.folder().join(&name);
         for folder in ["disk", "tmp"] {
             fs::create_dir_all(home.join(folder)).unwrap();
         }
-        // Evenly distributed on the ring.
+        // Spread the tokens evenly around the ring.
         let token = i64::MIN.wrapping_add_unsigned(u64::MAX / 5 * u64::from(number - 1) + 1);
         let tier = match common.speed {
             Speed::Start => "1",
@@ -70,7 +70,8 @@ impl Node {
         fs::write(home.join("logback.xml"), fill("logback.xml")).unwrap();
         let datacenter = Datacenter::for_node(number).name();
         fs::write(home.join("rackdc.properties"), format!("dc={datacenter}\nrack=r{number}\n")).unwrap();
-        let entry = space.map(|space| format!("nsenter --net={}", space.display())).unwrap_or_default();
+        let enter_namespace =
+            namespace.map(|path| format!("nsenter --net={}", path.display())).unwrap_or_default();
         let command = [
             common.tools.java.display().to_string(),
             format!("@{}", home.join("jvm.options").display()),
@@ -84,24 +85,24 @@ impl Node {
             home,
             process: None,
             power_supply: None,
-            enter_namespace: entry,
+            enter_namespace,
             command,
             java: format!("{} -cp '{}'", common.tools.java.display(), common.tools.jars),
             configuration,
         }
     }
 
-    /// The path of its log, relative to the directory of the cluster.
+    /// Returns the path of the node's log, relative to the cluster directory.
     pub(super) fn log(&self) -> String {
         format!("n{}/system.log", self.number)
     }
 
-    /// The name of the file with its standard output and error.
+    /// Returns the name of the file that captures the node's standard output and error.
     pub(super) fn out(&self) -> String {
         format!("n{}.out", self.number)
     }
 
-    /// Starts its process without waiting for it.
+    /// Starts the node's process without waiting for it to become ready.
     pub(super) fn start(&mut self, supervisor: &Supervisor) {
         if self.is_running() {
             return;
@@ -109,11 +110,12 @@ impl Node {
         let mut configuration = self.configuration.clone();
         let mut environment = String::new();
         if let Some(power) = &self.power_supply {
-            // Writes by mmap cannot be intercepted; a compressed commit log is written by system calls.
+            // Writes through mmap cannot be intercepted. Enabling compression makes Cassandra write the commit log
+            // with system calls instead.
             configuration += "commitlog_compression: [{ class_name: LZ4Compressor }]\n";
-            let set: Vec<_> =
+            let assignments: Vec<_> =
                 power.env().iter().map(|(name, value)| format!("{name}='{}'", value.display())).collect();
-            environment = format!("env {}", set.join(" "));
+            environment = format!("env {}", assignments.join(" "));
         }
         fs::write(self.home.join("cassandra.yaml"), configuration).unwrap();
         let home = self.home.display();
@@ -126,14 +128,14 @@ impl Node {
         self.process.is_some_and(Process::is_running)
     }
 
-    /// Kills the process. What it wrote stays, because the machine itself keeps running.
+    /// Kills the process. Unsynced writes survive, because the machine itself keeps running.
     pub(super) fn kill(&mut self) {
         if let Some(process) = self.process.take() {
             process.kill();
         }
     }
 
-    /// Freezes the process, whatever it is doing; connections stay open.
+    /// Freezes the process immediately. Its connections stay open.
     pub(super) fn freeze(&self) {
         self.signal(Signal::STOP);
     }
@@ -149,8 +151,9 @@ impl Node {
         }
     }
 
-    /// After its next start, the node requires a password, and for TLS a client certificate signed by the authority in
-    /// these PEM files. Connections without TLS are still accepted.
+    /// Configures the node to require a password from its next start. TLS connections also need a client
+    /// certificate signed by `authority`, but plaintext connections are still accepted. Both arguments are PEM
+    /// files.
     pub fn require_login(&mut self, identity: &Path, authority: &Path) {
         let settings = format!(
             "client_encryption_options:\n  enabled: true\n  optional: true\n  require_client_auth: true\n  \
@@ -166,7 +169,7 @@ impl Node {
             + &settings;
     }
 
-    /// Makes [`nodetool`](Self::nodetool) work from the next start on. JMX listens on the loopback address only.
+    /// Enables [`nodetool`](Self::nodetool) from the node's next start. JMX listens only on the loopback address.
     pub fn enable_jmx(&self) {
         let path = self.home.join("jvm.options");
         let options =
@@ -174,7 +177,8 @@ impl Node {
         fs::write(path, format!("{options}-Dcassandra.jmx.local.port={}\n", self.jmx_port())).unwrap();
     }
 
-    /// Without root, all nodes share one loopback address.
+    /// Returns the node's JMX port. Each node needs its own, because without root they all share one loopback
+    /// address.
     fn jmx_port(&self) -> u16 {
         17_190 + u16::from(self.number)
     }
@@ -183,7 +187,7 @@ impl Node {
     pub fn nodetool(&self, arguments: &str) -> Output {
         let node_options = fs::read_to_string(self.home.join("jvm.options")).unwrap();
         let module_options: Vec<_> = node_options.lines().filter(|line| line.starts_with("--add-")).collect();
-        // It keeps a history in the home directory.
+        // Override `user.home`, because nodetool writes a history file there.
         let options = format!(
             "-Xmx128M -XX:TieredStopAtLevel=1 -Duser.home='{}' {}",
             self.home.display(),
@@ -198,28 +202,30 @@ impl Node {
         Command::new("bash").args(["-c", &script]).output().unwrap()
     }
 
-    /// Adds a line to `cassandra.yaml` from the next start on.
+    /// Adds a line to `cassandra.yaml`, which takes effect on the next start.
     pub fn add_setting(&mut self, line: &str) {
         self.configuration += &format!("{line}\n");
     }
 
-    /// From its next start on, the commit log has a simulated power supply. The node must not be running.
+    /// Puts the commit log on a simulated power supply from the next start. The node must not be running.
     pub(super) fn add_power_supply(&mut self) {
         assert!(!self.is_running(), "a power supply is plugged in before the start");
-        // Data files are not included: Cassandra rebuilds those that it never syncs, or reads others instead.
+        // Data files are not tracked. If Cassandra never syncs a file, it either rebuilds that file or reads
+        // another one instead.
         let commitlog = self.home.join("disk/commitlog");
         fs::create_dir_all(&commitlog).unwrap();
         self.power_supply = Some(SyncTracker::of(&commitlog));
     }
 
-    /// After the kill of a node with a power supply: leaves of its commit log what a power cut would leave.
+    /// Reduces the commit log to what would survive a power failure. The node must have a simulated power supply,
+    /// and must already have been killed.
     pub(super) fn cut_power(&mut self, unsynced: Unsynced) {
         assert!(!self.is_running(), "killed before");
         let commitlog = self.home.join("disk/commitlog");
         let before = list_files(&commitlog);
         self.power_supply.take().expect("a power supply since the start").cut(unsynced);
-        // Cassandra never syncs that directory, so the image still holds segments that Cassandra has deleted. In
-        // reality their removal reaches the disk soon, and they hold nothing that is still needed.
+        // Cassandra never syncs that directory, so the image still contains segments that it has deleted. On a real
+        // disk the deletions would soon be persisted, and the segments contain nothing that is still needed.
         for segment in list_files(&commitlog).iter().filter(|segment| !before.contains(segment)) {
             fs::remove_file(commitlog.join(segment)).unwrap();
         }
@@ -229,7 +235,7 @@ impl Node {
         self.power_supply.is_some()
     }
 
-    /// Removes the power supply at the next start.
+    /// Removes the simulated power supply, which takes effect on the next start.
     pub(super) fn remove_power_supply(&mut self) {
         self.power_supply = None;
     }

@@ -1,4 +1,4 @@
-//! The supervisor of a cluster's processes: they end with this process, however it ends.
+//! Supervises a cluster's processes, so that they are killed when this process exits for any reason.
 
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -12,18 +12,18 @@ use rustix::process::{Pid, Signal};
 
 use crate::rig::poll;
 
-/// Prefix of a cluster's directory; the process id and a random word follow.
+/// Prefix of a cluster's directory name. It is followed by the process ID and a random suffix.
 const PREFIX: &str = "pd-cluster-";
-/// How long a killed process may take to end.
+/// How long to wait for a killed process to exit.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Dropping it ends every process and removes the directory.
+/// The supervisor process. Dropping this kills all supervised processes and removes the directory.
 pub struct Supervisor {
     folder: PathBuf,
     child: Child,
-    /// All processes that it was told to start.
+    /// The IDs of all processes that the supervisor has started.
     processes: Mutex<Vec<i32>>,
-    /// `None` after it was told to end.
+    /// The supervisor's standard input and output, or `None` once it has been stopped.
     pipes: Mutex<Option<(ChildStdin, BufReader<ChildStdout>)>>,
 }
 
@@ -31,18 +31,17 @@ pub struct Supervisor {
 pub struct Process(Pid);
 
 impl Supervisor {
-    /// Starts a supervisor with a new directory. Removes the directories that earlier runs could not.
+    /// Starts a supervisor with a new directory, and removes directories left behind by earlier runs.
     pub fn start() -> Self {
         remove_old_directories();
         let prefix = format!("{PREFIX}{}-", std::process::id());
-        // The supervisor removes it, because it outlives this process.
+        // The supervisor removes the directory, because it outlives this process.
         let folder = tempfile::Builder::new().prefix(&prefix).tempdir().unwrap().keep();
-        // Held until the supervisor has the lock itself.
+        // Hold the lock until the supervisor has acquired it.
         let lock = File::create(folder.join("lock")).unwrap();
         lock.lock_shared().unwrap();
-        // The supervisor keeps this process's standard error open without using it: whoever reads a run's output to
-        // its end has waited for the end of the cluster. Its own process group protects it from an interrupt at the
-        // terminal.
+        // The supervisor inherits our standard error without using it, so anyone who reads the test run's output to
+        // EOF also waits for the cluster to shut down. A separate process group shields the supervisor from Ctrl-C.
         let mut child = Command::new("bash")
             .arg(super::template_dir().join("supervisor.sh"))
             .arg(&folder)
@@ -53,12 +52,12 @@ impl Supervisor {
             .unwrap();
         let pipes = (child.stdin.take().unwrap(), BufReader::new(child.stdout.take().unwrap()));
         let supervisor = Self { folder, child, processes: Mutex::default(), pipes: Mutex::new(Some(pipes)) };
-        // The first answer arrives when the supervisor holds the lock.
+        // The supervisor only responds once it holds the lock.
         supervisor.run("hello", "exit 0");
         supervisor
     }
 
-    /// The directory with all files of the cluster.
+    /// Returns the directory that contains all of the cluster's files.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
@@ -76,27 +75,27 @@ impl Supervisor {
         Process(Pid::from_raw(id).unwrap())
     }
 
-    /// The supervisor's own process id.
+    /// Returns the supervisor's own process ID.
     pub fn id(&self) -> u32 {
         self.child.id()
     }
 
-    /// The ids of all processes that it was told to start.
+    /// Returns the IDs of all processes that the supervisor has started.
     pub fn processes(&self) -> Vec<i32> {
         self.processes.lock().unwrap().clone()
     }
 
-    /// The last lines of a log or an output.
+    /// Returns the last lines of a log or output file.
     pub fn tail(&self, file: &str) -> String {
         let text = fs::read_to_string(self.folder.join(file)).unwrap_or_default();
         let lines: Vec<&str> = text.lines().collect();
         lines[lines.len().saturating_sub(30)..].join("\n")
     }
 
-    /// Ends every process, removes the directory, and waits for both.
+    /// Kills all processes and removes the directory, and waits until that is done.
     pub fn stop(&mut self) {
         drop(self.pipes.lock().unwrap().take());
-        // Fails only if the supervisor was killed itself.
+        // This fails only if the supervisor itself was killed.
         let _ = self.child.wait();
     }
 }
@@ -112,29 +111,30 @@ impl Process {
         self.0.as_raw_nonzero().get()
     }
 
-    /// Whether it is running, frozen or not.
+    /// Whether the process is running. A frozen process counts as running.
     pub fn is_running(self) -> bool {
         // The state follows the name, which is in parentheses and may contain anything.
         let stat = fs::read_to_string(format!("/proc/{}/stat", self.id())).unwrap_or_default();
         stat.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with(['Z', 'X']))
     }
 
-    /// Sends a signal, unless the process has ended.
+    /// Sends a signal, unless the process has exited.
     pub fn signal(self, signal: Signal) {
         if self.is_running() {
-            // The process may end between the check and the signal.
+            // The process may exit between the check and the signal.
             let _ = rustix::process::kill_process(self.0, signal);
         }
     }
 
-    /// Kills the process and waits for its end.
+    /// Kills the process and waits for it to exit.
     pub fn kill(self) {
         self.signal(Signal::KILL);
         assert!(poll(EXIT_TIMEOUT, || !self.is_running()), "process {} does not end", self.id());
     }
 }
 
-/// Removes the directories of runs that were killed together with their supervisor. The others are locked.
+/// Removes the directories of runs that were killed along with their supervisor. Directories of active runs are
+/// locked, and are skipped.
 pub fn remove_old_directories() {
     let entries = fs::read_dir(std::env::temp_dir()).unwrap().flatten();
     for folder in entries.map(|entry| entry.path()) {
@@ -143,13 +143,13 @@ pub fn remove_old_directories() {
             continue;
         };
         // The directory of a run that is just starting has no lock yet, but its process exists.
-        let made_by_the_living = Path::new("/proc").join(process).exists();
+        let is_owner_running = Path::new("/proc").join(process).exists();
         let unused = match File::open(folder.join("lock")) {
             Ok(lock) => lock.try_lock().is_ok(),
             Err(_) => true,
         };
-        if unused && !made_by_the_living {
-            // Another run may be removing it, too.
+        if unused && !is_owner_running {
+            // Ignore errors, because another run may be removing it at the same time.
             let _ = fs::remove_dir_all(folder);
         }
     }

@@ -1,4 +1,4 @@
-//! One small case for each promise, run on every implementation.
+//! One small test case for each archive guarantee, run against every implementation.
 
 use crate::archived::{Closed, at, event, key, numbers, service, user};
 use pd_domain::id::IncidentNumber;
@@ -16,22 +16,22 @@ async fn listed(archive: &dyn Archive, filter: &Filter) -> Vec<IncidentNumber> {
     rows.iter().map(|row| row.number).collect()
 }
 
-pub async fn what_was_put_is_got(archive: &dyn Archive) {
+pub async fn stored_incident_can_be_read_back(archive: &dyn Archive) {
     let closed = Closed { dedup_key: Some("disk".into()), ..Closed::new(5, 100) }.build();
     archive.put(vec![closed.clone()]).await.unwrap();
     assert_eq!(archive.get(IncidentNumber::new(5)).await.unwrap().as_ref(), Some(closed.as_ref()));
     assert_eq!(archive.get(IncidentNumber::new(6)).await.unwrap(), None);
 }
 
-pub async fn the_higher_revision_stays(archive: &dyn Archive) {
-    let of = |revision, service, dedup: &str| Closed {
+pub async fn highest_revision_wins(archive: &dyn Archive) {
+    let version = |revision, service, dedup: &str| Closed {
         revision,
         service,
         dedup_key: Some(dedup.into()),
         ..Closed::new(1, 0)
     };
-    put(archive, &[of(2, 20, "two"), of(1, 10, "one")]).await;
-    put(archive, &[of(3, 30, "three"), of(2, 20, "two"), of(3, 31, "other")]).await;
+    put(archive, &[version(2, 20, "two"), version(1, 10, "one")]).await;
+    put(archive, &[version(3, 30, "three"), version(2, 20, "two"), version(3, 31, "other")]).await;
     let kept = archive.get(IncidentNumber::new(1)).await.unwrap().unwrap();
     assert_eq!((kept.incident.revision, kept.incident.service), (3, service(30)));
     for (text, expected) in [("one", vec![]), ("two", vec![]), ("three", numbers([1])), ("other", vec![])] {
@@ -40,7 +40,7 @@ pub async fn the_higher_revision_stays(archive: &dyn Archive) {
     assert_eq!(archive.count(&Filter::default()).await.unwrap(), 1);
 }
 
-pub async fn each_filter_picks_its_own(archive: &dyn Archive) {
+pub async fn each_filter_selects_matching_incidents(archive: &dyn Archive) {
     put(
         archive,
         &[
@@ -73,7 +73,7 @@ pub async fn each_filter_picks_its_own(archive: &dyn Archive) {
     }
 }
 
-pub async fn each_order_has_two_directions(archive: &dyn Archive) {
+pub async fn each_sort_order_works_in_both_directions(archive: &dyn Archive) {
     put(
         archive,
         &[
@@ -102,7 +102,7 @@ pub async fn each_order_has_two_directions(archive: &dyn Archive) {
     }
 }
 
-pub async fn the_oldest_expire_first(archive: &dyn Archive) {
+pub async fn oldest_incidents_expire_first(archive: &dyn Archive) {
     let resolved = |number, resolved_at| Closed {
         resolved_at,
         dedup_key: Some("disk".into()),
@@ -127,7 +127,7 @@ pub async fn the_oldest_expire_first(archive: &dyn Archive) {
     assert_eq!(listed(archive, &Filter::default()).await, vec![]);
 }
 
-pub async fn events_are_kept_by_address(archive: &dyn Archive) {
+pub async fn events_are_stored_by_address(archive: &dyn Archive) {
     let kept = vec![event(1, 2, 3, 50), event(1, 2, 4, 50), event(2, 2, 3, 50)];
     archive.put_events(kept.clone()).await.unwrap();
     archive.put_events(vec![event(1, 2, 3, 60)]).await.unwrap();
@@ -137,17 +137,20 @@ pub async fn events_are_kept_by_address(archive: &dyn Archive) {
     assert_eq!(archive.event(event(1, 2, 5, 0).address).await.unwrap(), None);
 }
 
-pub async fn the_newest_of_a_key_come_first(archive: &dyn Archive) {
+pub async fn lookup_by_key_returns_newest_first(archive: &dyn Archive) {
     let keyed = |number| Closed { dedup_key: Some("disk".into()), ..Closed::new(number, 0) };
     put(archive, &[keyed(3), keyed(9), keyed(1), Closed::new(10, 0)]).await;
     assert_eq!(archive.by_key(&key("disk"), 2).await.unwrap(), numbers([9, 3]));
     assert_eq!(archive.by_key(&key("dis"), 2).await.unwrap(), vec![]);
 }
 
-pub async fn an_open_incident_is_refused_with_all_beside_it(archive: &dyn Archive) {
+pub async fn batch_with_an_open_incident_is_rejected_entirely(archive: &dyn Archive) {
     let mut open = Closed::new(2, 0).build().as_ref().clone();
     open.incident.status = pd_domain::incident::Status::Acknowledged;
     let error = archive.put(vec![Closed::new(1, 0).build(), open.into()]).await.unwrap_err();
-    assert!(matches!(&error, Error::Invalid(why) if why.contains("incident 2 is acknowledged")), "{error}");
+    assert!(
+        matches!(&error, Error::Invalid(reason) if reason.contains("incident 2 is acknowledged")),
+        "{error}"
+    );
     assert_eq!(archive.count(&Filter::default()).await.unwrap(), 0);
 }

@@ -1,4 +1,5 @@
-//! Random histories: whatever is stored, expired and queried, a store returns what the model returns.
+//! Model-based testing for archives. For any random sequence of writes, expirations and queries, a store must
+//! return the same results as the in-memory model.
 
 use crate::archived::{Closed, at, event, key, service, user};
 use crate::memory::archive::MemoryArchive;
@@ -32,12 +33,24 @@ fn text() -> impl Strategy<Value = String> {
 fn closed() -> impl Strategy<Value = Closed> {
     // The numbers fall into three chunks of the index.
     let number = prop_oneof![1u64..30, 1015u64..1035, 5000u64..5004];
-    let who = (subsequence(vec![1u16, 2, 3], 0..=3), option::of(1u16..5));
-    ((number, 1u32..4, 1u16..5, urgency()), (0i64..50, 0i64..50), who, option::of(text()), option::of(text()))
+    let users = (subsequence(vec![1u16, 2, 3], 0..=3), option::of(1u16..5));
+    (
+        (number, 1u32..4, 1u16..5, urgency()),
+        (0i64..50, 0i64..50),
+        users,
+        option::of(text()),
+        option::of(text()),
+    )
         .prop_map(
-            |((number, revision, service, urgency), (created_at, lasted), who, incident_key, dedup_key)| {
-                let resolved_at = created_at + lasted;
-                let (assigned, resolved_by) = who;
+            |(
+                (number, revision, service, urgency),
+                (created_at, duration),
+                users,
+                incident_key,
+                dedup_key,
+            )| {
+                let resolved_at = created_at + duration;
+                let (assigned, resolved_by) = users;
                 Closed {
                     number,
                     revision,
@@ -137,15 +150,15 @@ pub async fn play(mut subject: impl TestedArchive, steps: Vec<Step>) -> Result<(
                 let removed = archive.expire(at(before), max).await.unwrap();
                 prop_assert_eq!(removed, model.expire(at(before), max).await.unwrap());
             }
-            Step::Query(filter, sort, max) => same_list(archive, &model, &filter, sort, max).await?,
+            Step::Query(filter, sort, max) => compare_lists(archive, &model, &filter, sort, max).await?,
             Step::Reopen => subject = subject.reopen().await,
         }
     }
     subject = subject.reopen().await;
-    same_content(subject.archive(), &model).await
+    compare_content(subject.archive(), &model).await
 }
 
-async fn same_list(
+async fn compare_lists(
     archive: &dyn Archive,
     model: &dyn Archive,
     filter: &Filter,
@@ -160,14 +173,15 @@ async fn same_list(
     Ok(())
 }
 
-/// Compares all results for the few numbers, keys and addresses that occur in histories.
-async fn same_content(archive: &dyn Archive, model: &dyn Archive) -> Result<(), TestCaseError> {
-    same_list(archive, model, &Filter::default(), Sort::default(), 1000).await?;
+/// Compares the results for every number, key and address that the generated steps can use.
+async fn compare_content(archive: &dyn Archive, model: &dyn Archive) -> Result<(), TestCaseError> {
+    compare_lists(archive, model, &Filter::default(), Sort::default(), 1000).await?;
     for number in (1..30).chain(1015..1035).chain(5000..5004).map(IncidentNumber::new) {
         prop_assert_eq!(archive.get(number).await.unwrap(), model.get(number).await.unwrap());
     }
     for text in ["a", "b", "ü", "nul\0nul", "", "c"] {
-        let (key, max) = (key(text), 5);
+        let key = key(text);
+        let max = 5;
         prop_assert_eq!(archive.by_key(&key, max).await.unwrap(), model.by_key(&key, max).await.unwrap());
     }
     for (intake, seq, index) in (1..3).flat_map(|d| (0..3).flat_map(move |s| (0..3).map(move |i| (d, s, i))))

@@ -1,4 +1,5 @@
-//! An installation with everything that a move must copy, and the complete content of stores, for comparison.
+//! Builds an installation with every kind of data that a migration must copy, and reads the full contents of stores
+//! so that they can be compared.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -47,10 +48,10 @@ pub fn entry(n: u64) -> Entry {
 }
 
 pub async fn fill(journal: &dyn JournalStore, name: &JournalName, count: u64) {
-    // Concurrently, so that SQLite commits many entries together: a slow disk then syncs less often.
+    // Append concurrently, so that SQLite commits many entries together and a slow disk syncs less often.
     let all: Vec<u64> = (0..count).collect();
-    for some in all.chunks(25) {
-        let appending = some.iter().map(|n| journal.append(name, Seq(*n), entry(*n)));
+    for batch in all.chunks(25) {
+        let appending = batch.iter().map(|n| journal.append(name, Seq(*n), entry(*n)));
         for result in futures_util::future::join_all(appending).await {
             assert_eq!(result, Ok(AppendResult::Appended));
         }
@@ -65,24 +66,27 @@ fn open(path: &Path) -> Arc<SqliteStore> {
     Arc::new(SqliteStore::open(path, Options::default(), clock()).unwrap())
 }
 
-/// Creates an installation in the files `pd.db`, `pd-doors.db` and `pd-archive.db`: open incidents; a truncated
-/// journal, a closed one, a closed and empty one, and a dropped one; a snapshot with several parts; archived incidents;
-/// and stored events of these incidents and of an open one.
+/// Creates an installation in the files `pd.db`, `pd-doors.db` and `pd-archive.db`. It has open incidents, archived
+/// incidents, and stored events for both. It also has a multi-part snapshot and journals in every state: truncated,
+/// closed, closed and empty, and dropped.
 pub async fn create_installation(data: &Path) {
-    let (intakes, stages) = (open(&data.join("pd-doors.db")), open(&data.join("pd.db")));
-    let mut bench = Fixture::new(
+    let intakes = open(&data.join("pd-doors.db"));
+    let stages = open(&data.join("pd.db"));
+    let mut fixture = Fixture::new(
         Arc::clone(&intakes) as Arc<dyn JournalStore>,
         Arc::clone(&stages) as Arc<dyn JournalStore>,
         &data.join("key"),
     )
     .await;
-    bench.accept("trigger", &["a", "b"]).await;
-    bench.consume().await;
-    bench.notify().await;
-    let first = bench.incidents.state.incidents.values().next().unwrap().alerts[0].first;
+    fixture.accept("trigger", &["a", "b"]).await;
+    fixture.consume().await;
+    fixture.notify().await;
+    let first = fixture.incidents.state.incidents.values().next().unwrap().alerts[0].first;
 
-    let (truncated, closed, empty, dropped) =
-        (log("door/aa/events"), log("door/aa/commands"), log("door/bb/events"), log("door/bb/commands"));
+    let truncated = log("door/aa/events");
+    let closed = log("door/aa/commands");
+    let empty = log("door/bb/events");
+    let dropped = log("door/bb/commands");
     fill(&*intakes, &truncated, LONG).await;
     assert_eq!(intakes.truncate(&truncated, Seq(2 * SEGMENT_SLOTS)).await, Ok(Seq(2 * SEGMENT_SLOTS)));
     fill(&*intakes, &closed, LONG).await;
@@ -100,7 +104,8 @@ pub async fn create_installation(data: &Path) {
             digest.update(part);
             intakes.put_snapshot_part(&truncated, Seq(at), number, part.clone()).await.unwrap();
         }
-        let (previous, taken_at) = (entry(at - 1).id, entry(at).at);
+        let previous = entry(at - 1).id;
+        let taken_at = entry(at).at;
         let digest = digest.finalize().into();
         let snapshot = Snapshot { at: Seq(at), previous, parts: 3, digest, taken_at };
         intakes.seal_snapshot(&truncated, snapshot).await.unwrap();
@@ -116,10 +121,10 @@ pub async fn create_installation(data: &Path) {
     archive.put_events(events).await.unwrap();
 }
 
-/// A complete journal: first and next slot, whether it is closed, entries, and snapshots.
+/// A journal's full contents: its first slot, next slot, whether it is closed, its entries and its snapshots.
 type JournalContent = (u64, u64, bool, Vec<Entry>, Vec<(Snapshot, Vec<Bytes>)>);
 
-/// The complete content of stores, except store markers.
+/// The full contents of an installation's stores, except for store markers.
 #[derive(PartialEq, Debug)]
 pub struct Content {
     pub logs: BTreeMap<JournalName, JournalContent>,
@@ -159,17 +164,18 @@ async fn read_stores(journals: &[Arc<dyn JournalStore>], archive: &dyn Archive) 
             if ["moved", "copying"].contains(&log.as_str()) {
                 continue;
             }
-            let whole = read_journal(&**journal, &log).await;
-            // Events of the fixture's doors may be in the archive, too.
+            let journal_content = read_journal(&**journal, &log).await;
+            // Events from the fixture's intakes may also be in the archive.
             if let Some(intake) =
                 log.as_str().strip_prefix("door/").and_then(|rest| rest.strip_suffix("/events"))
                 && let Ok(intake) = intake.parse()
             {
                 addresses.extend(
-                    (0..whole.1).flat_map(|seq| [0, 1].map(|index| EventAddress { intake, seq, index })),
+                    (0..journal_content.1)
+                        .flat_map(|seq| [0, 1].map(|index| EventAddress { intake, seq, index })),
                 );
             }
-            content.logs.insert(log, whole);
+            content.logs.insert(log, journal_content);
         }
     }
     let rows = archive.rows(&Filter::default(), Sort::default(), usize::MAX).await.unwrap();
@@ -184,7 +190,7 @@ async fn read_stores(journals: &[Arc<dyn JournalStore>], archive: &dyn Archive) 
     content
 }
 
-/// The content of the files that belong to `default` in this directory.
+/// Reads the contents of the SQLite files in `data` whose base name is `default`.
 pub async fn in_files(data: &Path, default: &str) -> Content {
     let file = |suffix: &str| data.join(format!("{default}{suffix}.db"));
     let journals = [open(&file("-doors")) as Arc<dyn JournalStore>, open(&file("")) as Arc<dyn JournalStore>];
@@ -208,9 +214,9 @@ pub async fn on_cluster(url: &StoreUrl) -> Content {
 }
 
 impl Content {
-    /// The same with every journal closed, as a move leaves its source.
+    /// Returns the contents with every journal closed, which is how a migration leaves its source.
     pub fn sealed(mut self) -> Self {
-        self.logs.values_mut().for_each(|whole| whole.2 = true);
+        self.logs.values_mut().for_each(|journal_content| journal_content.2 = true);
         self
     }
 

@@ -1,4 +1,4 @@
-//! What every store promises, case by case.
+//! One test case for each guarantee that a journal store must provide.
 
 use std::sync::Arc;
 
@@ -19,12 +19,12 @@ fn run(entries: impl IntoIterator<Item = u64>, bytes: usize, closed: bool) -> Re
     ReadResult::Run { entries: entries.into_iter().map(|n| entry(n, bytes)).collect(), closed }
 }
 
-async fn is_invalid<T: std::fmt::Debug>(what: &str, work: impl Future<Output = Result<T, Error>>) {
+async fn assert_invalid<T: std::fmt::Debug>(what: &str, work: impl Future<Output = Result<T, Error>>) {
     let result = work.await;
     assert!(matches!(result, Err(Error::Invalid(_))), "{what}: {result:?}");
 }
 
-pub async fn an_empty_journal(store: &Store) {
+pub async fn empty_journal_reads_as_empty(store: &Store) {
     let name = journal_name("a");
     assert_eq!(store.extent(&name).await, Ok(Extent::default()));
     assert_eq!(store.journals().await, Ok(vec![]));
@@ -35,11 +35,11 @@ pub async fn an_empty_journal(store: &Store) {
     assert_eq!(store.snapshots(&name).await, Ok(vec![]));
     assert_eq!(store.snapshot_part(&name, Seq(3), 0).await, Ok(None));
     assert_eq!(store.drop_snapshots(&name, Seq(3)).await, Ok(()));
-    is_invalid("dropping", store.drop_closed(&name)).await;
+    assert_invalid("dropping", store.drop_closed(&name)).await;
     assert_eq!(store.journals().await, Ok(vec![]), "reads create no journal");
 }
 
-pub async fn appends_in_order(store: &Store) {
+pub async fn entries_are_read_in_append_order(store: &Store) {
     let name = journal_name("a");
     fill(store, &name, 0, 30).await;
     assert_eq!(read_all(store, &name, 0).await.0, (0..30).map(|n| entry(n, 20)).collect::<Vec<_>>());
@@ -50,7 +50,7 @@ pub async fn appends_in_order(store: &Store) {
     assert_eq!(store.extent(&name).await, Ok(extent));
 }
 
-pub async fn a_repetition_is_success(store: &Store) {
+pub async fn repeated_append_is_idempotent(store: &Store) {
     let name = journal_name("a");
     fill(store, &name, 0, 5).await;
     fill(store, &name, 2, 5).await;
@@ -60,7 +60,7 @@ pub async fn a_repetition_is_success(store: &Store) {
     assert_eq!(store.extent(&name).await.unwrap().bytes, 100, "counted once");
 }
 
-pub async fn another_ones_slot_is_taken(store: &Store) {
+pub async fn append_to_occupied_slot_returns_existing_entry(store: &Store) {
     let name = journal_name("a");
     fill(store, &name, 0, 3).await;
     for at in 0..3 {
@@ -69,28 +69,28 @@ pub async fn another_ones_slot_is_taken(store: &Store) {
     }
     assert_eq!(store.close(&name).await, Ok(Seq(3)));
     assert_eq!(store.append(&name, Seq(1), entry(100, 7)).await, Ok(AppendResult::Taken(entry(1, 20))));
-    // Entries are compared by id: one with the same body is still another entry.
+    // Entries are compared by ID, so an entry with the same body is still a different entry.
     let mut twin = entry(1, 20);
     twin.id = Uuid::from_u64_pair(9, 9);
     assert_eq!(store.append(&name, Seq(1), twin).await, Ok(AppendResult::Taken(entry(1, 20))));
     assert_eq!(store.read(&name, Seq(0), 1 << 20).await, Ok(run(0..3, 20, true)));
 }
 
-pub async fn there_are_no_holes(store: &Store) {
+pub async fn append_that_leaves_a_gap_is_rejected(store: &Store) {
     let name = journal_name("a");
     for at in [1, 2, SEGMENT_SLOTS] {
-        is_invalid("a hole", store.append(&name, Seq(at), entry(1, 20))).await;
+        assert_invalid("a hole", store.append(&name, Seq(at), entry(1, 20))).await;
     }
     assert_eq!(store.journals().await, Ok(vec![]), "a refused append creates no journal");
     fill(store, &name, 0, 2).await;
     for at in [3, 4, SEGMENT_SLOTS, SEGMENT_SLOTS + 2, u64::MAX] {
-        is_invalid("a hole", store.append(&name, Seq(at), entry(9, 20))).await;
+        assert_invalid("a hole", store.append(&name, Seq(at), entry(9, 20))).await;
     }
     fill(store, &name, 2, 4).await;
     assert_eq!(read_all(store, &name, 0).await.0.len(), 4);
 }
 
-pub async fn a_read_keeps_to_its_bytes(store: &Store) {
+pub async fn read_respects_byte_limit(store: &Store) {
     let name = journal_name("a");
     for (at, bytes) in [100, 100, 100, 1000, 100].into_iter().enumerate() {
         let at = u64::try_from(at).unwrap();
@@ -124,21 +124,22 @@ pub async fn a_read_keeps_to_its_bytes(store: &Store) {
     }
 }
 
-pub async fn large_bodies_come_back(store: &Store) {
+pub async fn large_entries_round_trip(store: &Store) {
     let name = journal_name("a");
     let sizes = [0, 1, 524_288, ENTRY_BYTES_MAX - 1, ENTRY_BYTES_MAX];
     for (at, bytes) in (0..).zip(sizes) {
         assert_eq!(store.append(&name, Seq(at), entry(at, bytes)).await, Ok(AppendResult::Appended));
     }
-    is_invalid("too large", store.append(&name, Seq(5), entry(5, ENTRY_BYTES_MAX + 1))).await;
+    assert_invalid("too large", store.append(&name, Seq(5), entry(5, ENTRY_BYTES_MAX + 1))).await;
     for (at, bytes) in (0..).zip(sizes) {
         assert_eq!(store.read(&name, Seq(at), 0).await, Ok(run([at], bytes, false)));
     }
     assert_eq!(store.extent(&name).await.unwrap().next, Seq(5));
 }
 
-pub async fn closing_is_for_ever(store: &Store) {
-    let (name, empty) = (journal_name("a"), journal_name("b"));
+pub async fn closing_a_journal_is_permanent(store: &Store) {
+    let name = journal_name("a");
+    let empty = journal_name("b");
     fill(store, &name, 0, 3).await;
     for (name, tail) in [(&name, 3), (&empty, 0)] {
         assert_eq!(store.close(name).await, Ok(Seq(tail)));
@@ -159,7 +160,7 @@ pub async fn closing_is_for_ever(store: &Store) {
     assert_eq!(store.journals().await, Ok(vec![name, empty]));
 }
 
-pub async fn truncation_takes_whole_segments(store: &Store) {
+pub async fn truncation_removes_whole_segments(store: &Store) {
     let name = journal_name("a");
     let tail = 2 * SEGMENT_SLOTS + 40;
     fill(store, &name, 0, tail).await;
@@ -215,12 +216,13 @@ pub async fn truncated_slots_stay_sealed(store: &Store) {
     assert_eq!(store.journals().await, Ok(vec![name]));
 }
 
-pub async fn dropping_leaves_the_mark(store: &Store) {
-    let (name, other) = (journal_name("a"), journal_name("b"));
+pub async fn dropped_journal_stays_closed_at_its_last_position(store: &Store) {
+    let name = journal_name("a");
+    let other = journal_name("b");
     fill(store, &name, 0, 40).await;
     fill(store, &other, 0, 4).await;
     put(store, &name, 10, &[noise(1, 50)]).await;
-    is_invalid("it is open", store.drop_closed(&name)).await;
+    assert_invalid("it is open", store.drop_closed(&name)).await;
     assert_eq!(store.close(&name).await, Ok(Seq(40)));
     for _ in 0..2 {
         assert_eq!(store.drop_closed(&name).await, Ok(()));
@@ -276,16 +278,17 @@ async fn put(store: &Store, name: &JournalName, at: u64, parts: &[Bytes]) {
     assert_eq!(store.seal_snapshot(name, snapshot(at, parts)).await, Ok(()));
 }
 
-pub async fn snapshots_appear_whole(store: &Store) {
+pub async fn snapshot_is_visible_only_once_sealed(store: &Store) {
     let name = journal_name("a");
     let parts = [noise(1, ENTRY_BYTES_MAX), noise(2, 524_288), noise(3, 1)];
     for number in [2, 0] {
         let part = parts[usize::try_from(number).unwrap()].clone();
         assert_eq!(store.put_snapshot_part(&name, Seq(7), number, part).await, Ok(()));
     }
-    is_invalid("a part is missing", store.seal_snapshot(&name, snapshot(7, &parts))).await;
-    is_invalid("no parts", store.seal_snapshot(&name, snapshot(8, &[]))).await;
-    is_invalid("too large", store.put_snapshot_part(&name, Seq(7), 1, noise(1, ENTRY_BYTES_MAX + 1))).await;
+    assert_invalid("a part is missing", store.seal_snapshot(&name, snapshot(7, &parts))).await;
+    assert_invalid("no parts", store.seal_snapshot(&name, snapshot(8, &[]))).await;
+    assert_invalid("too large", store.put_snapshot_part(&name, Seq(7), 1, noise(1, ENTRY_BYTES_MAX + 1)))
+        .await;
     assert_eq!(store.put_snapshot_part(&name, Seq(7), 1, parts[1].clone()).await, Ok(()));
     assert_eq!(store.snapshots(&name).await, Ok(vec![]), "not sealed");
     assert_eq!(store.snapshot_part(&name, Seq(7), 0).await, Ok(None), "not sealed");
@@ -304,23 +307,24 @@ pub async fn snapshots_appear_whole(store: &Store) {
     assert_eq!(store.journals().await, Ok(vec![]), "a journal exists only with entries");
 }
 
-pub async fn a_sealed_snapshot_stays(store: &Store) {
+pub async fn sealed_snapshot_is_immutable(store: &Store) {
     let name = journal_name("a");
     let parts = [noise(1, 30), noise(2, 30)];
     put(store, &name, 7, &parts).await;
     put(store, &name, 7, &parts).await;
-    is_invalid("another part", store.put_snapshot_part(&name, Seq(7), 1, noise(3, 30))).await;
-    is_invalid("one more part", store.put_snapshot_part(&name, Seq(7), 2, noise(3, 30))).await;
-    is_invalid("another digest", store.seal_snapshot(&name, snapshot(7, &[noise(4, 30), noise(5, 30)])))
+    assert_invalid("another part", store.put_snapshot_part(&name, Seq(7), 1, noise(3, 30))).await;
+    assert_invalid("one more part", store.put_snapshot_part(&name, Seq(7), 2, noise(3, 30))).await;
+    assert_invalid("another digest", store.seal_snapshot(&name, snapshot(7, &[noise(4, 30), noise(5, 30)])))
         .await;
     assert_eq!(store.snapshots(&name).await, Ok(vec![snapshot(7, &parts)]));
     assert_eq!(store.snapshot_part(&name, Seq(7), 1).await, Ok(Some(parts[1].clone())));
 }
 
 pub async fn snapshots_are_dropped_by_position(store: &Store) {
-    let (name, other) = (journal_name("a"), journal_name("b"));
+    let name = journal_name("a");
+    let other = journal_name("b");
     for at in [300, 0, 20, 1000] {
-        // More parts than one step deletes.
+        // Use more parts than a single deletion step removes.
         put(store, &name, at, &(0..20).map(|n| noise(at + n, 40)).collect::<Vec<_>>()).await;
     }
     put(store, &other, 5, &[noise(5, 5)]).await;
@@ -338,7 +342,7 @@ pub async fn snapshots_are_dropped_by_position(store: &Store) {
     assert_eq!(store.snapshots(&other).await.unwrap().len(), 1);
 }
 
-pub async fn a_part_may_be_replaced_until_it_is_sealed(store: &Store) {
+pub async fn snapshot_part_can_be_replaced_until_sealed(store: &Store) {
     let name = journal_name("a");
     for part in [noise(1, 9), noise(2, 9)] {
         assert_eq!(store.put_snapshot_part(&name, Seq(7), 0, part).await, Ok(()));
@@ -347,18 +351,19 @@ pub async fn a_part_may_be_replaced_until_it_is_sealed(store: &Store) {
     assert_eq!(store.snapshot_part(&name, Seq(7), 0).await, Ok(Some(noise(3, 9))));
 }
 
-pub async fn dropped_parts_are_gone(store: &Store) {
-    let (name, part) = (journal_name("a"), noise(1, 1));
+pub async fn dropped_snapshot_parts_cannot_be_sealed(store: &Store) {
+    let name = journal_name("a");
+    let part = noise(1, 1);
     for at in [30, 40] {
         assert_eq!(store.put_snapshot_part(&name, Seq(at), 0, part.clone()).await, Ok(()));
     }
     assert_eq!(store.drop_snapshots(&name, Seq(40)).await, Ok(()));
     let dropped = store.seal_snapshot(&name, snapshot(30, std::slice::from_ref(&part)));
-    is_invalid("its part is dropped", dropped).await;
+    assert_invalid("its part is dropped", dropped).await;
     assert_eq!(store.seal_snapshot(&name, snapshot(40, &[part])).await, Ok(()));
 }
 
-pub async fn reading_on_while_others_append(store: &Store) {
+pub async fn readers_see_every_entry_during_concurrent_appends(store: &Store) {
     const ENTRIES: u64 = 300;
     let name = journal_name("a");
     let writing = async {
@@ -368,7 +373,7 @@ pub async fn reading_on_while_others_append(store: &Store) {
         }
         assert_eq!(store.close(&name).await, Ok(Seq(ENTRIES)));
     };
-    let beside = async {
+    let writing_other_journal = async {
         for n in 0..ENTRIES / 2 {
             assert_eq!(
                 store.append(&journal_name("b"), Seq(n), entry(n, 3000)).await,
@@ -394,11 +399,11 @@ pub async fn reading_on_while_others_append(store: &Store) {
             tokio::task::yield_now().await;
         }
     };
-    let ((), (), small, large) = tokio::join!(writing, beside, follow(0), follow(1 << 20));
+    let ((), (), small, large) = tokio::join!(writing, writing_other_journal, follow(0), follow(1 << 20));
     assert_eq!((small, large), (ENTRIES, ENTRIES));
 }
 
-pub async fn reading_while_segments_are_truncated(store: &Store) {
+pub async fn reads_stay_consistent_during_truncation(store: &Store) {
     let name = journal_name("a");
     let tail = 4 * SEGMENT_SLOTS;
     fill(store, &name, 0, tail).await;
@@ -418,7 +423,8 @@ pub async fn reading_while_segments_are_truncated(store: &Store) {
                 ReadResult::Truncated { first } => {
                     assert!(first > Seq(from) && first.0 % SEGMENT_SLOTS == 0, "{first}")
                 }
-                // A run may end early, but an empty one would mean that nothing follows.
+                // A read may return fewer entries than fit, but never none, because that would signal the end of
+                // the journal.
                 ReadResult::Run { entries, .. } => {
                     let upto = from + entries.len() as u64;
                     assert!((from + 1..=tail.min(from + 10)).contains(&upto), "{from}..{upto}");
@@ -438,7 +444,7 @@ pub async fn reading_while_segments_are_truncated(store: &Store) {
     tokio::join!(truncating, reading);
 }
 
-pub async fn two_writers_share_one_journal(store: &Store) {
+pub async fn concurrent_writers_append_each_entry_once_in_order(store: &Store) {
     const ENTRIES_PER_WRITER: u64 = 60;
     let name = journal_name("a");
     let write = async |writer: u64| {

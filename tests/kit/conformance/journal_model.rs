@@ -1,4 +1,5 @@
-//! Random operations on every store, with each result compared with a model that is too simple to be wrong.
+//! Model-based testing for journal stores. Runs random operations and compares each result with a model that is
+//! simple enough to be obviously correct.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,18 +16,18 @@ use uuid::Uuid;
 
 use super::stores::{entry, journal_name, noise, retrying};
 
-/// One operation. Slots are relative to the journal's present end, so that most of them are valid.
+/// One operation. Slots are relative to the current end of the journal, so that most of them are valid.
 #[derive(Clone, Debug)]
 pub enum Step {
     /// Append this many entries.
     Fill(u64),
-    /// Append this entry so many slots after the end, or before it.
+    /// Append an entry at `offset` slots from the end. A negative offset is before the end.
     Append {
         offset: i64,
         entry: u64,
         bytes: usize,
     },
-    /// Repeat the append of the entry this many slots before the end.
+    /// Repeat the append of the entry that is `back` slots before the end.
     Repeat {
         back: u64,
     },
@@ -75,7 +76,7 @@ pub fn steps() -> impl Strategy<Value = Vec<(usize, Step)>> {
     proptest::collection::vec((0..2usize, step()), 1..40)
 }
 
-/// One journal, with every entry that it ever had.
+/// The model of one journal. It keeps every entry, including truncated ones.
 #[derive(Default)]
 struct Model {
     entries: Vec<Entry>,
@@ -98,8 +99,8 @@ impl Model {
     fn append(&mut self, at: u64, entry: Entry) -> Option<AppendResult> {
         Some(match self.entries.get(at as usize) {
             Some(_) if at < self.first => AppendResult::Sealed,
-            Some(there) if there.id == entry.id => AppendResult::Appended,
-            Some(there) => AppendResult::Taken(there.clone()),
+            Some(existing) if existing.id == entry.id => AppendResult::Appended,
+            Some(existing) => AppendResult::Taken(existing.clone()),
             None if self.closed => AppendResult::Sealed,
             None if at > self.next() => return None,
             None => {
@@ -125,8 +126,8 @@ impl Model {
     }
 
     fn truncate(&mut self, below: u64) -> u64 {
-        let whole = below.min(self.next()) / SEGMENT_SLOTS * SEGMENT_SLOTS;
-        self.first = self.first.max(whole);
+        let segment_start = below.min(self.next()) / SEGMENT_SLOTS * SEGMENT_SLOTS;
+        self.first = self.first.max(segment_start);
         self.first
     }
 
@@ -141,7 +142,7 @@ impl Model {
     fn seal(&mut self, snapshot: Snapshot) -> bool {
         let at = snapshot.at.0;
         match self.sealed.get(&at) {
-            Some(there) => there.parts == snapshot.parts,
+            Some(existing) => existing.parts == snapshot.parts,
             None if snapshot.parts == 0 => false,
             None if (0..snapshot.parts).any(|part| !self.parts.contains_key(&(at, part))) => false,
             None => {
@@ -193,7 +194,7 @@ impl TestedStore for super::stores::Store {
     }
 }
 
-/// Journals of a shared store. Reopening them clears their caches.
+/// The journals of a shared store. Reopening them clears their caches.
 pub struct Shared {
     database: Database,
     namespace: Namespace,
@@ -216,8 +217,8 @@ impl TestedStore for Shared {
     }
 }
 
-/// Runs `steps` on the store and the model. The pause after each step lets delayed writes arrive, because callers wait
-/// for the outcome of one operation before the next.
+/// Runs `steps` against both the store and the model. The pause after each step lets delayed writes land, because
+/// real callers wait for the outcome of one operation before starting the next.
 pub async fn compare(mut subject: impl TestedStore, steps: Vec<(usize, Step)>, pause: Duration) {
     let names = ["a", "b"].map(journal_name);
     let mut models = [Model::default(), Model::default()];
@@ -225,7 +226,8 @@ pub async fn compare(mut subject: impl TestedStore, steps: Vec<(usize, Step)>, p
         if matches!(step, Step::Reopen) {
             subject.reopen().await;
         }
-        let (model, name) = (&mut models[which], &names[which]);
+        let model = &mut models[which];
+        let name = &names[which];
         apply_step(subject.journal(), name, model, step).await;
         if !pause.is_zero() {
             tokio::time::sleep(pause).await;
@@ -305,7 +307,7 @@ async fn apply_step(store: &Arc<dyn JournalStore>, name: &JournalName, model: &m
     }
 }
 
-/// Compares everything that a store shows.
+/// Compares all of the store's observable contents with the model.
 async fn compare_content(store: &Arc<dyn JournalStore>, name: &JournalName, model: &Model) {
     if model.first > 0 {
         let gone = ReadResult::Truncated { first: Seq(model.first) };

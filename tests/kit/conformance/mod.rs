@@ -15,32 +15,33 @@ pub mod stores;
 macro_rules! journal_tests {
     ($run:path) => {
         $crate::journal_tests!(with_faults $run, flavor = "multi_thread", worker_threads = 2);
-        // A delayed write whose caller has given up may undo what these check, so they do not run with faults.
+        // These cases do not run with fault injection, because a delayed write whose caller has given up could undo
+        // what they check.
         $crate::case_tests! { journal_cases, $run, (flavor = "multi_thread", worker_threads = 2),
-            there_are_no_holes
-            a_part_may_be_replaced_until_it_is_sealed
-            dropped_parts_are_gone
+            append_that_leaves_a_gap_is_rejected
+snapshot_part_can_be_replaced_until_sealed
+dropped_snapshot_parts_cannot_be_sealed
         }
     };
     (with_faults $run:path, $($runtime:tt)*) => {
         $crate::case_tests! { journal_cases, $run, ($($runtime)*),
-            an_empty_journal
-            appends_in_order
-            a_repetition_is_success
-            another_ones_slot_is_taken
-            a_read_keeps_to_its_bytes
-            large_bodies_come_back
-            closing_is_for_ever
-            truncation_takes_whole_segments
-            truncated_slots_stay_sealed
-            dropping_leaves_the_mark
-            journals_are_independent
-            snapshots_appear_whole
-            a_sealed_snapshot_stays
-            snapshots_are_dropped_by_position
-            reading_on_while_others_append
-            reading_while_segments_are_truncated
-            two_writers_share_one_journal
+            empty_journal_reads_as_empty
+entries_are_read_in_append_order
+repeated_append_is_idempotent
+append_to_occupied_slot_returns_existing_entry
+read_respects_byte_limit
+large_entries_round_trip
+closing_a_journal_is_permanent
+truncation_removes_whole_segments
+truncated_slots_stay_sealed
+dropped_journal_stays_closed_at_its_last_position
+journals_are_independent
+snapshot_is_visible_only_once_sealed
+sealed_snapshot_is_immutable
+snapshots_are_dropped_by_position
+readers_see_every_entry_during_concurrent_appends
+reads_stay_consistent_during_truncation
+concurrent_writers_append_each_entry_once_in_order
         }
     };
 }
@@ -50,15 +51,15 @@ macro_rules! journal_tests {
 macro_rules! archive_tests {
     ($run:path) => {
         $crate::case_tests! { archive_cases, $run, (flavor = "multi_thread", worker_threads = 2),
-            what_was_put_is_got
-            the_higher_revision_stays
-            each_filter_picks_its_own
-            each_order_has_two_directions
-            the_oldest_expire_first
-            events_are_kept_by_address
-            the_newest_of_a_key_come_first
-            an_open_incident_is_refused_with_all_beside_it
-        }
+                    stored_incident_can_be_read_back
+        highest_revision_wins
+        each_filter_selects_matching_incidents
+        each_sort_order_works_in_both_directions
+        oldest_incidents_expire_first
+        events_are_stored_by_address
+        lookup_by_key_returns_newest_first
+        batch_with_an_open_incident_is_rejected_entirely
+                }
     };
 }
 

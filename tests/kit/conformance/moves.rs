@@ -1,4 +1,4 @@
-//! Helpers for tests that move an installation between stores, through the library or the binary.
+//! Helpers for tests that migrate an installation between stores, through the library or the binary.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -17,12 +17,12 @@ pub fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// Runs a command that must fail, and returns its error.
+/// Runs a command that must fail with exit code `code`, and returns its combined output.
 pub fn failing_output(rig: &Rig, arguments: &[&str], code: i32) -> String {
     let output = rig.pd(arguments);
-    let said = text(&output.stdout) + &text(&output.stderr);
-    assert_eq!(output.status.code(), Some(code), "pd {arguments:?}: {said}");
-    said
+    let combined = text(&output.stdout) + &text(&output.stderr);
+    assert_eq!(output.status.code(), Some(code), "pd {arguments:?}: {combined}");
+    combined
 }
 
 /// Sends a trigger, and returns the number of its incident.
@@ -37,7 +37,7 @@ pub fn open_incident(rig: &Rig, key: &str) -> u64 {
     number.unwrap()
 }
 
-/// Numbers and titles of the open incidents.
+/// Returns the numbers and titles of the open incidents.
 pub fn open_incidents(rig: &Rig) -> Vec<(u64, String)> {
     let incidents = rig.list("/incidents?statuses[]=triggered", "incidents").into_iter();
     incidents

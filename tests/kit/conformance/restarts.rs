@@ -1,4 +1,4 @@
-//! The purge across restarts and crashes, with the real binary.
+//! Checks that the real binary purges expired data across restarts and crashes.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -16,34 +16,36 @@ pub const DETAILS_BYTES: usize = 128 << 10;
 /// Generous: the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// Each run of the server is sent this many events, and is stopped halfway through them.
+/// Number of events prepared for each run of the server. The server is stopped after it has accepted half of them.
 const EVENTS_PER_RUN: usize = 12;
 
-/// Room for snapshots, the stages' current segments, and the unused pages that three SQLite files keep. The events of
-/// all runs take at least 7 MiB.
+/// How much the store may grow, to allow for snapshots, the stages' current segments, and the free pages in three
+/// SQLite files. For comparison, the events from all runs take up at least 7 MiB.
 const GROWTH_BYTES: u64 = 5 << 20;
 
 const OPEN: &str = "/incidents?date_range=all&statuses[]=triggered";
 const OPEN_AND_RESOLVED: &str = "/incidents?date_range=all&statuses[]=triggered&statuses[]=resolved";
 
-/// Restarts a server 20 times under load, half of them by killing it. Checks twice that no accepted event is lost, that
-/// only the current run's journals remain, and that `stored_bytes` returns to where it began.
+/// Restarts a server 20 times under load, killing it every other time. After every tenth run, checks that no
+/// accepted event was lost, that only the current run's journals remain, and that `stored_bytes` drops back to
+/// about its initial value.
 ///
-/// `rig` is not started yet, and `store` is the configuration of its empty store.
+/// `rig` must not be running yet. `store` is the configuration for its store, which must be empty.
 pub fn only_retained_data_remains(mut rig: Rig, store: &str, stored_bytes: impl Fn(&Rig) -> u64) {
     let configuration = |archive: &str| {
         format!("{store}\n[retention]\njournal = '1s'\nincidents = '1s'\narchive = '{archive}'\n")
     };
     rig.ignore_topology();
-    // Paced jobs rest in proportion to the store's latency, which would make the test depend on the machine's load.
+    // Paced jobs pause in proportion to the store's latency, which would make the test depend on the machine's
+    // load.
     rig.add_arguments(&["--without-controls"]);
     rig.configure(&configuration("1d"));
     rig.up();
-    let at_first = stored_bytes(&rig);
+    let initial_bytes = stored_bytes(&rig);
     let mut accepted: Vec<String> = Vec::new();
     for run in 1..=20 {
         if run == 10 {
-            wait_until_earlier_doors_are_gone(&rig);
+            wait_until_earlier_intakes_are_gone(&rig);
             let shown = rig.ok(&["show", &accepted[0], "-o", "json"]);
             assert!(shown.contains(&details(0)), "an open incident has lost its event");
             rig.configure(&configuration("1s"));
@@ -53,7 +55,7 @@ pub fn only_retained_data_remains(mut rig: Rig, store: &str, stored_bytes: impl 
         if run % 10 != 0 {
             continue;
         }
-        wait_until_earlier_doors_are_gone(&rig);
+        wait_until_earlier_intakes_are_gone(&rig);
         let open = load_incidents(&rig, OPEN);
         for key in std::mem::take(&mut accepted) {
             assert!(open.iter().any(|incident| incident["incident_key"] == key), "{key} was lost");
@@ -62,7 +64,7 @@ pub fn only_retained_data_remains(mut rig: Rig, store: &str, stored_bytes: impl 
             resolve(&rig, &load_incidents(&rig, OPEN));
             load_incidents(&rig, OPEN_AND_RESOLVED).is_empty()
         });
-        wait_slowly(&rig, "the space is free again", || stored_bytes(&rig) <= at_first + GROWTH_BYTES);
+        wait_slowly(&rig, "the space is free again", || stored_bytes(&rig) <= initial_bytes + GROWTH_BYTES);
     }
 }
 
@@ -70,8 +72,8 @@ fn details(number: usize) -> String {
     noise(number as u64 + 1, DETAILS_BYTES / 2).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Stops the server while events arrive. Returns the dedup keys of those that it accepted.
-fn stop_under_load(rig: &mut Rig, run: usize, kills: bool) -> Vec<String> {
+/// Stops the server while it is receiving events. Returns the dedup keys of the events that it accepted.
+fn stop_under_load(rig: &mut Rig, run: usize, use_sigkill: bool) -> Vec<String> {
     let mut connection = Connection::open(&rig.context().address).unwrap();
     let mut keys: Vec<String> = (0..EVENTS_PER_RUN).map(|number| format!("load-{run}-{number}.")).collect();
     let mut bodies = Vec::new();
@@ -94,8 +96,8 @@ fn stop_under_load(rig: &mut Rig, run: usize, kills: bool) -> Vec<String> {
         });
         let is_halfway = crate::rig::poll(TIMEOUT, || accepted.load(Ordering::Relaxed) >= EVENTS_PER_RUN / 2);
         let output = rig.output();
-        // Before any assertion, because the sender ends only with the server.
-        if kills {
+        // Stop the server before asserting, because the sending thread may not exit while the server is running.
+        if use_sigkill {
             rig.kill9();
         } else {
             assert_eq!(rig.term(), Some(0));
@@ -106,7 +108,7 @@ fn stop_under_load(rig: &mut Rig, run: usize, kills: bool) -> Vec<String> {
     keys
 }
 
-/// For conditions that are expensive to check.
+/// Waits for a condition that is expensive to check, pausing between attempts.
 fn wait_slowly(rig: &Rig, what: &str, mut condition: impl FnMut() -> bool) {
     rig.wait_until(what, TIMEOUT, || {
         let holds = condition();
@@ -117,12 +119,14 @@ fn wait_slowly(rig: &Rig, what: &str, mut condition: impl FnMut() -> bool) {
     });
 }
 
-/// The current run must not have been sent any events yet.
-fn wait_until_earlier_doors_are_gone(rig: &Rig) {
+/// Waits until the intake journals of earlier runs are dropped. The current run must not have received any events
+/// yet.
+fn wait_until_earlier_intakes_are_gone(rig: &Rig) {
     let [config, data] = [&rig.home().join("pd.toml"), rig.data()].map(|path| path.display().to_string());
     wait_slowly(rig, "the journals of earlier runs are dropped", || {
         let listed = rig.pd(&["journal", "--config", &config, "--data", &data, "-o", "jsonl"]);
-        let (mut intakes, mut bytes) = (BTreeSet::new(), 0);
+        let mut intakes = BTreeSet::new();
+        let mut bytes = 0;
         for line in String::from_utf8_lossy(&listed.stdout).lines() {
             let journal: Value = serde_json::from_str(line).unwrap();
             if let ["door", intake, _] = journal["log"].as_str().unwrap().split('/').collect::<Vec<_>>()[..] {
@@ -134,7 +138,7 @@ fn wait_until_earlier_doors_are_gone(rig: &Rig) {
     });
 }
 
-/// Leaves out the incidents that the server opens about itself.
+/// Lists the incidents opened by the test load, excluding those that the server opens about itself.
 fn load_incidents(rig: &Rig, path: &str) -> Vec<Value> {
     let mut incidents = rig.list(path, "incidents");
     incidents
@@ -142,11 +146,11 @@ fn load_incidents(rig: &Rig, path: &str) -> Vec<Value> {
     incidents
 }
 
-/// A request may be throttled, so the caller checks the result.
+/// Tries to resolve the incidents. Requests may be throttled, so the caller must check whether it worked.
 fn resolve(rig: &Rig, incidents: &[Value]) {
-    for some in incidents.chunks(50) {
+    for batch in incidents.chunks(50) {
         let changes: Vec<_> =
-            some.iter().map(|incident| json!({"id": incident["id"], "status": "resolved"})).collect();
+            batch.iter().map(|incident| json!({"id": incident["id"], "status": "resolved"})).collect();
         let body = json!({"incidents": changes}).to_string();
         let response = rig.request("PUT", "/incidents", Some(body.as_bytes())).unwrap();
         assert!(matches!(response.status, 200 | 429 | 503), "{response}");

@@ -1,4 +1,4 @@
-//! Starting a journal later than at its first slot, as the copy of a truncated journal does.
+//! Checks that a journal can start after slot zero, which is needed to copy a truncated journal.
 
 use std::sync::Arc;
 
@@ -11,57 +11,57 @@ use super::stores::{entry, fill, journal_name, read_all};
 const FIRST: u64 = 3 * SEGMENT_SLOTS;
 
 pub async fn check(
-    of: Arc<dyn JournalStore>,
+    store: Arc<dyn JournalStore>,
     begin: impl AsyncFn(&JournalName, u64) -> Result<(), Error>,
-    again: impl AsyncFnOnce() -> Arc<dyn JournalStore>,
+    reopen: impl AsyncFnOnce() -> Arc<dyn JournalStore>,
 ) {
     let name = journal_name("door/7/events");
-    let is_invalid = |what: &str, result: Result<(), Error>| {
+    let assert_invalid = |what: &str, result: Result<(), Error>| {
         assert!(matches!(result, Err(Error::Invalid(_))), "{what}: {result:?}");
     };
-    is_invalid("within a segment", begin(&name, 100).await);
-    assert_eq!(of.extent(&name).await, Ok(Extent::default()));
+    assert_invalid("within a segment", begin(&name, 100).await);
+    assert_eq!(store.extent(&name).await, Ok(Extent::default()));
     for first in [SEGMENT_SLOTS, FIRST, FIRST] {
         assert_eq!(begin(&name, first).await, Ok(()));
         let extent = Extent { first: Seq(first), next: Seq(first), bytes: 0, closed: false };
-        assert_eq!(of.extent(&name).await, Ok(extent));
+        assert_eq!(store.extent(&name).await, Ok(extent));
     }
-    is_invalid("backwards", begin(&name, SEGMENT_SLOTS).await);
-    assert_eq!(of.journals().await, Ok(vec![name.clone()]));
+    assert_invalid("backwards", begin(&name, SEGMENT_SLOTS).await);
+    assert_eq!(store.journals().await, Ok(vec![name.clone()]));
     for at in [0, SEGMENT_SLOTS, FIRST - 1] {
-        let gone = ReadResult::Truncated { first: Seq(FIRST) };
-        assert_eq!(of.read(&name, Seq(at), 100).await, Ok(gone), "{at}");
-        assert_eq!(of.append(&name, Seq(at), entry(at, 20)).await, Ok(AppendResult::Sealed), "{at}");
+        let truncated = ReadResult::Truncated { first: Seq(FIRST) };
+        assert_eq!(store.read(&name, Seq(at), 100).await, Ok(truncated), "{at}");
+        assert_eq!(store.append(&name, Seq(at), entry(at, 20)).await, Ok(AppendResult::Sealed), "{at}");
     }
-    let nothing = ReadResult::Run { entries: Vec::new(), closed: false };
-    assert_eq!(of.read(&name, Seq(FIRST), 100).await, Ok(nothing));
-    let hole = of.append(&name, Seq(FIRST + 1), entry(1, 20)).await;
+    let empty_run = ReadResult::Run { entries: Vec::new(), closed: false };
+    assert_eq!(store.read(&name, Seq(FIRST), 100).await, Ok(empty_run));
+    let hole = store.append(&name, Seq(FIRST + 1), entry(1, 20)).await;
     assert!(matches!(hole, Err(Error::Invalid(_))), "{hole:?}");
-    fill(&of, &name, FIRST, FIRST + SEGMENT_SLOTS + 4).await;
+    fill(&store, &name, FIRST, FIRST + SEGMENT_SLOTS + 4).await;
     assert_eq!(begin(&name, FIRST).await, Ok(()), "it has begun there");
-    is_invalid("it has entries", begin(&name, FIRST + SEGMENT_SLOTS).await);
-    assert_eq!(of.truncate(&name, Seq(FIRST + SEGMENT_SLOTS)).await, Ok(Seq(FIRST + SEGMENT_SLOTS)));
+    assert_invalid("it has entries", begin(&name, FIRST + SEGMENT_SLOTS).await);
+    assert_eq!(store.truncate(&name, Seq(FIRST + SEGMENT_SLOTS)).await, Ok(Seq(FIRST + SEGMENT_SLOTS)));
 
     let empty = journal_name("empty");
     assert_eq!(begin(&empty, FIRST).await, Ok(()));
-    assert_eq!(of.close(&empty).await, Ok(Seq(FIRST)));
-    is_invalid("it is closed", begin(&empty, FIRST + SEGMENT_SLOTS).await);
+    assert_eq!(store.close(&empty).await, Ok(Seq(FIRST)));
+    assert_invalid("it is closed", begin(&empty, FIRST + SEGMENT_SLOTS).await);
 
-    let fresh = again().await;
+    let reopened = reopen().await;
     let extent = Extent {
         first: Seq(FIRST + SEGMENT_SLOTS),
         next: Seq(FIRST + SEGMENT_SLOTS + 4),
         bytes: 80,
         closed: false,
     };
-    assert_eq!(fresh.extent(&name).await, Ok(extent));
+    assert_eq!(reopened.extent(&name).await, Ok(extent));
     let expected: Vec<_> = (FIRST + SEGMENT_SLOTS..FIRST + SEGMENT_SLOTS + 4).map(|n| entry(n, 20)).collect();
-    assert_eq!(read_all(&fresh, &name, FIRST + SEGMENT_SLOTS).await, (expected, false));
+    assert_eq!(read_all(&reopened, &name, FIRST + SEGMENT_SLOTS).await, (expected, false));
     assert_eq!(
-        fresh.read(&name, Seq(5), 9).await,
+        reopened.read(&name, Seq(5), 9).await,
         Ok(ReadResult::Truncated { first: Seq(FIRST + SEGMENT_SLOTS) })
     );
     let closed = Extent { first: Seq(FIRST), next: Seq(FIRST), bytes: 0, closed: true };
-    assert_eq!(fresh.extent(&empty).await, Ok(closed));
-    assert_eq!(fresh.append(&empty, Seq(FIRST), entry(1, 9)).await, Ok(AppendResult::Sealed));
+    assert_eq!(reopened.extent(&empty).await, Ok(closed));
+    assert_eq!(reopened.append(&empty, Seq(FIRST), entry(1, 9)).await, Ok(AppendResult::Sealed));
 }

@@ -17,7 +17,7 @@ use pd_store::sqlite::journal::{Options, SqliteStore};
 use tempfile::TempDir;
 use uuid::Uuid;
 
-/// A store, with what must live as long as it does.
+/// A store, together with any temporary directory that must outlive it.
 pub struct Store {
     pub journal: Arc<dyn JournalStore>,
     _folder: Option<TempDir>,
@@ -42,7 +42,8 @@ pub fn open(path: &std::path::Path, options: Options) -> SqliteStore {
     SqliteStore::open(path, options, Arc::new(SystemClock::new())).unwrap()
 }
 
-/// A store that repeats each operation until its outcome is known: a busy machine may exceed the server's timeouts.
+/// Wraps a store so that each operation is retried until its outcome is known. A busy machine may exceed the
+/// database server's timeouts.
 pub fn retrying(journal: Arc<dyn SharedJournals>) -> Arc<dyn JournalStore> {
     Arc::new(Retrying(journal))
 }
@@ -51,11 +52,12 @@ pub fn memory() -> Store {
     Store { journal: Arc::new(MemoryStore::new().handle(0)), _folder: None }
 }
 
-/// A store that fails half of the time, behind a caller that repeats each operation until its outcome is known.
+/// Returns a store that fails half of the time, wrapped so that each operation is retried until its outcome is
+/// known.
 pub fn memory_with_faults(seed: u64) -> Store {
     let mut plan = SeededFaults::new(seed, 500, Duration::from_secs(3));
     let without_gaps = move |op: &Op| match plan.next(op) {
-        // A gap is a valid result, so it would not be repeated.
+        // A gap is a valid result, so the operation would not be retried.
         Fault::Gap(_) => Fault::None,
         fault => fault,
     };
@@ -63,13 +65,14 @@ pub fn memory_with_faults(seed: u64) -> Store {
     Store { journal: Arc::new(Retrying(Arc::new(store.handle(0)))), _folder: None }
 }
 
-/// Repeats failed operations until they succeed, which is all that a caller has to do about unknown outcomes.
+/// Retries failed operations until they succeed, which is all that a caller needs to do to handle an unknown
+/// outcome.
 struct Retrying(Arc<dyn JournalStore>);
 
 impl Retrying {
-    async fn retry<T, F: Future<Output = Result<T, Error>>>(again: impl Fn() -> F) -> Result<T, Error> {
+    async fn retry<T, F: Future<Output = Result<T, Error>>>(operation: impl Fn() -> F) -> Result<T, Error> {
         for _ in 0..100 {
-            match again().await {
+            match operation().await {
                 Err(Error::Unavailable { .. } | Error::NoSpace { .. }) => {}
                 settled => return settled,
             }
@@ -153,7 +156,7 @@ impl JournalStore for Retrying {
     }
 }
 
-/// The clock of a runtime with paused time.
+/// Returns a clock that follows the paused time of the Tokio runtime.
 pub fn paused_clock() -> SharedClock {
     #[expect(clippy::disallowed_methods, reason = "the runtime's time is virtual here")]
     let started = tokio::time::Instant::now();
@@ -183,7 +186,7 @@ pub fn journal_name(name: &str) -> JournalName {
     name.parse().unwrap()
 }
 
-/// Entry number `n`, with a body of this size.
+/// Returns test entry number `n`, with a body of the given size.
 pub fn entry(n: u64, bytes: usize) -> Entry {
     Entry {
         id: Uuid::from_u64_pair(7, n),
@@ -194,7 +197,7 @@ pub fn entry(n: u64, bytes: usize) -> Entry {
     }
 }
 
-/// Incompressible bytes.
+/// Returns incompressible pseudorandom bytes.
 pub fn noise(seed: u64, bytes: usize) -> Bytes {
     let mut state = seed.wrapping_mul(2) + 1;
     let mut noise = vec![0; bytes.next_multiple_of(8)];
@@ -208,14 +211,14 @@ pub fn noise(seed: u64, bytes: usize) -> Bytes {
     noise.into()
 }
 
-/// Appends the entries `from..to`, each of 20 bytes and in the slot of the same number.
+/// Appends the entries `from..to`. Entry `n` has a 20-byte body and is written to slot `n`.
 pub async fn fill(journal: &Arc<dyn JournalStore>, log: &JournalName, from: u64, to: u64) {
     for n in from..to {
         assert_eq!(journal.append(log, Seq(n), entry(n, 20)).await, Ok(AppendResult::Appended), "{log} {n}");
     }
 }
 
-/// All entries from `from` on, and whether the journal is closed after them.
+/// Returns all entries starting at slot `from`, and whether the journal is closed.
 pub async fn read_all(journal: &Arc<dyn JournalStore>, log: &JournalName, from: u64) -> (Vec<Entry>, bool) {
     let mut all = Vec::new();
     loop {

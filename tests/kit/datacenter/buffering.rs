@@ -1,4 +1,4 @@
-//! The figures of a run in which the servers have an outage buffer.
+//! Measurements from a run in which the servers have an outage buffer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,17 +13,18 @@ const FIRST_PAGE_MAX: Duration = Duration::from_secs(20);
 
 pub(super) struct Buffering {
     buffered: usize,
-    /// By any server that answered.
+    /// Number of events that got a response other than 202, from any server.
     rejected: usize,
-    /// To the user with a webhook.
+    /// Number of outage pages sent to the user who has a webhook.
     outage_pages: usize,
     repeated_pages: usize,
-    /// From sending the first buffered event to the first outage page, or to a normal page if the outage was short.
+    /// Time from sending the first buffered event until the first outage page, or until the first normal page if
+    /// the outage was short.
     first_page: Option<Duration>,
 }
 
 impl Buffering {
-    /// `paged_at` has the first normal page of each dedup key.
+    /// `paged_at` maps each dedup key to the time of its first normal page.
     pub(super) fn collect(
         installation: &Installation,
         sent: &[Sent],
@@ -53,17 +54,17 @@ impl Buffering {
     }
 
     pub(super) fn violations(&self) -> Vec<String> {
-        let mut found = Vec::new();
+        let mut violations = Vec::new();
         if self.rejected > 0 {
-            found.push(format!("rejected despite the outage buffer: {}", self.rejected));
+            violations.push(format!("rejected despite the outage buffer: {}", self.rejected));
         }
         if self.repeated_pages > 0 {
-            found.push(format!("outage pages sent twice: {}", self.repeated_pages));
+            violations.push(format!("outage pages sent twice: {}", self.repeated_pages));
         }
         if self.first_page.is_some_and(|took| took > FIRST_PAGE_MAX) {
-            found.push(format!("no page for a buffered event within {} s", FIRST_PAGE_MAX.as_secs()));
+            violations.push(format!("no page for a buffered event within {} s", FIRST_PAGE_MAX.as_secs()));
         }
-        found
+        violations
     }
 }
 

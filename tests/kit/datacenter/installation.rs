@@ -1,4 +1,4 @@
-//! One installation of three servers, each beside its datacenter, and the users whom it pages.
+//! An installation with three servers, one in each datacenter, and the users that it pages.
 
 use std::fs;
 use std::time::Duration;
@@ -17,16 +17,16 @@ use crate::rig::{Context, Host, Rig, poll};
 
 /// A generous limit for every wait: the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(180);
-/// Number of users with e-mail. Mails are bundled, so each gets few.
+/// Number of users who are notified by email. Emails are bundled, so each user gets only a few.
 const EMAIL_USERS: usize = 4;
 
-/// The servers, and the receivers of their messages.
+/// The servers, and the mock receivers for their notifications.
 pub struct Installation {
-    /// In the order of the datacenters.
+    /// One server per datacenter, in datacenter order.
     pub servers: Vec<Rig>,
     pub email: smtp::Server,
     pub hook: http::Server,
-    /// Empty on PostgreSQL.
+    /// The Cassandra keyspace, or an empty string on PostgreSQL.
     pub keyspace: String,
 }
 
@@ -36,56 +36,60 @@ impl Installation {
         Self::start_with(cluster, &DATACENTERS, EMAIL_USERS)
     }
 
-    /// The same with servers beside these datacenters only, and with this many users who have e-mail.
-    pub fn start_with(cluster: &Cluster, homes: &[Datacenter], email_users: usize) -> Self {
-        Self::start_with_options(cluster, homes, email_users, (&[], ""))
+    /// Starts an installation with servers only in the given datacenters, and with the given number of email users.
+    pub fn start_with(cluster: &Cluster, datacenters: &[Datacenter], email_users: usize) -> Self {
+        Self::start_with_options(cluster, datacenters, email_users, (&[], ""))
     }
 
-    /// The same with additional arguments and lines of configuration for the servers.
+    /// Like `start_with`, but passes extra arguments and configuration lines to the servers.
     pub fn start_with_options(
         cluster: &Cluster,
-        homes: &[Datacenter],
+        datacenters: &[Datacenter],
         email_users: usize,
-        (told, more): (&[&str], &str),
+        (arguments, extra_config): (&[&str], &str),
     ) -> Self {
-        Self::start_adjusted(cluster, homes, email_users, more, &|rig| rig.add_arguments(told))
+        Self::start_adjusted(cluster, datacenters, email_users, extra_config, &|rig| {
+            rig.add_arguments(arguments)
+        })
     }
 
-    /// As [`Self::start`], with more lines of configuration.
-    pub fn start_configured(cluster: &Cluster, more: &str) -> Self {
-        Self::start_with_options(cluster, &DATACENTERS, EMAIL_USERS, (&[], more))
+    /// Like [`Self::start`], but with extra configuration lines.
+    pub fn start_configured(cluster: &Cluster, extra_config: &str) -> Self {
+        Self::start_with_options(cluster, &DATACENTERS, EMAIL_USERS, (&[], extra_config))
     }
 
-    /// As [`Self::start`], with the program of another release.
+    /// Like [`Self::start`], but runs the binary from another release.
     pub fn start_with_binary(cluster: &Cluster, program: &str) -> Self {
         Self::start_adjusted(cluster, &DATACENTERS, EMAIL_USERS, "", &|rig| rig.set_program(program))
     }
 
     pub(super) fn start_adjusted(
         cluster: &Cluster,
-        homes: &[Datacenter],
+        datacenters: &[Datacenter],
         email_users: usize,
-        more: &str,
+        extra_config: &str,
         adjust: &dyn Fn(&mut Rig),
     ) -> Self {
         let keyspace = cluster.keyspace_name();
         create_keyspace(&cluster.url(&keyspace, Datacenter::One));
-        let (email, hook) =
-            (smtp::Server::start_at(cluster.tests()), http::Server::start_at(cluster.tests()));
+        let email = smtp::Server::start_at(cluster.tests());
+        let hook = http::Server::start_at(cluster.tests());
         let prepared = |home: &Datacenter| {
-            let mut rig = prepare(cluster, &keyspace, *home, &email, more);
+            let mut rig = prepare(cluster, &keyspace, *home, &email, extra_config);
             adjust(&mut rig);
             rig
         };
-        let servers: Vec<_> = homes.iter().map(prepared).collect();
+        let servers: Vec<_> = datacenters.iter().map(prepared).collect();
         Self { servers, email, hook, keyspace }.set_up(email_users)
     }
 
-    /// Two servers on an empty schema of PostgreSQL, with more lines of configuration.
-    pub fn on_postgres(url: &str, more: &str) -> Self {
-        let (email, hook) = (smtp::Server::start(), http::Server::start());
-        let prepared =
-            |home| Rig::prepare(&(configuration(home, &format!("default = \"{url}\""), &email) + more));
+    /// Starts two servers on an empty PostgreSQL schema, with extra configuration lines.
+    pub fn on_postgres(url: &str, extra_config: &str) -> Self {
+        let email = smtp::Server::start();
+        let hook = http::Server::start();
+        let prepared = |home| {
+            Rig::prepare(&(configuration(home, &format!("default = \"{url}\""), &email) + extra_config))
+        };
         let servers = vec![prepared(Datacenter::One), prepared(Datacenter::Two)];
         servers[0].ok(&["store", "init", url]);
         Self { servers, email, hook, keyspace: String::new() }.set_up(EMAIL_USERS)
@@ -102,34 +106,35 @@ impl Installation {
     fn bootstrap(&mut self) {
         let (first, others) = self.servers.split_first_mut().expect("at least one server");
         first.up();
-        let known = |rig: &Rig| poll(TIMEOUT, || responds_ok(rig, "/users/me"));
-        assert!(known(first), "the installation was not created\n{}", first.output());
+        let wait_for_login = |rig: &Rig| poll(TIMEOUT, || responds_ok(rig, "/users/me"));
+        assert!(wait_for_login(first), "the installation was not created\n{}", first.output());
         for other in others {
             other.create_data_dir();
             fs::copy(first.data().join("key"), other.data().join("key")).unwrap();
             other.use_credentials_of(first.context());
             other.up();
-            assert!(known(other), "a server does not know the installation\n{}", other.output());
+            assert!(wait_for_login(other), "a server does not know the installation\n{}", other.output());
         }
     }
 
-    /// Creates one user with a webhook and some with e-mail; each incident pages all of them at once.
+    /// Creates one webhook user and the given number of email users. Every incident pages all of them
+    /// simultaneously.
     fn create_users(&self, email_users: usize) {
         let rig = &self.servers[0];
-        let mut people = vec![create_user(rig, "hook", "webhook_contact_method", &self.hook.url())];
+        let mut users = vec![create_user(rig, "hook", "webhook_contact_method", &self.hook.url())];
         for number in 1..=email_users {
             let name = format!("mail{number}");
-            people.push(create_user(rig, &name, "email_contact_method", &format!("{name}@example.com")));
+            users.push(create_user(rig, &name, "email_contact_method", &format!("{name}@example.com")));
         }
         let targets: Vec<Value> =
-            people.iter().map(|id| json!({"id": id, "type": "user_reference"})).collect();
+            users.iter().map(|id| json!({"id": id, "type": "user_reference"})).collect();
         let policy = rig.list("/escalation_policies", "escalation_policies")[0]["id"].clone();
         let rules = json!([{"escalation_delay_in_minutes": 30, "targets": targets}]);
         let change = json!({"escalation_policy": {"type": "escalation_policy", "escalation_rules": rules}});
         rig.rest("PUT", &format!("/escalation_policies/{}", policy.as_str().unwrap()), Some(&change));
     }
 
-    /// Creates this many services, each with a user who has a webhook; returns their routing keys.
+    /// Creates `count` services, each of which pages its own webhook user. Returns their routing keys.
     pub(super) fn create_services(&self, count: usize) -> Vec<String> {
         let rig = &self.servers[0];
         let make = |path: &str, name: &str, body: Value| {
@@ -155,7 +160,8 @@ impl Installation {
         (0..count).map(service).collect()
     }
 
-    /// Waits until each server accepts events, knows the installation, and is in the status of all others.
+    /// Waits until every server accepts events, has loaded the installation, and appears in the other servers'
+    /// status.
     pub fn wait_ready(&self) {
         for rig in &self.servers {
             let mut seen = String::new();
@@ -174,14 +180,15 @@ impl Installation {
             .is_some_and(|status| status.process.buffer.is_some_and(|buffer| buffer.enabled))
     }
 
-    /// The index of the server that runs the incidents stage; 0 if none reports that.
+    /// Returns the index of the server that runs the incidents stage, or 0 if no server reports running it.
     pub(super) fn worker(&self) -> usize {
-        let works = |rig: &Rig| work_of(rig).iter().any(|(stage, _)| stage == "incidents");
-        let found = poll(Duration::from_secs(5), || self.servers.iter().any(works));
-        if found { self.servers.iter().position(works).unwrap_or(0) } else { 0 }
+        let runs_incidents = |rig: &Rig| work_of(rig).iter().any(|(stage, _)| stage == "incidents");
+        let found = poll(Duration::from_secs(5), || self.servers.iter().any(runs_incidents));
+        if found { self.servers.iter().position(runs_incidents).unwrap_or(0) } else { 0 }
     }
 
-    /// The index of the server that runs both stages and sends the webhooks, unless that work is split.
+    /// Returns the index of the server that runs both stages and sends the webhooks, or `None` if that work is
+    /// split across servers.
     pub(super) fn sole_worker(&self) -> Option<usize> {
         self.servers.iter().position(does_all_work)
     }
@@ -204,7 +211,7 @@ impl Installation {
         self.wait_ready();
     }
 
-    /// The takeovers that the servers have logged since then, in order.
+    /// Returns the takeovers that the servers have logged since the given time, in chronological order.
     pub(super) fn takeovers_since(&self, since: Timestamp) -> Vec<Takeover> {
         let mut takeovers = Vec::new();
         for (server, rig) in self.servers.iter().enumerate() {
@@ -222,10 +229,10 @@ impl Installation {
         self.servers.iter().map(|rig| rig.context().address.clone()).collect()
     }
 
-    /// The output of all servers.
+    /// Returns the combined output of all servers.
     pub fn output(&self) -> String {
-        let said = self.servers.iter().zip(DATACENTERS);
-        said.map(|(rig, home)| format!("== server beside {}\n{}\n", home.name(), rig.output())).collect()
+        let servers = self.servers.iter().zip(DATACENTERS);
+        servers.map(|(rig, home)| format!("== server beside {}\n{}\n", home.name(), rig.output())).collect()
     }
 }
 
@@ -234,7 +241,7 @@ pub(super) struct Takeover {
     pub(super) server: usize,
     /// The stage and the kind of work.
     pub(super) work: String,
-    /// Since the failure.
+    /// Time since the failure.
     pub(super) after: Duration,
 }
 
@@ -249,7 +256,7 @@ impl Takeover {
     }
 }
 
-/// The stages that a server works on, each with a kind of work.
+/// Returns the work that a server is doing, as pairs of stage name and kind of work.
 fn work_of(rig: &Rig) -> Vec<(String, String)> {
     let mut work = Vec::new();
     for stage in status(rig).map(|status| status.process.stages).unwrap_or_default() {
@@ -265,27 +272,33 @@ fn does_all_work(rig: &Rig) -> bool {
         .all(|(stage, kind)| work.contains(&((*stage).to_owned(), (*kind).to_owned())))
 }
 
-/// Creates the keyspace of a store URL, and its tables.
+/// Creates the keyspace named in a store URL, along with its tables.
 fn create_keyspace(url: &str) {
     let StoreUrl::Cassandra(url) = url.parse().unwrap() else { panic!("{url} is no cluster") };
     let access = Access { url, cassandra: Cassandra::default() };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let mut said = String::new();
-    // Freshly started nodes on a busy machine may take longer to agree on a table than `pd` waits.
-    let made = poll(TIMEOUT * 2, || {
-        let made = runtime.block_on(async {
+    let mut last_error = String::new();
+    // On a busy machine, freshly started nodes may need longer to reach schema agreement than `pd` waits.
+    let created = poll(TIMEOUT * 2, || {
+        let result = runtime.block_on(async {
             let session = connect(&access).await.map_err(|error| error.to_string())?;
             let replication = default_replication(&session);
             init(&session, &access.url.keyspace, &replication).await.map_err(|error| error.to_string())
         });
-        made.map_err(|error| said = error).is_ok()
+        result.map_err(|error| last_error = error).is_ok()
     });
-    assert!(made, "no keyspace: {said}");
+    assert!(created, "no keyspace: {last_error}");
 }
 
-fn prepare(cluster: &Cluster, keyspace: &str, home: Datacenter, email: &smtp::Server, more: &str) -> Rig {
+fn prepare(
+    cluster: &Cluster,
+    keyspace: &str,
+    home: Datacenter,
+    email: &smtp::Server,
+    extra_config: &str,
+) -> Rig {
     let store = format!("default = \"{}\"", cluster.url(keyspace, home));
-    let mut rig = Rig::prepare(&format!("{}{more}", configuration(home, &store, email)));
+    let mut rig = Rig::prepare(&format!("{}{extra_config}", configuration(home, &store, email)));
     let place = cluster.place(home);
     rig.set_host(Host { address: place.address, command: Box::new(move |program| place.command(program)) });
     rig
@@ -301,23 +314,23 @@ pub fn configuration(home: Datacenter, stores: &str, email: &smtp::Server) -> St
     )
 }
 
-/// Creates a user with this one contact method, used at once; returns the id.
+/// Creates a user with a single contact method that is notified immediately. Returns the user's ID.
 fn create_user(rig: &Rig, name: &str, kind: &str, address: &str) -> String {
     let user = json!({"user": {"type": "user", "name": name, "email": format!("{name}@example.com")}});
-    let made = rig.rest("POST", "/users", Some(&user));
-    let user = made["user"]["id"].as_str().unwrap().to_owned();
+    let created = rig.rest("POST", "/users", Some(&user));
+    let user = created["user"]["id"].as_str().unwrap().to_owned();
     for list in ["notification_rules", "contact_methods"] {
-        for one in rig.list(&format!("/users/{user}/{list}"), list) {
-            rig.rest("DELETE", &format!("/users/{user}/{list}/{}", one["id"].as_str().unwrap()), None);
+        for item in rig.list(&format!("/users/{user}/{list}"), list) {
+            rig.rest("DELETE", &format!("/users/{user}/{list}/{}", item["id"].as_str().unwrap()), None);
         }
     }
     let method = json!({"contact_method": {"type": kind, "address": address, "label": kind}});
-    let made = rig.rest("POST", &format!("/users/{user}/contact_methods"), Some(&method));
+    let created = rig.rest("POST", &format!("/users/{user}/contact_methods"), Some(&method));
     let rule = json!({"notification_rule": {
         "type": "assignment_notification_rule",
         "start_delay_in_minutes": 0,
         "urgency": "high",
-        "contact_method": {"id": made["contact_method"]["id"], "type": kind},
+        "contact_method": {"id": created["contact_method"]["id"], "type": kind},
     }});
     rig.rest("POST", &format!("/users/{user}/notification_rules"), Some(&rule));
     user
@@ -327,7 +340,7 @@ fn responds_ok(rig: &Rig, path: &str) -> bool {
     rig.request("GET", path, None).is_ok_and(|response| response.status == 200)
 }
 
-/// The status that a server reports, if it answers.
+/// Returns the status that a server reports, or `None` if the request fails.
 pub fn status(rig: &Rig) -> Option<Status> {
     let response = rig.request("GET", "/status", None).ok().filter(|response| response.status == 200)?;
     serde_json::from_value(response.json()["status"].clone()).ok()

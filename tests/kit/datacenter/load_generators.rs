@@ -1,4 +1,4 @@
-//! The load: senders for each server, which remember when they sent each event and what the answer was.
+//! The load generator: clients for each server that record when they sent each event and what the response was.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -13,10 +13,11 @@ use super::scenario::Pace;
 use crate::rig::event;
 use crate::rig::http::{self, Connection};
 
-/// The pause before a broken connection is opened again.
+/// How long to wait before reopening a broken connection.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
 
-/// The pause after a refusal for senders that otherwise have none: immediate retries would be a load of their own.
+/// How long a client that normally sends without pausing waits after a rejection. Immediate retries would add extra
+/// load.
 const REJECTION_PAUSE: Duration = Duration::from_millis(300);
 
 pub(super) struct Sent {
@@ -24,16 +25,16 @@ pub(super) struct Sent {
     pub(super) server: usize,
     pub(super) key: String,
     pub(super) at: Timestamp,
-    /// Until the answer, or until the connection broke.
+    /// Time until the response arrived or the connection broke.
     pub(super) took: Duration,
     pub(super) response: Option<Response>,
 }
 
-/// A server's answer to an event.
+/// A server's response to an event.
 #[derive(Clone, Copy)]
 pub(super) struct Response {
     pub(super) status: u16,
-    /// Whether it had `Retry-After`.
+    /// Whether the response had a `Retry-After` header.
     pub(super) has_retry_after: bool,
     pub(super) is_buffered: bool,
 }
@@ -58,25 +59,25 @@ impl Sent {
     }
 }
 
-/// The routing key of a sender, the same for all servers.
+/// Returns the routing key that a client uses. It is the same for every server.
 fn routing_key_for_client(routing_keys: &[String], client: usize) -> &str {
     &routing_keys[client % routing_keys.len()]
 }
 
-/// The routing key with which an event with this dedup key was sent.
+/// Returns the routing key that was used to send the event with this dedup key.
 pub(super) fn routing_key_for_event<'a>(routing_keys: &'a [String], key: &str) -> &'a str {
     let client = key.rsplit('-').nth(1).and_then(|client| client.parse().ok());
     routing_key_for_client(routing_keys, client.expect("a sender names itself in its keys"))
 }
 
-/// Senders, each on its own thread.
+/// A set of clients that send events, each on its own thread.
 pub(super) struct LoadGenerator {
     target: Arc<Target>,
     clients: Vec<JoinHandle<()>>,
 }
 
 struct Target {
-    /// Changes when a server is restarted.
+    /// The server addresses, which change when a server is restarted.
     addresses: Mutex<Vec<String>>,
     routing_keys: Vec<String>,
     name: String,
@@ -86,9 +87,10 @@ struct Target {
 }
 
 impl LoadGenerator {
-    /// Starts sending. All dedup keys begin with `name`; senders share the routing keys, see [`routing_key_for_client`].
+    /// Starts sending events. All dedup keys start with `name`. The clients share the routing keys as described in
+    /// [`routing_key_for_client`].
     pub(super) fn start(addresses: Vec<String>, routing_keys: &[String], name: &str, pace: &Pace) -> Self {
-        let fronts = addresses.len();
+        let server_count = addresses.len();
         let target = Arc::new(Target {
             addresses: Mutex::new(addresses),
             routing_keys: routing_keys.to_vec(),
@@ -97,20 +99,20 @@ impl LoadGenerator {
             stop: AtomicBool::new(false),
             sent: Mutex::default(),
         });
-        let all = (0..fronts).flat_map(|front| (0..pace.clients).map(move |client| (front, client)));
-        let begin = |(front, client)| {
+        let all = (0..server_count).flat_map(|server| (0..pace.clients).map(move |client| (server, client)));
+        let spawn_client = |(server, client)| {
             let target = Arc::clone(&target);
-            std::thread::spawn(move || target.send(front, client))
+            std::thread::spawn(move || target.send(server, client))
         };
-        Self { clients: all.map(begin).collect(), target }
+        Self { clients: all.map(spawn_client).collect(), target }
     }
 
-    /// Uses new addresses, after a server was restarted.
+    /// Switches to new addresses after a server has been restarted.
     pub(super) fn redirect(&self, addresses: Vec<String>) {
         *self.target.addresses.lock().unwrap() = addresses;
     }
 
-    /// Stops the senders, and returns everything that was sent.
+    /// Stops the clients and returns everything that they sent.
     pub(super) fn finish(self) -> Vec<Sent> {
         self.target.stop.store(true, Ordering::Relaxed);
         for client in self.clients {
@@ -121,18 +123,19 @@ impl LoadGenerator {
 }
 
 impl Target {
-    fn send(&self, front: usize, client: usize) {
+    fn send(&self, server: usize, client: usize) {
         let clock = SystemClock::new();
         let mut connection = None;
         for number in 0_u64.. {
-            let Some(open) = self.connected(front, &mut connection) else { return };
+            let Some(open) = self.connected(server, &mut connection) else { return };
             // Every third key is sent to all servers, at about the same time.
             let key = match number % 3 {
                 0 => format!("{}-all-{client}-{number}", self.name),
-                _ => format!("{}-{front}-{client}-{number}", self.name),
+                _ => format!("{}-{server}-{client}-{number}", self.name),
             };
             let body = event(routing_key_for_client(&self.routing_keys, client), "trigger", &key).to_string();
-            let (at, began) = (clock.now(), clock.monotonic());
+            let at = clock.now();
+            let began = clock.monotonic();
             let response = open.request("POST", "/v2/enqueue", "", Some(body.as_bytes())).ok();
             let took = clock.monotonic() - began;
             let response = response.as_ref().map(Response::of);
@@ -140,20 +143,20 @@ impl Target {
                 connection = None;
             }
             let rejected = self.pause.is_zero() && response.is_some_and(|response| response.status != 202);
-            self.sent.lock().unwrap().push(Sent { server: front, key, at, took, response });
+            self.sent.lock().unwrap().push(Sent { server, key, at, took, response });
             let pause = if rejected { REJECTION_PAUSE } else { self.pause };
             std::thread::sleep(pause.saturating_sub(took));
         }
     }
 
-    /// The connection, reopened until that succeeds; `None` when the load ends.
+    /// Returns an open connection, reconnecting until that succeeds, or `None` once the load has been stopped.
     fn connected<'a>(
         &self,
-        front: usize,
+        server: usize,
         connection: &'a mut Option<Connection>,
     ) -> Option<&'a mut Connection> {
         while connection.is_none() && !self.stop.load(Ordering::Relaxed) {
-            let address = self.addresses.lock().unwrap()[front].clone();
+            let address = self.addresses.lock().unwrap()[server].clone();
             *connection = Connection::open(&address).ok();
             if connection.is_none() {
                 std::thread::sleep(RECONNECT_PAUSE);

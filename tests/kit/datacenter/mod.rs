@@ -1,7 +1,8 @@
-//! Three real servers, each beside one datacenter of the five nodes: what they promise while various things fail.
+//! Checks the SLOs of three real servers during failures. Each server runs in one datacenter of a five-node
+//! Cassandra cluster.
 //!
-//! The benchmark `datacenter` runs every scenario and checks all bounds; the test here runs four, and checks only what
-//! must never happen, however slow the machine is.
+//! The `datacenter` benchmark runs every scenario and checks all bounds. The test runs four scenarios and checks
+//! only the guarantees that must hold no matter how slow the machine is.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod buffering;

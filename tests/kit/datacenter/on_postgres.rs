@@ -1,4 +1,4 @@
-//! Two servers on PostgreSQL under load, while one of them or their database fails.
+//! Runs two servers on PostgreSQL under load while one of the servers or the database fails.
 
 use pd_base::clock::{Clock as _, SystemClock};
 
@@ -7,7 +7,7 @@ use super::measurements::{Figures, Impact, Times};
 use super::scenario::ActiveLoad;
 use super::{Installation, Pace};
 
-/// Kills the server that does the work, and starts it again later.
+/// Kills the active server and restarts it later.
 pub fn kill_server(installation: &mut Installation, pace: &Pace) -> Figures {
     under_load(installation, ("server-killed", Impact::StaysUp), pace, |installation, load| {
         let worker = installation.worker();
@@ -19,7 +19,8 @@ pub fn kill_server(installation: &mut Installation, pace: &Pace) -> Figures {
     })
 }
 
-/// `outage` does something to the database, and returns when that takes commits again.
+/// Runs the load through a database outage. `outage` must disrupt the database and return once it accepts commits
+/// again.
 pub fn interrupt_database(
     installation: &mut Installation,
     name: &'static str,
@@ -32,7 +33,7 @@ pub fn interrupt_database(
     })
 }
 
-/// `failure` returns the server that it has affected.
+/// Runs `failure` under load. It must return the index of the server that it affected, if any.
 fn under_load(
     installation: &mut Installation,
     (name, impact): (&'static str, Impact),
@@ -45,8 +46,8 @@ fn under_load(
         ActiveLoad::start(installation, name, pace, impact == Impact::StaysUp);
     let broken = clock.now();
     let down = failure(installation, &load);
-    let mended = clock.now();
-    // However slow the machine is, the load goes on until the servers have found the database.
+    let repaired = clock.now();
+    // Keep the load running until the servers have reconnected to the database, however slow the machine is.
     installation.wait_ready();
     std::thread::sleep(pace.after);
     let stopped = clock.now();
@@ -55,6 +56,6 @@ fn under_load(
         (name, impact),
         &load.finish(),
         down,
-        &Times { began, broken, repaired: mended, stopped },
+        &Times { began, broken, repaired, stopped },
     )
 }

@@ -15,13 +15,13 @@ pub(super) const QUIET_SERVICES: usize = 16;
 const TRIGGER_EVERY: Duration = Duration::from_millis(250);
 const PAGE_P99_MAX: Duration = Duration::from_secs(5);
 
-/// Sends triggers to all servers in turn. A slow response does not delay the next trigger.
-pub(super) fn send_triggers(addresses: &[String], routing_keys: &[String], lasts: Duration) -> Vec<Sent> {
+/// Sends triggers to the servers round-robin. A slow response does not delay the next trigger.
+pub(super) fn send_triggers(addresses: &[String], routing_keys: &[String], duration: Duration) -> Vec<Sent> {
     let clock = SystemClock::new();
     let run = clock.now().as_millis();
     std::thread::scope(|scope| {
         let mut requests = Vec::new();
-        while clock.monotonic() < lasts {
+        while clock.monotonic() < duration {
             let number = requests.len();
             let server = number % addresses.len();
             let routing_key = &routing_keys[number % routing_keys.len()];
@@ -42,12 +42,12 @@ fn send_trigger(server: usize, address: &str, routing_key: &str, key: String) ->
     Sent { server, key, at, took: clock.monotonic(), response: response.ok().as_ref().map(Response::of) }
 }
 
-/// What became of the triggers. All times start when the request does.
+/// The outcome of the triggers. Latencies are measured from the start of the request.
 #[derive(Debug)]
 pub(super) struct QuietResult {
     sent: usize,
     rejected: usize,
-    /// Sorted, as are the following.
+    /// This list and the next two are sorted.
     until_accepted: Vec<Duration>,
     until_incident: Vec<Duration>,
     until_page: Vec<Duration>,
@@ -78,17 +78,17 @@ impl QuietResult {
         }
     }
 
-    /// The bounds that were exceeded.
+    /// Returns the bounds that were exceeded.
     pub(super) fn violations(&self) -> Vec<String> {
-        let mut found = Vec::new();
+        let mut violations = Vec::new();
         if self.rejected > 0 {
-            found.push(format!("{} triggers of quiet services were rejected", self.rejected));
+            violations.push(format!("{} triggers of quiet services were rejected", self.rejected));
         }
         let p99 = quantile(&self.until_page, 0.99);
         if p99 >= PAGE_P99_MAX {
-            found.push(format!("quiet services were paged after {:.1} s (p99)", p99.as_secs_f64()));
+            violations.push(format!("quiet services were paged after {:.1} s (p99)", p99.as_secs_f64()));
         }
-        found
+        violations
     }
 }
 
@@ -100,7 +100,7 @@ impl fmt::Display for QuietResult {
             ("incident", &self.until_incident),
             ("page", &self.until_page),
         ] {
-            let [p50, p99] = [0.5, 0.99].map(|share| quantile(times, share).as_secs_f64());
+            let [p50, p99] = [0.5, 0.99].map(|fraction| quantile(times, fraction).as_secs_f64());
             write!(f, ", {step} p50 {p50:.1} s and p99 {p99:.1} s")?;
         }
         write!(f, ", the slowest was sent after {:.1} s", self.slowest_sent_after.as_secs_f64())

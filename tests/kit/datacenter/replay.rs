@@ -21,36 +21,38 @@ use crate::cluster::{Cluster, DATACENTERS, NODES};
 use crate::rig::http::Connection;
 use crate::rig::{event, poll};
 
-/// Later pages are late, before [`OverloadCause::scale`].
+/// A page that takes longer than this is late. The limit is divided by [`OverloadCause::scale`].
 const LATE_AFTER: Duration = Duration::from_secs(300);
-/// How long closed incidents stay before they are archived; then a day's worth of jobs is due at once.
+/// How long closed incidents are kept before they are archived. A day's worth of jobs then becomes due at the same
+/// time.
 const ARCHIVE_AFTER: Duration = Duration::from_secs(20);
-/// How long the return to normal may take after the overload.
+/// Maximum time to recover after the overload ends.
 const RECOVERY_MAX: Duration = Duration::from_secs(60);
-/// How long it may take until everything is processed.
+/// How long to wait for all events to be processed.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(180);
-/// A page within this time is always normal.
+/// A page that arrives within this time always counts as normal.
 const NORMAL_MIN: Duration = Duration::from_secs(3);
-/// A page is not normal when it takes this many times as long as before.
+/// A page counts as abnormal if it takes this many times as long as it did before the overload.
 const NORMAL_FACTOR: u32 = 4;
-/// Senders for each server: enough that late answers to some do not hold up the others. With fewer, the benchmark would
-/// measure how long they wait.
+/// Number of clients per server. There must be enough that slow responses to some of them do not reduce the load,
+/// or the benchmark would only measure how long they wait.
 const CLIENTS_PER_SERVER: usize = 256;
-/// Number of clients that resolve what was sent, all at one server.
+/// Number of clients that resolve the alerts. They all use the same server.
 const RESOLVERS: usize = 64;
-/// Nodes are warm when a round of load achieves less than this many times the best before it.
+/// The nodes count as warmed up once a round's throughput is less than this multiple of the best earlier round.
 const WARM_GROWTH: f64 = 1.1;
-/// After this many rounds they are considered warm anyway.
+/// Maximum number of warm-up rounds.
 const WARM_ROUNDS: usize = 8;
-/// Number of services and users that share the load, so that the limits of one contact method do not matter.
+/// Number of services and users that the load is spread over, so that the limits per contact method do not affect
+/// the result.
 const SERVICES: usize = 32;
-/// Concurrent full table scans for each node.
+/// Number of concurrent full table scans per node.
 const SCANS: usize = 2;
 
 /// The cause of the overload.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum OverloadCause {
-    /// A day's worth of jobs is due at once.
+    /// A day's worth of jobs becomes due at the same time.
     Jobs,
     /// Three times as many events as the cluster can handle.
     Overload,
@@ -59,8 +61,9 @@ pub enum OverloadCause {
 }
 
 impl OverloadCause {
-    /// How many real seconds one second of the replay stands for: an outage of three hours takes three minutes. The
-    /// other causes replay nothing, and have bounds that are five times as strict.
+    /// Returns how many real seconds one second of the replay represents, so that a three-hour outage takes three
+    /// minutes. The other causes do not replay a real outage; their factor just makes the bounds five times as
+    /// strict.
     fn scale(self) -> u32 {
         match self {
             Self::Jobs => 60,
@@ -87,10 +90,11 @@ pub struct ReplayParams {
 #[derive(Debug)]
 pub struct ReplayResult {
     params: ReplayParams,
-    /// Events per second whose pages were sent.
+    /// Throughput, in events paged per second.
     pub capacity: f64,
     during: Intake,
-    /// This and the following are of the whole run, with the calm phases before and after the overload.
+    /// This field and the following ones cover the whole run, including the normal load before and after the
+    /// overload.
     sent: usize,
     accepted: usize,
     rejected: usize,
@@ -99,33 +103,34 @@ pub struct ReplayResult {
     unnotified: usize,
     page_p99: Duration,
     page_max: Duration,
-    /// Closed incidents that were due to be archived.
+    /// Number of closed incidents that were due to be archived.
     due: usize,
-    /// From the end of the overload until the return to normal; `None` if that never happened.
+    /// Time from the end of the overload until recovery, or `None` if the servers never recovered.
     recovered_after: Option<Duration>,
-    /// Since the overload began, although no server has failed.
+    /// Number of takeovers since the overload began, even though no server failed.
     takeovers: usize,
     /// The longest time between two batches of the incidents stage, during the overload.
     batch_gap_max: Duration,
-    /// Only for [`OverloadCause::Overload`].
+    /// Set only for [`OverloadCause::Overload`].
     quiet: Option<QuietResult>,
 }
 
-/// What became of the events of one phase.
+/// Intake statistics for one phase.
 #[derive(Debug)]
 pub struct Intake {
-    /// Events per second that were sent.
+    /// Events sent per second.
     pub offered: f64,
-    /// Events per second that were accepted of those.
+    /// Events accepted per second.
     pub goodput: f64,
     pub rejected_percent: f64,
 }
 
 impl Intake {
-    /// Counts the times within `phase` at which events were sent.
+    /// Computes the statistics from the send times that fall within `phase`.
     pub fn of(accepted: &[Timestamp], rejected: &[Timestamp], phase: Range<Timestamp>) -> Self {
         let within = |times: &[Timestamp]| times.iter().filter(|at| phase.contains(at)).count();
-        let (accepted, rejected) = (within(accepted), within(rejected));
+        let accepted = within(accepted);
+        let rejected = within(rejected);
         let offered = accepted + rejected;
         let seconds = phase.end.since(phase.start).as_secs_f64().max(0.001);
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
@@ -135,49 +140,50 @@ impl Intake {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "some thousands")]
-fn percent(count: usize, of: usize) -> f64 {
-    100.0 * count as f64 / of.max(1) as f64
+fn percent(count: usize, total: usize) -> f64 {
+    100.0 * count as f64 / total.max(1) as f64
 }
 
 /// Starts a new installation, measures its capacity, and overloads it.
-pub fn replay(cluster: &Cluster, course: ReplayParams) -> ReplayResult {
-    let told: &[&str] = if course.controls { &[] } else { &["--without-controls"] };
-    let retention = match course.cause {
+pub fn replay(cluster: &Cluster, params: ReplayParams) -> ReplayResult {
+    let arguments: &[&str] = if params.controls { &[] } else { &["--without-controls"] };
+    let retention = match params.cause {
         OverloadCause::Jobs => format!("[retention]\nincidents = \"{}s\"\n", ARCHIVE_AFTER.as_secs()),
         OverloadCause::Overload | OverloadCause::Repair => String::new(),
     };
-    let installation = Installation::start_with_options(cluster, &DATACENTERS, 0, (told, &retention));
-    Run::of(cluster, &installation, course).execute()
+    let installation = Installation::start_with_options(cluster, &DATACENTERS, 0, (arguments, &retention));
+    Run::of(cluster, &installation, params).execute()
 }
 
-/// Loads the nodes until they get no faster: for minutes after their start, a benchmark would measure the progress of
-/// their JIT compilers. Returns the pages per second of each round.
-pub fn warm_up(cluster: &Cluster, part: Duration) -> Vec<f64> {
-    let course = ReplayParams { cause: OverloadCause::Overload, controls: true, phase_duration: part };
+/// Puts load on the nodes until they stop getting faster, and returns the pages per second for each round. Without
+/// this, a benchmark in the first minutes after startup would measure JIT compilation.
+pub fn warm_up(cluster: &Cluster, phase_duration: Duration) -> Vec<f64> {
+    let params = ReplayParams { cause: OverloadCause::Overload, controls: true, phase_duration };
     let installation = Installation::start_with_options(cluster, &DATACENTERS, 0, (&[], ""));
-    let run = Run::of(cluster, &installation, course);
-    let (mut taken, mut best) = (Vec::new(), 0.0);
+    let run = Run::of(cluster, &installation, params);
+    let mut rates = Vec::new();
+    let mut best = 0.0;
     for _ in 0..WARM_ROUNDS {
         let (capacity, _) = run.capacity();
-        taken.push(capacity);
+        rates.push(capacity);
         if capacity < best * WARM_GROWTH {
             break;
         }
         best = capacity.max(best);
     }
-    taken
+    rates
 }
 
-/// The pages per second of a new installation of this program, in the newest format that it has.
-pub fn capacity(cluster: &Cluster, program: &str, part: Duration) -> f64 {
+/// Returns the pages per second that a new installation of this binary achieves with its newest storage format.
+pub fn capacity(cluster: &Cluster, program: &str, phase_duration: Duration) -> f64 {
     let installation =
         Installation::start_adjusted(cluster, &DATACENTERS, 0, "", &|rig| rig.set_program(program));
-    // The first release has only one format, and no such command.
+    // The first release has only one format and lacks this command.
     installation.servers[0].pd(&["store", "upgrade"]);
     Run::of(
         cluster,
         &installation,
-        ReplayParams { cause: OverloadCause::Overload, controls: true, phase_duration: part },
+        ReplayParams { cause: OverloadCause::Overload, controls: true, phase_duration },
     )
     .capacity()
     .0
@@ -193,10 +199,10 @@ struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    fn of(cluster: &'a Cluster, installation: &'a Installation, course: ReplayParams) -> Self {
+    fn of(cluster: &'a Cluster, installation: &'a Installation, params: ReplayParams) -> Self {
         let mut routing_keys = installation.create_services(SERVICES + QUIET_SERVICES);
         let quiet_keys = routing_keys.split_off(SERVICES);
-        Self { cluster, installation, params: course, clock: SystemClock::new(), routing_keys, quiet_keys }
+        Self { cluster, installation, params, clock: SystemClock::new(), routing_keys, quiet_keys }
     }
 
     fn execute(&self) -> ReplayResult {
@@ -212,19 +218,21 @@ impl<'a> Run<'a> {
         } else {
             Duration::ZERO
         }));
-        let troubled = self.clock.now();
+        let overload_began = self.clock.now();
         let ((mut sent, ended), quiet) = std::thread::scope(|scope| {
-            let (addresses, routing_keys, lasts) =
-                (self.installation.addresses(), &self.quiet_keys, self.params.phase_duration);
-            let quiet = (self.params.cause == OverloadCause::Overload)
-                .then(|| scope.spawn(move || quiet_service::send_triggers(&addresses, routing_keys, lasts)));
+            let addresses = self.installation.addresses();
+            let routing_keys = &self.quiet_keys;
+            let duration = self.params.phase_duration;
+            let quiet = (self.params.cause == OverloadCause::Overload).then(|| {
+                scope.spawn(move || quiet_service::send_triggers(&addresses, routing_keys, duration))
+            });
             let overload = self.cause_overload(capacity, due);
             (overload, quiet.map(|thread| thread.join().expect("a sender does not panic")))
         });
-        // As long as the return to normal may take, and some seconds more to show it.
+        // Wait for the maximum recovery time, plus a few seconds to observe the recovery.
         std::thread::sleep(self.params.phase_duration.max(RECOVERY_MAX + Duration::from_secs(5)));
         sent.extend(base.finish());
-        let result = self.evaluate(capacity, due, &sent, (began, troubled, ended));
+        let result = self.evaluate(capacity, due, &sent, (began, overload_began, ended));
         let quiet = quiet.map(|triggers| {
             let accepted = first_accepted(&triggers).into_keys().collect();
             QuietResult::of(&triggers, &self.wait_for_webhooks(&accepted))
@@ -233,9 +241,10 @@ impl<'a> Run<'a> {
     }
 
     fn load(&self, name: &str, rate: f64) -> LoadGenerator {
-        let all = CLIENTS_PER_SERVER * DATACENTERS.len();
+        let client_count = CLIENTS_PER_SERVER * DATACENTERS.len();
         #[expect(clippy::cast_precision_loss, reason = "some hundreds")]
-        let pause = if rate > 0.0 { Duration::from_secs_f64(all as f64 / rate) } else { Duration::ZERO };
+        let pause =
+            if rate > 0.0 { Duration::from_secs_f64(client_count as f64 / rate) } else { Duration::ZERO };
         let none = Duration::ZERO;
         let pace = Pace {
             clients: CLIENTS_PER_SERVER,
@@ -250,7 +259,8 @@ impl<'a> Run<'a> {
         LoadGenerator::start(self.installation.addresses(), &self.routing_keys, &name, &pace)
     }
 
-    /// Events per second whose pages are sent while all senders send without a pause, and their keys.
+    /// Measures the events paged per second while all clients send without pausing. Returns that rate and the
+    /// accepted keys.
     fn capacity(&self) -> (f64, BTreeSet<String>) {
         let began = self.clock.now();
         let load = self.load("capacity", 0.0);
@@ -258,46 +268,47 @@ impl<'a> Run<'a> {
         let sent = load.finish();
         let accepted = first_accepted(&sent);
         let keys: BTreeSet<&str> = accepted.keys().copied().collect();
-        let told = self.wait_for_webhooks(&keys);
-        let last = told.first.values().max().copied().unwrap_or(began);
+        let webhooks = self.wait_for_webhooks(&keys);
+        let last = webhooks.first.values().max().copied().unwrap_or(began);
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
-        let capacity = told.first.len() as f64 / last.since(began).as_secs_f64().max(0.001);
+        let capacity = webhooks.first.len() as f64 / last.since(began).as_secs_f64().max(0.001);
         (capacity, keys.into_iter().map(str::to_owned).collect())
     }
 
-    /// What the receiver got for these keys; waits until it has all of them, or for `SETTLE_TIMEOUT`.
+    /// Returns the webhooks received for these keys, after waiting up to `SETTLE_TIMEOUT` for all of them to
+    /// arrive.
     fn wait_for_webhooks(&self, keys: &BTreeSet<&str>) -> WebhookResults {
-        let mut told = WebhookResults::default();
+        let mut webhooks = WebhookResults::default();
         poll(SETTLE_TIMEOUT, || {
-            told = WebhookResults::of(self.installation, keys);
-            let all = told.first.len() >= keys.len();
-            if !all {
+            webhooks = WebhookResults::of(self.installation, keys);
+            let is_complete = webhooks.first.len() >= keys.len();
+            if !is_complete {
                 std::thread::sleep(Duration::from_secs(1));
             }
-            all
+            is_complete
         });
-        told
+        webhooks
     }
 
-    /// Resolves the alerts with these keys, and returns their number.
+    /// Resolves the alerts with these keys and returns how many there were.
     fn resolve(&self, keys: &BTreeSet<String>) -> usize {
         let context = self.installation.context();
         let routing_keys = &self.routing_keys;
-        let left = Mutex::new(keys.iter());
+        let remaining = Mutex::new(keys.iter());
         std::thread::scope(|scope| {
             for _ in 0..RESOLVERS {
                 scope.spawn(|| {
                     let mut connection = Connection::open(&context.address).unwrap();
                     loop {
-                        let Some(key) = left.lock().unwrap().next() else { return };
+                        let Some(key) = remaining.lock().unwrap().next() else { return };
                         let body =
                             event(routing_key_for_event(routing_keys, key), "resolve", key).to_string();
-                        let taken = || {
+                        let try_resolve = || {
                             let response =
                                 connection.request("POST", "/v2/enqueue", "", Some(body.as_bytes()));
                             response.is_ok_and(|response| response.status == 202)
                         };
-                        assert!(poll(SETTLE_TIMEOUT, taken), "{key} is not resolved");
+                        assert!(poll(SETTLE_TIMEOUT, try_resolve), "{key} is not resolved");
                     }
                 });
             }
@@ -305,16 +316,17 @@ impl<'a> Run<'a> {
         keys.len()
     }
 
-    /// Causes the overload; returns the additional events, and when it ended.
+    /// Causes the overload. Returns the extra events that were sent and the time at which the overload ended.
     fn cause_overload(&self, capacity: f64, due: usize) -> (Vec<Sent>, Timestamp) {
         match self.params.cause {
             OverloadCause::Jobs => {
                 let started = self.clock.monotonic();
                 let archived = || {
-                    let closed = status(&self.installation.servers[1]).map(|it| it.incidents.resolved);
+                    let closed =
+                        status(&self.installation.servers[1]).map(|status| status.incidents.resolved);
                     closed.is_some_and(|closed| closed < due as u64 / 20)
                 };
-                // With overload protection, jobs take their time, as intended.
+                // Overload protection deliberately slows the jobs down.
                 while self.clock.monotonic() - started < self.params.phase_duration * 2 && !archived() {
                     std::thread::sleep(Duration::from_millis(500));
                 }
@@ -332,7 +344,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Reads all journals at every node, again and again.
+    /// Repeatedly reads all journals on every node.
     fn scan(&self) {
         let stop = AtomicBool::new(false);
         let query = format!("SELECT count(*) FROM {}.journal", self.installation.keyspace);
@@ -340,7 +352,8 @@ impl<'a> Run<'a> {
         std::thread::scope(|scope| {
             for node in &nodes {
                 for _ in 0..SCANS {
-                    let (stop, query) = (&stop, &query);
+                    let stop = &stop;
+                    let query = &query;
                     scope.spawn(move || {
                         while !stop.load(Ordering::Relaxed) {
                             let limit = Duration::from_secs(20);
@@ -359,100 +372,110 @@ impl<'a> Run<'a> {
         capacity: f64,
         due: usize,
         sent: &[Sent],
-        (began, troubled, ended): (Timestamp, Timestamp, Timestamp),
+        (began, overload_began, ended): (Timestamp, Timestamp, Timestamp),
     ) -> ReplayResult {
         let accepted = first_accepted(sent);
-        let told = self.wait_for_webhooks(&accepted.keys().copied().collect());
-        let page = |it: &Sent| Some(told.first.get(&it.key)?.since(accepted.get(it.key.as_str()).copied()?));
+        let webhooks = self.wait_for_webhooks(&accepted.keys().copied().collect());
+        let page = |event: &Sent| {
+            Some(webhooks.first.get(&event.key)?.since(accepted.get(event.key.as_str()).copied()?))
+        };
         let sorted = |mut times: Vec<Duration>| {
             times.sort_unstable();
             times
         };
-        let before = sent.iter().filter(|it| it.at >= began && it.at < troubled);
+        let before = sent.iter().filter(|event| event.at >= began && event.at < overload_began);
         let usual = quantile(&sorted(before.filter_map(page).collect()), 0.99);
         let normal = NORMAL_MIN.max(usual * NORMAL_FACTOR);
-        let abnormal = |it: &&Sent| !it.accepted() || page(it).is_none_or(|took| took > normal);
-        let last = sent.iter().filter(|it| it.at >= troubled).filter(abnormal).map(|it| it.at).max();
-        // If it is abnormal to the end, the return to normal is unknown.
-        let end = sent.iter().map(|it| it.at).max().unwrap_or(ended);
-        let back = last.map_or(Some(Duration::ZERO), |at| {
+        let abnormal = |event: &&Sent| !event.accepted() || page(event).is_none_or(|took| took > normal);
+        let last = sent
+            .iter()
+            .filter(|event| event.at >= overload_began)
+            .filter(abnormal)
+            .map(|event| event.at)
+            .max();
+        // If latency is still abnormal at the end of the run, the recovery time is unknown.
+        let end = sent.iter().map(|event| event.at).max().unwrap_or(ended);
+        let recovery_time = last.map_or(Some(Duration::ZERO), |at| {
             (end.since(at) > Duration::from_secs(2)).then(|| at.since(ended))
         });
         let pages = sorted(sent.iter().filter_map(page).collect());
-        let (taken, rejected): (Vec<_>, Vec<_>) = sent.iter().partition(|event| event.accepted());
+        let (accepted_events, rejected): (Vec<_>, Vec<_>) = sent.iter().partition(|event| event.accepted());
         let times = |events: &[&Sent]| events.iter().map(|event| event.at).collect::<Vec<_>>();
         let mut batches: Vec<_> =
-            told.decided.values().copied().filter(|at| (troubled..ended).contains(at)).collect();
+            webhooks.decided.values().copied().filter(|at| (overload_began..ended).contains(at)).collect();
         batches.sort_unstable();
         ReplayResult {
             params: self.params,
             capacity,
-            during: Intake::of(&times(&taken), &times(&rejected), troubled..ended),
+            during: Intake::of(&times(&accepted_events), &times(&rejected), overload_began..ended),
             sent: sent.len(),
-            accepted: taken.len(),
+            accepted: accepted_events.len(),
             rejected: rejected.len(),
-            rejections_p99: quantile(&sorted(rejected.iter().map(|it| it.took).collect()), 0.99),
+            rejections_p99: quantile(&sorted(rejected.iter().map(|event| event.took).collect()), 0.99),
             late: pages.iter().filter(|took| **took > self.params.cause.late_after()).count(),
-            unnotified: accepted.keys().filter(|key| !told.first.contains_key(**key)).count(),
+            unnotified: accepted.keys().filter(|key| !webhooks.first.contains_key(**key)).count(),
             page_p99: quantile(&pages, 0.99),
             page_max: pages.last().copied().unwrap_or_default(),
             due,
-            recovered_after: back,
-            takeovers: self.installation.takeovers_since(troubled).len(),
-            batch_gap_max: batches.windows(2).map(|two| two[1].since(two[0])).max().unwrap_or_default(),
+            recovered_after: recovery_time,
+            takeovers: self.installation.takeovers_since(overload_began).len(),
+            batch_gap_max: batches.windows(2).map(|pair| pair[1].since(pair[0])).max().unwrap_or_default(),
             quiet: None,
         }
     }
 }
 
 impl ReplayResult {
-    /// Whether the replay did the harm of the outage: events were refused, or pages were late or missing.
+    /// Whether the replay reproduced the impact of the outage: events were rejected, pages were late or missing, or
+    /// the servers never recovered.
     pub fn had_impact(&self) -> bool {
         self.rejected > 0 || self.late > 0 || self.unnotified > 0 || self.recovered_after.is_none()
     }
 
-    /// The bounds that were exceeded, for a run with overload protection.
+    /// Returns the bounds that a run with overload protection exceeded.
     pub fn violations(&self) -> Vec<String> {
-        let mut found = Vec::new();
-        let mut hold = |held: bool, what: String| {
-            if !held {
-                found.push(what);
+        let mut violations = Vec::new();
+        let mut check = |ok: bool, what: String| {
+            if !ok {
+                violations.push(what);
             }
         };
-        hold(self.accepted > 0, "nothing was accepted".to_owned());
-        hold(self.late + self.unnotified == 0, format!("{} late, {} untold", self.late, self.unnotified));
-        hold(
-            self.recovered_after.is_some_and(|back| back < RECOVERY_MAX),
+        check(self.accepted > 0, "nothing was accepted".to_owned());
+        check(self.late + self.unnotified == 0, format!("{} late, {} untold", self.late, self.unnotified));
+        check(
+            self.recovered_after.is_some_and(|recovery_time| recovery_time < RECOVERY_MAX),
             "not back to normal within 60 s".to_owned(),
         );
         if self.params.cause == OverloadCause::Overload {
-            let (goodput, least) = (self.during.goodput, self.capacity * 0.9);
-            hold(goodput >= least, format!("goodput {goodput:.0}, of {least:.0} at least"));
-            hold(self.rejected > 0, "nothing was refused: it was no overload".to_owned());
+            let goodput = self.during.goodput;
+            let minimum = self.capacity * 0.9;
+            check(goodput >= minimum, format!("goodput {goodput:.0}, of {minimum:.0} at least"));
+            check(self.rejected > 0, "nothing was refused: it was no overload".to_owned());
             let slow = Duration::from_millis(1500);
-            hold(
+            check(
                 self.rejections_p99 <= slow,
                 format!("refusals took {} ms", self.rejections_p99.as_millis()),
             );
         } else {
-            hold(self.rejected == 0, format!("{} refused", self.rejected));
+            check(self.rejected == 0, format!("{} refused", self.rejected));
         }
-        found.extend(self.quiet.iter().flat_map(QuietResult::violations));
-        found
+        violations.extend(self.quiet.iter().flat_map(QuietResult::violations));
+        violations
     }
 }
 
 impl fmt::Display for ReplayResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ReplayParams { cause: trouble, controls, .. } = self.params;
+        let ReplayParams { cause, controls, .. } = self.params;
         let controls = if controls { "on" } else { "off" };
-        let back =
-            self.recovered_after.map_or("never".to_owned(), |back| format!("{:.1} s", back.as_secs_f64()));
+        let recovery_time = self
+            .recovered_after
+            .map_or("never".to_owned(), |recovery_time| format!("{:.1} s", recovery_time.as_secs_f64()));
         write!(
             f,
-            "{trouble:?}, controls {controls}: capacity {:.0} pages/s; during the overload: offered {:.0}/s, accepted \
+            "{cause:?}, controls {controls}: capacity {:.0} pages/s; during the overload: offered {:.0}/s, accepted \
              {:.0}/s, {:.1} % refused; whole run: {} sent, {:.1} % refused (p99 after {} ms), {:.1} % of pages later \
-             than {} s, {} untold; pages p99 {:.1} s, worst {:.1} s; {} incidents to archive; normal again after {back}",
+             than {} s, {} untold; pages p99 {:.1} s, worst {:.1} s; {} incidents to archive; normal again after {recovery_time}",
             self.capacity,
             self.during.offered,
             self.during.goodput,
@@ -461,7 +484,7 @@ impl fmt::Display for ReplayResult {
             percent(self.rejected, self.sent),
             self.rejections_p99.as_millis(),
             percent(self.late, self.accepted),
-            trouble.late_after().as_secs(),
+            cause.late_after().as_secs(),
             self.unnotified,
             self.page_p99.as_secs_f64(),
             self.page_max.as_secs_f64(),

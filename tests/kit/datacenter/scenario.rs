@@ -13,39 +13,42 @@ use crate::cluster::{Cluster, DATACENTERS, Datacenter, Member, NODES};
 use crate::rig::poll;
 use crate::rig::power::Unsynced;
 
-/// How long a repaired cluster may take to recover. Generous: the machine may be busy with other tests.
+/// How long a repaired cluster may take to recover. The limit is generous because the machine may be busy with
+/// other tests.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(300);
 const SOLE_WORKER_ATTEMPTS: usize = 10;
-/// Without these nodes, two of five remain.
+/// The nodes to take down to lose quorum, which leaves two of five.
 const QUORUM: [u8; 3] = [3, 4, 5];
 
 /// The load, and the duration of each phase.
 pub struct Pace {
-    /// Senders for each server.
+    /// Number of clients per server.
     pub clients: usize,
-    /// Between two events of a sender.
+    /// Interval between two events from the same client.
     pub pause: Duration,
     pub before: Duration,
     pub during: Duration,
     /// How long a server is frozen.
     pub freeze_duration: Duration,
     pub after: Duration,
-    /// Whether a server must have all the work before it fails. This takes time, and only matters for measurements.
+    /// Whether one server must be doing all the work before it fails. Arranging that takes time and only matters
+    /// for measurements.
     pub needs_sole_worker: bool,
 }
 
-/// A failure. If a server fails, it is the one that does the work, because the others would not be missed.
+/// A failure to inject. Server failures always hit the active server, because losing an idle one would have no
+/// effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Failure {
     NodeKilled,
     DatacenterKilled,
-    /// A datacenter that the working server does not prefer.
+    /// Freezes a datacenter other than the active server's preferred one.
     DatacenterFrozen,
-    /// The datacenter that the working server prefers.
+    /// Freezes the active server's preferred datacenter.
     PreferredFrozen,
     ServerKilled,
     ServerFrozen,
-    /// A datacenter and the server beside it.
+    /// Kills a datacenter's nodes and its server.
     SiteLost,
     Partition,
     PartitionOneWay,
@@ -53,10 +56,11 @@ pub enum Failure {
     QuorumFrozen,
     /// A server cannot reach any node.
     ServerCutOff,
-    /// The quorum is lost, and halfway through a server is killed and restarted.
+    /// Quorum is lost, and a server is killed and restarted halfway through the outage.
     RestartInOutage,
     PowerLost,
-    /// The servers of an earlier release are replaced one by one, and the format is switched. Not in [`Self::ALL`].
+    /// Servers running an earlier release are upgraded one at a time, and then the storage format is upgraded. Not
+    /// included in [`Self::ALL`].
     Upgrade,
 }
 
@@ -108,7 +112,7 @@ impl Failure {
         }
     }
 
-    /// Whether it needs a network that can drop packets.
+    /// Whether this failure requires a network that can drop packets.
     pub fn needs_partitioning(self) -> bool {
         matches!(self, Self::Partition | Self::PartitionOneWay | Self::ServerCutOff)
     }
@@ -118,7 +122,7 @@ impl Failure {
     }
 }
 
-/// The load of a run, once the time before the failure has passed.
+/// A running load that has completed the phase before the failure.
 pub(super) struct ActiveLoad {
     pub(super) load: LoadGenerator,
     pub(super) began: Timestamp,
@@ -127,7 +131,8 @@ pub(super) struct ActiveLoad {
 }
 
 impl ActiveLoad {
-    /// Starts again while the work is split, if that would distort the measurement.
+    /// Starts the load. If the work is split between servers and that would distort the measurement, moves the work
+    /// to one server and starts over.
     pub(super) fn start(installation: &Installation, name: &str, pace: &Pace, server_fails: bool) -> Self {
         let needs_sole_worker = server_fails && pace.needs_sole_worker;
         let routing_keys = [installation.context().routing_key.clone()];
@@ -166,41 +171,41 @@ pub fn run(cluster: &Cluster, installation: &mut Installation, failure: Failure,
     installation.wait_ready();
     let ActiveLoad { load, began, worker } =
         ActiveLoad::start(installation, failure.name(), pace, failure.affects_server());
-    let mut course = Scenario { cluster, installation, failure, worker };
+    let mut scenario = Scenario { cluster, installation, failure, worker };
     let broken = clock.now();
-    course.inject();
-    let asleep = failure == Failure::ServerFrozen;
-    let half = if asleep { pace.freeze_duration } else { pace.during } / 2;
+    scenario.inject();
+    let is_frozen = failure == Failure::ServerFrozen;
+    let half = if is_frozen { pace.freeze_duration } else { pace.during } / 2;
     std::thread::sleep(half);
     if failure == Failure::RestartInOutage {
-        course.server().restart_without_database();
-        load.redirect(course.installation.addresses());
+        scenario.server().restart_without_database();
+        load.redirect(scenario.installation.addresses());
     }
     std::thread::sleep(half);
-    let mended = course.repair(&load, &clock);
+    let repaired = scenario.repair(&load, &clock);
     std::thread::sleep(pace.after);
     let stopped = clock.now();
     let sent = load.finish();
     cluster.start_nodes(&NODES.collect::<Vec<_>>());
     cluster.wait_until_whole(RECOVERY_TIMEOUT);
     if failure == Failure::RestartInOutage {
-        // The restarted server cannot list incidents until it has loaded those of all earlier scenarios.
-        course.installation.wait_ready();
+        // The restarted server cannot list incidents until it has loaded the incidents from all earlier scenarios.
+        scenario.installation.wait_ready();
     }
-    let lost = failure.affects_server().then_some(worker);
+    let failed_server = failure.affects_server().then_some(worker);
     Figures::collect(
-        course.installation,
+        scenario.installation,
         (failure.name(), failure.impact()),
         &sent,
-        lost,
-        &Times { began, broken, repaired: mended, stopped },
+        failed_server,
+        &Times { began, broken, repaired, stopped },
     )
 }
 
 impl Scenario<'_> {
-    /// The datacenter that the working server prefers, or one that is `next` positions further.
-    fn datacenter(&self, next: usize) -> Datacenter {
-        DATACENTERS[(self.worker + next) % DATACENTERS.len()]
+    /// Returns the datacenter at the given offset from the active server's preferred one.
+    fn datacenter(&self, offset: usize) -> Datacenter {
+        DATACENTERS[(self.worker + offset) % DATACENTERS.len()]
     }
 
     fn server(&mut self) -> &mut crate::rig::Rig {
@@ -248,8 +253,8 @@ impl Scenario<'_> {
         assert!(poll(RECOVERY_TIMEOUT, || server.pd(&["store", "upgrade"]).status.success()));
     }
 
-    /// Repairs the failure, and returns when. Nodes still need a while to start, which is waited for only after a loss
-    /// of the quorum.
+    /// Repairs the failure and returns the time of the repair. Restarted nodes take a while to come up, but this
+    /// waits for them only if quorum was lost.
     fn repair(&mut self, load: &LoadGenerator, clock: &SystemClock) -> Timestamp {
         let cluster = self.cluster;
         let all: Vec<u8> = NODES.collect();
@@ -269,10 +274,10 @@ impl Scenario<'_> {
                 cluster.spawn_nodes(&all);
                 let write = "INSERT INTO pd_cluster.health (id, at) VALUES (1, now())";
                 let limit = Duration::from_millis(500);
-                let back = poll(RECOVERY_TIMEOUT, || {
+                let has_quorum = poll(RECOVERY_TIMEOUT, || {
                     cql::execute(cluster.address(1), write, Consistency::Quorum, limit).is_ok()
                 });
-                assert!(back, "the quorum did not return");
+                assert!(has_quorum, "the quorum did not return");
             }
         }
         clock.now()

@@ -1,4 +1,4 @@
-//! An archive in memory: for simulations, and the reference that the conformance suite compares others with.
+//! An in-memory archive, used in simulations and as the reference implementation for the conformance suite.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,8 @@ use pd_store::archive::facets::Facets;
 use pd_store::archive::{Archive, Filter, Row, Sort, SortBy};
 use pd_store::journal::{Error, FailureKind};
 
-/// An archive in memory that can be made to fail. It defines in a few plain lines what every archive must return.
+/// An in-memory archive that can be made to fail. It serves as a simple specification of what every archive must
+/// return.
 #[derive(Debug, Default)]
 pub struct MemoryArchive {
     contents: Mutex<Contents>,
@@ -26,7 +27,7 @@ struct Contents {
     failure: Option<Error>,
 }
 
-/// What an archive held at one moment.
+/// A point-in-time copy of an archive's contents.
 #[derive(Clone, Debug)]
 pub struct MemoryArchiveCopy(Contents);
 
@@ -35,8 +36,8 @@ impl MemoryArchive {
         Self::default()
     }
 
-    /// From now on every call fails with this error; `None`: calls succeed again. A call that fails with an unknown
-    /// result has been done, any other has not.
+    /// Makes every call fail with this error, or succeed again if it is `None`. A failed write still takes effect
+    /// if the error's outcome is unknown, and has no effect otherwise.
     pub fn fail_with(&self, failure: Option<Error>) {
         self.contents.lock().failure = failure;
     }
@@ -45,25 +46,25 @@ impl MemoryArchive {
         MemoryArchiveCopy(self.contents.lock().clone())
     }
 
-    /// Replaces what the archive holds with a backup. It still fails as before.
+    /// Replaces the archive's contents with a backup. Any injected failure stays in effect.
     pub fn restore(&self, copy: &MemoryArchiveCopy) {
-        let mut kept = self.contents.lock();
-        let failure = kept.failure.take();
-        *kept = Contents { failure, ..copy.0.clone() };
+        let mut contents = self.contents.lock();
+        let failure = contents.failure.take();
+        *contents = Contents { failure, ..copy.0.clone() };
     }
 
     fn reading<T>(&self, read: impl FnOnce(&Contents) -> T) -> Result<T, Error> {
-        let kept = self.contents.lock();
-        kept.failure.clone().map_or_else(|| Ok(read(&kept)), Err)
+        let contents = self.contents.lock();
+        contents.failure.clone().map_or_else(|| Ok(read(&contents)), Err)
     }
 
     fn writing<T>(&self, write: impl FnOnce(&mut Contents) -> T) -> Result<T, Error> {
-        let mut kept = self.contents.lock();
-        match kept.failure.clone() {
-            None => Ok(write(&mut kept)),
+        let mut contents = self.contents.lock();
+        match contents.failure.clone() {
+            None => Ok(write(&mut contents)),
             Some(failure) => {
                 if failure.failure_kind() == FailureKind::Unknown {
-                    write(&mut kept);
+                    write(&mut contents);
                 }
                 Err(failure)
             }
@@ -73,8 +74,10 @@ impl MemoryArchive {
 
 impl Contents {
     fn put(&mut self, facets: Facets, closed: Arc<ClosedIncident>) {
-        let newer =
-            self.incidents.get(&facets.number).is_none_or(|(present, _)| present.revision < facets.revision);
+        let newer = self
+            .incidents
+            .get(&facets.number)
+            .is_none_or(|(existing, _)| existing.revision < facets.revision);
         if newer {
             self.incidents.insert(facets.number, (facets, closed));
         }
@@ -122,9 +125,9 @@ impl Archive for MemoryArchive {
                 .into_iter()
                 .map(|closed| Ok((Facets::of(&closed)?, closed)))
                 .collect::<Result<Vec<_>, Error>>()?;
-            self.writing(|kept| {
+            self.writing(|contents| {
                 for (facets, closed) in incidents {
-                    kept.put(facets, closed);
+                    contents.put(facets, closed);
                 }
             })
         })
@@ -132,7 +135,9 @@ impl Archive for MemoryArchive {
 
     fn get(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>> {
         Box::pin(async move {
-            self.reading(|kept| kept.incidents.get(&number).map(|(_, closed)| closed.as_ref().clone()))
+            self.reading(|contents| {
+                contents.incidents.get(&number).map(|(_, closed)| closed.as_ref().clone())
+            })
         })
     }
 
@@ -155,8 +160,8 @@ impl Archive for MemoryArchive {
         max: usize,
     ) -> BoxFuture<'a, Result<Vec<Row>, Error>> {
         Box::pin(async move {
-            self.reading(|kept| {
-                let mut rows: Vec<Row> = kept
+            self.reading(|contents| {
+                let mut rows: Vec<Row> = contents
                     .matching(filter)
                     .map(|facets| Row {
                         number: facets.number,
@@ -176,10 +181,10 @@ impl Archive for MemoryArchive {
         services: &'a [ServiceId],
     ) -> BoxFuture<'a, Result<BTreeMap<ServiceId, Timestamp>, Error>> {
         Box::pin(async move {
-            self.reading(|kept| {
+            self.reading(|contents| {
                 let mut found = BTreeMap::new();
                 let any = Filter::default();
-                let mut all: Vec<_> = kept.matching(&any).collect();
+                let mut all: Vec<_> = contents.matching(&any).collect();
                 all.sort_by_key(|facets| facets.number);
                 for facets in all.into_iter().filter(|facets| services.contains(&facets.service)) {
                     found.insert(facets.service, facets.created_at);
@@ -190,24 +195,24 @@ impl Archive for MemoryArchive {
     }
 
     fn count<'a>(&'a self, filter: &'a Filter) -> BoxFuture<'a, Result<u64, Error>> {
-        Box::pin(async move { self.reading(|kept| kept.matching(filter).count() as u64) })
+        Box::pin(async move { self.reading(|contents| contents.matching(filter).count() as u64) })
     }
 
     fn put_events(&self, events: Vec<StoredEvent>) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
-            self.writing(|kept| {
+            self.writing(|contents| {
                 for event in events {
-                    kept.events.entry(event.address).or_insert(event);
+                    contents.events.entry(event.address).or_insert(event);
                 }
             })
         })
     }
 
     fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>> {
-        Box::pin(async move { self.reading(|kept| kept.events.get(&address).cloned()) })
+        Box::pin(async move { self.reading(|contents| contents.events.get(&address).cloned()) })
     }
 
     fn expire(&self, before: Timestamp, max: usize) -> BoxFuture<'_, Result<u64, Error>> {
-        Box::pin(async move { self.writing(|kept| kept.expire(before, max)) })
+        Box::pin(async move { self.writing(|contents| contents.expire(before, max)) })
     }
 }

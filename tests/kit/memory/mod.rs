@@ -1,4 +1,4 @@
-//! Stores in memory, with injected faults.
+//! In-memory stores with fault injection.
 
 pub mod archive;
 pub mod journal;

@@ -1,4 +1,4 @@
-//! A mock provider for every channel that can page, all of which can fail and recover together.
+//! Mock providers for every channel that can page. They all fail and recover together.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::BTreeMap;
@@ -35,7 +35,7 @@ pub enum Failure {
     ReportsUndelivered,
 }
 
-/// A working mock server for each channel, behind an address that leads to a broken one during the outage.
+/// A working mock server for each channel, behind a proxy that forwards to a broken server during an outage.
 pub struct Providers {
     routes: BTreeMap<Channel, Route>,
     pub twilio: twilio::Server,
@@ -54,16 +54,19 @@ struct Route {
 }
 
 impl Providers {
-    /// They begin in the outage.
+    /// Starts the providers in the failed state.
     pub fn start(failure: Failure) -> Self {
         let (twilio, pager, browser) =
             (twilio::Server::start(), twilio::Server::start(), web_push::Subscription::start());
-        let (relay, slack, telegram) =
-            (smtp::Server::start(), slack::Server::start(), telegram::Server::start());
-        let (pushover, ntfy, teams) =
-            (pushover::Server::start(), ntfy::Server::start(), teams::Server::start());
-        let (receiver, broken, broken_relay) =
-            (http::Server::start(), http::Server::start(), smtp::Server::start());
+        let relay = smtp::Server::start();
+        let slack = slack::Server::start();
+        let telegram = telegram::Server::start();
+        let pushover = pushover::Server::start();
+        let ntfy = ntfy::Server::start();
+        let teams = teams::Server::start();
+        let receiver = http::Server::start();
+        let broken = http::Server::start();
+        let broken_relay = smtp::Server::start();
         match failure {
             Failure::Returns5xx => {
                 broken.reply_with(Reply::Status(500));
@@ -109,7 +112,7 @@ impl Providers {
         providers
     }
 
-    /// Begins another outage. Connections are refused only in the first one.
+    /// Starts another outage. Refusing connections works only for the first outage.
     pub fn fail(&self) {
         for route in self.routes.values() {
             if let Some(url) = &route.broken_url {
@@ -124,7 +127,7 @@ impl Providers {
         }
     }
 
-    /// The number of open connections to the channel's provider. SMS and calls share one.
+    /// Returns the number of open connections to the channel's provider. SMS and calls share a provider.
     pub fn connections(&self, channel: Channel) -> usize {
         self.route(channel).front.connections()
     }
@@ -133,13 +136,13 @@ impl Providers {
         &self.routes[if channel == Channel::Phone { &Channel::Sms } else { &channel }]
     }
 
-    /// The URL of the channel's working server, with the front's address.
+    /// Returns the URL of the channel's working server, with the host and port replaced by the proxy's.
     fn url(&self, channel: Channel) -> String {
         let Route { front, working_url, .. } = self.route(channel);
         working_url.replace(working_url.split('/').nth(2).unwrap(), &front.address().to_string())
     }
 
-    /// The address of the nth user.
+    /// Returns the contact address of the nth user on this channel.
     pub fn address(&self, channel: Channel, n: usize) -> String {
         match channel {
             Channel::Email => format!("pager{n}@example.com"),
@@ -175,9 +178,11 @@ impl Providers {
             let token_file = rig.secret_file(channel.name(), token);
             section(channel.name(), format!("url = '{}'\ntoken_file = '{token_file}'", self.url(channel)));
         }
-        let (account, number) = (twilio::ACCOUNT, twilio::NUMBER);
+        let account = twilio::ACCOUNT;
+        let number = twilio::NUMBER;
         let token_file = rig.secret_file("twilio", twilio::TOKEN);
-        let (twilio_url, pager_url) = (self.url(Channel::Sms), self.url(Channel::Gateway));
+        let twilio_url = self.url(Channel::Sms);
+        let pager_url = self.url(Channel::Gateway);
         section(
             "twilio",
             format!(

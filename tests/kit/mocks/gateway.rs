@@ -1,5 +1,5 @@
-//! The APIs of the providers in `docs/gateways/`: each checks requests as its documentation says, and refuses, defers and
-//! fails in its documented way.
+//! Mock APIs for the providers in `docs/gateways/`. Each one validates, rejects, throttles and fails requests as
+//! the provider's documentation describes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -13,9 +13,9 @@ use url::{Url, form_urlencoded};
 use super::http::{Request, read_request};
 use super::server::{ServerThread, Shared};
 
-/// What the tests put into the files with secrets.
+/// The value that tests write to secret files.
 pub const SECRET: &str = "s3cretOfTheGateway";
-/// The address that a provider refuses, where it can.
+/// An address that providers reject, if they validate recipients.
 pub const UNKNOWN: &str = "nobody";
 pub const UNKNOWN_NUMBER: &str = "+447700900999";
 
@@ -32,16 +32,16 @@ pub enum Provider {
     Elks,
 }
 
-/// What happens to a valid request.
+/// A failure to inject for a valid request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Failure {
-    /// The provider's answer to too many requests.
+    /// Returns the provider's rate limit response.
     RateLimited,
-    /// The message is accepted, and the connection breaks before the answer.
+    /// Accepts the message, then resets the connection before responding.
     AcceptedAndReset,
-    /// No answer.
+    /// Never responds.
     Hang,
-    /// Something else answers with a page and the status 200, such as a proxy that wants a login.
+    /// Returns 200 with an HTML page, as a proxy that requires a login would.
     WebPage,
 }
 
@@ -60,7 +60,7 @@ impl Reply {
 #[derive(Default)]
 struct Record {
     requests: Vec<Request>,
-    /// The texts that people got.
+    /// The text of each delivered message.
     accepted: Vec<String>,
     failures: VecDeque<Failure>,
     transactions: BTreeSet<String>,
@@ -78,8 +78,8 @@ impl Server {
         let running = ServerThread::start(move |stream| {
             let record = shared.clone();
             async move {
-                // A client that disconnects ends its connection; nothing else is affected.
-                let _gone = serve(stream, provider, &record).await;
+                // An I/O error means that the client disconnected, which affects only this connection.
+                let _disconnected = serve(stream, provider, &record).await;
             }
         });
         Self { running, record }
@@ -89,7 +89,7 @@ impl Server {
         format!("http://{}", self.running.address)
     }
 
-    /// Fails like this once, after the failures queued before.
+    /// Queues a failure that applies to one request.
     pub fn fail_once(&self, failure: Failure) {
         self.record.with(|record| record.failures.push_back(failure));
     }
@@ -98,7 +98,7 @@ impl Server {
         self.record.with(|record| record.requests.clone())
     }
 
-    /// The texts that people got.
+    /// Returns the text of each delivered message.
     pub fn accepted(&self) -> Vec<String> {
         self.record.with(|record| record.accepted.clone())
     }
@@ -110,12 +110,12 @@ async fn serve(stream: TcpStream, provider: Provider, record: &Shared<Record>) -
         let result = provider.handle(&request);
         let failure = record.with(|record| {
             let failure = record.failures.pop_front().filter(|_| result.is_ok());
-            // Only Matrix recognises repetitions, by the URL.
-            let new = provider != Provider::Matrix || record.transactions.insert(request.path.clone());
+            // Only Matrix deduplicates requests, using the transaction ID in the URL.
+            let is_new = provider != Provider::Matrix || record.transactions.insert(request.path.clone());
             let accepts = matches!(failure, None | Some(Failure::AcceptedAndReset));
             if let Ok((_, text)) = &result
                 && accepts
-                && new
+                && is_new
             {
                 record.accepted.push(text.clone());
             }
@@ -132,15 +132,19 @@ async fn serve(stream: TcpStream, provider: Provider, record: &Shared<Record>) -
             }
             (Ok(_), Some(Failure::Hang)) => std::future::pending().await,
         };
-        let after = reply.retry_after.map(|after| format!("Retry-After: {after}\r\n")).unwrap_or_default();
-        let head =
-            format!("HTTP/1.1 {} Said\r\n{after}Content-Length: {}\r\n\r\n", reply.status, reply.body.len());
+        let retry_after_header =
+            reply.retry_after.map(|after| format!("Retry-After: {after}\r\n")).unwrap_or_default();
+        let head = format!(
+            "HTTP/1.1 {} Said\r\n{retry_after_header}Content-Length: {}\r\n\r\n",
+            reply.status,
+            reply.body.len()
+        );
         stream.get_mut().write_all(format!("{head}{}", reply.body).as_bytes()).await?;
     }
     Ok(())
 }
 
-/// The provider's answer to a valid request, and the text that the person gets; or its refusal.
+/// The provider's response and the delivered text for a valid request, or the error response for an invalid one.
 type HandlerResult = Result<(Reply, String), Reply>;
 
 impl Provider {
@@ -168,7 +172,7 @@ impl Provider {
                 json!({"errcode": "M_LIMIT_EXCEEDED", "error": "Too Many Requests", "retry_after_ms": 7000}),
             ),
             Self::GoogleChat => limited(json!({"error": {"code": 429, "status": "RESOURCE_EXHAUSTED"}})),
-            // Only the second part of the text is too much.
+            // Only the second part of the SMS is throttled.
             Self::Vonage => {
                 let parts = [
                     json!({"status": "0", "message-id": "0C01"}),
@@ -181,9 +185,9 @@ impl Provider {
     }
 }
 
-/// Fails with the provider's answer unless it holds.
-fn require(holds: bool, status: u16, body: Value) -> Result<(), Reply> {
-    if holds { Ok(()) } else { Err(Reply::json(status, &body)) }
+/// Returns the given error response unless the condition is true.
+fn require(condition: bool, status: u16, body: Value) -> Result<(), Reply> {
+    if condition { Ok(()) } else { Err(Reply::json(status, &body)) }
 }
 
 fn json_of(request: &Request) -> Result<Value, Reply> {
@@ -205,7 +209,7 @@ fn has_basic_auth(request: &Request, name: &str) -> bool {
     request.header("authorization") == format!("Basic {}", STANDARD.encode(format!("{name}:{SECRET}")))
 }
 
-/// Whether the body has these fields and no others.
+/// Whether the body has exactly these fields.
 fn has_fields(body: &Value, fields: &[&str]) -> bool {
     let found: BTreeSet<&str> =
         body.as_object().into_iter().flatten().map(|(name, _)| name.as_str()).collect();
@@ -232,8 +236,8 @@ fn discord(request: &Request) -> HandlerResult {
         && (1..=2000).contains(&text(&body, "/content").chars().count())
         && (1..=4096).contains(&description.chars().count());
     require(valid, 400, json!({"code": 50035, "message": "Invalid Form Body", "errors": {}}))?;
-    let said = format!("{}\n{description}", text(&body, "/content"));
-    Ok((Reply::json(200, &json!({"id": "1100000000000000001", "type": 0})), said))
+    let message = format!("{}\n{description}", text(&body, "/content"));
+    Ok((Reply::json(200, &json!({"id": "1100000000000000001", "type": 0})), message))
 }
 
 fn matrix(request: &Request) -> HandlerResult {
@@ -262,10 +266,10 @@ fn mattermost(request: &Request) -> HandlerResult {
     let body = json_of(request)?;
     let known = text(&body, "/channel") == "@ann";
     require(known, 400, error())?;
-    let said = text(&body, "/text");
-    let valid = has_fields(&body, &["channel", "text"]) && (1..=16383).contains(&said.chars().count());
+    let message = text(&body, "/text");
+    let valid = has_fields(&body, &["channel", "text"]) && (1..=16383).contains(&message.chars().count());
     require(valid, 400, error())?;
-    Ok((Reply { status: 200, retry_after: None, body: "ok".to_owned() }, said.to_owned()))
+    Ok((Reply { status: 200, retry_after: None, body: "ok".to_owned() }, message.to_owned()))
 }
 
 fn rocket_chat(request: &Request) -> HandlerResult {
@@ -274,11 +278,11 @@ fn rocket_chat(request: &Request) -> HandlerResult {
     require(route, 401, failure("Invalid integration id or token provided."))?;
     let body = json_of(request)?;
     require(text(&body, "/channel") == "@ann", 400, failure("invalid-channel"))?;
-    let said = text(&body, "/text");
+    let message = text(&body, "/text");
     let valid =
-        has_fields(&body, &["channel", "text", "parseUrls"]) && (1..=5000).contains(&said.chars().count());
+        has_fields(&body, &["channel", "text", "parseUrls"]) && (1..=5000).contains(&message.chars().count());
     require(valid, 400, failure("error-message-size-exceeded"))?;
-    Ok((Reply::json(200, &json!({"success": true})), said.to_owned()))
+    Ok((Reply::json(200, &json!({"success": true})), message.to_owned()))
 }
 
 fn google_chat(request: &Request) -> HandlerResult {
@@ -286,11 +290,11 @@ fn google_chat(request: &Request) -> HandlerResult {
         request.path == format!("/v1/spaces/AAA/messages?key=k&token={SECRET}") && request.method == "POST";
     require(route, 401, json!({"error": {"code": 401, "status": "UNAUTHENTICATED"}}))?;
     let body = json_of(request)?;
-    let said = text(&body, "/text");
-    // One mention: that of the person.
-    let valid = has_fields(&body, &["text"]) && said.matches('<').count() == 1 && said.len() <= 32_000;
+    let message = text(&body, "/text");
+    // The only mention must be the recipient's.
+    let valid = has_fields(&body, &["text"]) && message.matches('<').count() == 1 && message.len() <= 32_000;
     require(valid, 400, json!({"error": {"code": 400, "status": "INVALID_ARGUMENT"}}))?;
-    Ok((Reply::json(200, &json!({"name": "spaces/AAA/messages/m1", "text": said})), said.to_owned()))
+    Ok((Reply::json(200, &json!({"name": "spaces/AAA/messages/m1", "text": message})), message.to_owned()))
 }
 
 fn gotify(request: &Request) -> HandlerResult {
@@ -304,8 +308,8 @@ fn gotify(request: &Request) -> HandlerResult {
         && Url::parse(click).is_ok()
         && !text(&body, "/message").is_empty();
     require(valid, 400, error(400))?;
-    let said = format!("{}\n{}", text(&body, "/title"), text(&body, "/message"));
-    Ok((Reply::json(200, &json!({"id": 25, "appid": 5, "priority": body["priority"]})), said))
+    let message = format!("{}\n{}", text(&body, "/title"), text(&body, "/message"));
+    Ok((Reply::json(200, &json!({"id": 25, "appid": 5, "priority": body["priority"]})), message))
 }
 
 fn vonage_status(status: &str, error: &str) -> Reply {
@@ -348,7 +352,7 @@ fn sinch(request: &Request) -> HandlerResult {
         && body["delivery_report"] == "per_recipient_final"
         && Url::parse(text(&body, "/callback_url")).is_ok()
         && text(&body, "/body").chars().count() <= 2000
-        // The real one accepts a parameter without a value, and fails the message later.
+        // The real Sinch accepts a placeholder that has no value, and fails the message later.
         && !text(&body, "/body").contains("${");
     require(valid, 400, json!({"code": "syntax_constraint_violation", "text": ""}))?;
     Ok((Reply::json(201, &json!({"id": "01FC66621XXXXX119Z8PMV1QPQ"})), text(&body, "/body").to_owned()))

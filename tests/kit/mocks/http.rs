@@ -12,16 +12,16 @@ use tokio::net::TcpStream;
 
 use super::server::{ServerThread, Shared};
 
-/// The response to a complete request.
+/// How the server responds once it has read a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Reply {
     /// 202 with an empty body.
     Normal,
-    /// 202 after this time.
+    /// 202 after this delay.
     Delayed(Duration),
     /// This status with an empty body.
     Status(u16),
-    /// This status if the body contains the text, else 202.
+    /// This status if the request body contains the text, otherwise 202.
     StatusFor(u16, &'static str),
     /// 429 with this many seconds in `Retry-After`.
     TooMany(u64),
@@ -41,22 +41,22 @@ pub enum Reply {
     Error(u16, &'static str),
 }
 
-/// A complete request, whatever the response was.
+/// A fully received request. It is recorded regardless of the response.
 #[derive(Clone, Debug)]
 pub struct Request {
-    /// When it was complete.
+    /// When the request had been fully received.
     pub received_at: Timestamp,
-    /// The number of its connection, from 1.
+    /// The number of the connection that carried the request, starting at 1.
     pub connection: usize,
     pub method: String,
     pub path: String,
-    /// Names are in lower case.
+    /// Header names are lowercase.
     pub headers: BTreeMap<String, String>,
     pub body: Vec<u8>,
 }
 
 impl Request {
-    /// The header with this name in lower case; empty if there is none.
+    /// Returns the value of a header, or an empty string if it is missing. `name` must be lowercase.
     pub fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", String::as_str)
     }
@@ -84,8 +84,8 @@ impl Server {
         Self::start_at(IpAddr::V4(Ipv4Addr::LOCALHOST))
     }
 
-    /// Like [`start`](Self::start), on another address of this machine.
-    pub fn start_at(at: IpAddr) -> Self {
+    /// Like [`start`](Self::start), but listens on the given local address.
+    pub fn start_at(address: IpAddr) -> Self {
         let record = Shared::new(Record {
             requests: Vec::new(),
             connections: 0,
@@ -93,15 +93,15 @@ impl Server {
             reply: Reply::Normal,
         });
         let shared = record.clone();
-        let running = ServerThread::start_at(at, move |stream| {
+        let running = ServerThread::start_at(address, move |stream| {
             let record = shared.clone();
             async move {
                 let connection = record.with(|record| {
                     record.connections += 1;
                     record.connections
                 });
-                // A client that disconnects ends its connection; nothing else is affected.
-                let _gone = serve(stream, &record, connection).await;
+                // An I/O error means that the client disconnected, which affects only this connection.
+                let _disconnected = serve(stream, &record, connection).await;
             }
         });
         Self { running, record }
@@ -116,12 +116,12 @@ impl Server {
         format!("http://{}/hook", self.address())
     }
 
-    /// Responds like this from now on.
+    /// Sets the default response.
     pub fn reply_with(&self, mode: Reply) {
         self.record.with(|record| record.reply = mode);
     }
 
-    /// Responds like this once, after the responses queued before.
+    /// Queues a response for one request. Queued responses take precedence over the default.
     pub fn reply_once_with(&self, mode: Reply) {
         self.record.with(|record| record.next_replies.push_back(mode));
     }
@@ -135,7 +135,7 @@ impl Server {
         self.record.with(|record| record.connections)
     }
 
-    /// Number of requests per message, by `X-Webhook-Id`.
+    /// Returns the number of requests for each `X-Webhook-Id`.
     pub fn counts(&self) -> BTreeMap<String, usize> {
         self.record.with(|record| {
             let mut counts = BTreeMap::new();
@@ -149,7 +149,7 @@ impl Server {
     /// Blocks until there are `count` requests, and returns them.
     ///
     /// # Panics
-    /// If there are fewer after `limit`.
+    /// Panics if fewer requests have arrived after `limit`.
     pub fn wait_for(&self, count: usize, limit: Duration) -> Vec<Request> {
         let enough = |record: &mut Record| (record.requests.len() >= count).then(|| record.requests.clone());
         let got = self.record.wait(limit, enough);
@@ -174,8 +174,8 @@ async fn serve(stream: TcpStream, record: &Shared<Record>, connection: usize) ->
             }
             Reply::Status(status) => write_head(out, status, "", 0).await?,
             Reply::StatusFor(status, text) => {
-                let is_meant = String::from_utf8_lossy(&body).contains(text);
-                write_head(out, if is_meant { status } else { 202 }, "", 0).await?
+                let is_match = String::from_utf8_lossy(&body).contains(text);
+                write_head(out, if is_match { status } else { 202 }, "", 0).await?
             }
             Reply::TooMany(seconds) => {
                 write_head(out, 429, &format!("retry-after: {seconds}\r\n"), 0).await?
@@ -212,7 +212,7 @@ async fn write_head(out: &mut TcpStream, status: u16, headers: &str, length: usi
     out.write_all(head.as_bytes()).await
 }
 
-/// The next request; `None` when the client has closed the connection.
+/// Reads the next request, or returns `None` if the client has closed the connection.
 pub(super) async fn read_request(
     stream: &mut BufReader<TcpStream>,
     connection: usize,
@@ -222,7 +222,8 @@ pub(super) async fn read_request(
         return Ok(None);
     }
     let mut words = line.split_whitespace().map(str::to_owned);
-    let (method, path) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+    let method = words.next().unwrap_or_default();
+    let path = words.next().unwrap_or_default();
     let mut headers = BTreeMap::new();
     loop {
         let mut line = String::new();

@@ -1,10 +1,10 @@
-//! Answers in JSON.
+//! Writes JSON responses for the mock servers.
 
 use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
-/// Writes a whole answer. `headers` has complete lines.
+/// Writes a complete response. Each line in `headers` must end with CRLF.
 pub(super) async fn write_json_response(
     stream: &mut TcpStream,
     status: u16,

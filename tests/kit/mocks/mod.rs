@@ -1,7 +1,8 @@
-//! Mock servers for the outside world: they run on their own ports, fail as configured and record what they get.
+//! Mock servers for external services. Each listens on its own port, fails as configured and records what it
+//! receives.
 //!
-//! Each has its own thread, so that tests with and without a runtime can use them. Dropping one stops it and closes its
-//! connections.
+//! Each server runs on its own thread, so tests can use it with or without an async runtime. Dropping a server
+//! stops it and closes its connections.
 
 pub mod accounts;
 pub mod every_channel;

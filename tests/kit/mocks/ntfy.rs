@@ -1,4 +1,5 @@
-//! An ntfy server: publishes JSON as its documentation says, checks tokens, and fails in each documented way.
+//! A mock ntfy server. It implements the documented JSON publishing API, checks tokens, and can fail in each
+//! documented way.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,28 +11,28 @@ use tokio::net::TcpStream;
 use super::http::{Request, read_request};
 use super::server::{ServerThread, Shared};
 
-/// Topics that begin with this need the token.
+/// Topics with this prefix require authentication.
 pub const PROTECTED: &str = "private";
 /// The only valid token.
 pub const TOKEN: &str = "tk_aGoodToken0123456789";
-/// The only valid user and password, and the header that has them.
+/// The only valid username and password. `LOGIN_HEADER` is the matching `Authorization` header.
 pub const LOGIN: &str = "ann:p@ss:1";
 const LOGIN_HEADER: &str = "Basic YW5uOnBAc3M6MQ==";
 
-/// What happens to a request that is valid.
+/// A failure to inject for a valid request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Failure {
-    /// 429 for too many requests, with `Retry-After` if it is known.
+    /// 429 for too many requests, with an optional `Retry-After`.
     TooManyRequests(Option<u64>),
-    /// 429 for the rest of the day.
+    /// 429 because the daily limit has been reached.
     DailyLimit(u64),
-    /// 500 after the message was published: it could not be stored.
+    /// 500 because the message was published but could not be stored.
     PublishedAndFailed,
-    /// 503 of a proxy that has no server.
+    /// 503 from a proxy whose upstream server is down.
     Unavailable,
-    /// The message is published, and the connection breaks before the answer.
+    /// Publishes the message, then resets the connection before responding.
     PublishedAndReset,
-    /// No answer.
+    /// Never responds.
     Hang,
 }
 
@@ -54,8 +55,8 @@ impl Server {
         let running = ServerThread::start(move |stream| {
             let record = shared.clone();
             async move {
-                // A client that disconnects ends its connection; nothing else is affected.
-                let _gone = serve(stream, &record).await;
+                // An I/O error means that the client disconnected, which affects only this connection.
+                let _disconnected = serve(stream, &record).await;
             }
         });
         Self { running, record }
@@ -65,12 +66,12 @@ impl Server {
         format!("http://{}", self.running.address)
     }
 
-    /// Fails like this once, after the failures queued before.
+    /// Queues a failure that applies to one request.
     pub fn fail_once(&self, failure: Failure) {
         self.record.with(|record| record.failures.push_back(failure));
     }
 
-    /// What an iPhone got: the server accepts more than Apple passes on.
+    /// Returns the messages that an iPhone would have received. ntfy accepts larger messages than Apple delivers.
     pub fn published(&self) -> Vec<Value> {
         self.record.with(|record| record.published.clone())
     }
@@ -82,7 +83,7 @@ impl Server {
     /// Blocks until there are `count` requests.
     ///
     /// # Panics
-    /// If there are fewer after `limit`.
+    /// Panics if fewer requests have arrived after `limit`.
     pub fn wait_for(&self, count: usize, limit: Duration) {
         let enough = self.record.wait(limit, |record| (record.requests.len() >= count).then_some(()));
         assert!(enough.is_some(), "{count} requests expected in {limit:?}, got {}", self.requests().len());
@@ -96,9 +97,11 @@ async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()
         let failure = record.with(|record| {
             record.requests.push(request);
             let failure = record.failures.pop_front().filter(|_| message.is_ok());
-            let arrives =
+            let is_published =
                 matches!(failure, None | Some(Failure::PublishedAndFailed | Failure::PublishedAndReset));
-            record.published.extend(message.clone().ok().filter(|it| arrives && apple_bytes(it) <= 4_096));
+            record
+                .published
+                .extend(message.clone().ok().filter(|message| is_published && apple_bytes(message) <= 4_096));
             failure
         });
         let limit = "limit reached: too many requests";
@@ -123,14 +126,14 @@ async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()
     Ok(())
 }
 
-/// The size of what the server hands to Apple.
+/// Returns the size of the payload that ntfy would send to Apple.
 fn apple_bytes(message: &Value) -> usize {
     let beginning: String = message["message"].as_str().unwrap_or_default().chars().take(100).collect();
     let mut payload = message.clone();
     payload["actions"] = json!(message["actions"].to_string());
     payload["aps"] = json!({"alert": {"title": message["title"], "body": beginning}, "mutable-content": 1});
     let json = payload.to_string();
-    // Go writes these as six bytes.
+    // Go's JSON encoder escapes each of these characters as six bytes.
     json.len() + 5 * json.matches(['<', '>', '&']).count()
 }
 
@@ -138,7 +141,7 @@ fn rejection(code: u32, error: &str) -> Value {
     json!({"code": code, "http": code / 100, "error": error, "link": "https://ntfy.sh/docs/publish/"})
 }
 
-/// The published message, or the code and text of the error.
+/// Validates a request. Returns the published message, or an error code and description.
 fn publish(request: &Request) -> Result<Value, (u32, &'static str)> {
     if request.method != "POST" || request.path != "/" {
         return Err((40_401, "page not found"));
@@ -160,9 +163,9 @@ fn publish(request: &Request) -> Result<Value, (u32, &'static str)> {
         return Err((40_301, "forbidden"));
     }
     let actions = body["actions"].as_array().map(Vec::as_slice).unwrap_or_default();
-    let is_action = |it: &Value| {
-        let known = matches!(it["action"].as_str(), Some("http" | "view"));
-        known && it["label"].is_string() && it["url"].is_string()
+    let is_action = |action: &Value| {
+        let known = matches!(action["action"].as_str(), Some("http" | "view"));
+        known && action["label"].is_string() && action["url"].is_string()
     };
     let tags = body["tags"].as_array().map(|tags| tags.iter().filter_map(Value::as_str).collect::<Vec<_>>());
     let priority = body["priority"].as_u64().unwrap_or(3);

@@ -1,4 +1,5 @@
-//! An identity provider that signs anybody in at once, with the token that a test describes.
+//! A mock OIDC identity provider that signs anyone in without a prompt, and issues the ID token that the test
+//! specifies.
 
 #![expect(clippy::unwrap_used, reason = "a test")]
 
@@ -22,12 +23,12 @@ use super::server::{ServerThread, Shared};
 pub const CLIENT_ID: &str = "pd";
 pub const CLIENT_SECRET: &str = "the-secret";
 
-/// Who signs in next.
+/// The account that signs in next.
 #[derive(Clone, Debug, Default)]
 pub struct Account {
-    /// Of the ID token, beside or instead of the usual ones; null removes one.
+    /// ID token claims that add to or override the defaults. A null value removes a claim.
     pub claims: Value,
-    /// What the endpoint for that says of the user; `None`: only who it is.
+    /// The response from the UserInfo endpoint, or `None` to return only the subject.
     pub user_info: Option<Value>,
     pub signature: Signature,
 }
@@ -36,9 +37,9 @@ pub struct Account {
 pub enum Signature {
     #[default]
     Valid,
-    /// By another key, under the id of the right one.
+    /// Signed with a different key, but labeled with the valid key's ID.
     Forged,
-    /// By the key that is published for encryption.
+    /// Signed with the key that is published for encryption.
     ByEncryptionKey,
     ByClientSecret,
     None,
@@ -52,7 +53,7 @@ struct Record {
     key_number: u32,
     /// Published for encryption only.
     other_key: KeyPair,
-    /// The query of the request to which each unused code was the answer.
+    /// Maps each unused authorization code to the query of the request that it was issued for.
     codes: BTreeMap<String, BTreeMap<String, String>>,
     is_down: bool,
     scopes_supported: Option<Vec<String>>,
@@ -65,7 +66,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// `path` is that of its issuer.
+    /// Starts the provider. `path` is the path component of its issuer URL.
     pub fn start(path: &str) -> Self {
         let record = Shared::new(Record {
             issuer: String::new(),
@@ -82,7 +83,7 @@ impl Server {
         let running = ServerThread::start(move |stream| {
             let record = shared.clone();
             async move {
-                let _gone = serve(stream, &record).await;
+                let _disconnected = serve(stream, &record).await;
             }
         });
         record.with(|record| record.issuer = format!("http://{}{path}", running.address));
@@ -102,7 +103,7 @@ impl Server {
             .with(|record| record.scopes_supported = Some(scopes.iter().map(ToString::to_string).collect()));
     }
 
-    /// A parameter of the latest authorization request.
+    /// Returns a query parameter from the latest authorization request.
     pub fn requested(&self, name: &str) -> Option<String> {
         self.record.with(|record| record.last_query.get(name).cloned())
     }
@@ -111,7 +112,7 @@ impl Server {
         self.record.with(|record| (record.key, record.key_number) = (new_key(), record.key_number + 1));
     }
 
-    /// Answers everything with 503 from now on.
+    /// Makes the provider respond to every further request with 503.
     pub fn go_down(&self) {
         self.record.with(|record| record.is_down = true);
     }
@@ -185,12 +186,12 @@ impl Record {
         }
         let form = fields(&request.body);
         let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(&form["code_verifier"]));
-        let asked = self.codes.remove(&form["code"]);
-        match asked
-            .filter(|it| it["code_challenge"] == challenge && it["redirect_uri"] == form["redirect_uri"])
-        {
-            Some(asked) => {
-                (200, json!({"id_token": self.id_token(&asked["nonce"]), "access_token": "access"}))
+        let authorization = self.codes.remove(&form["code"]);
+        match authorization.filter(|query| {
+            query["code_challenge"] == challenge && query["redirect_uri"] == form["redirect_uri"]
+        }) {
+            Some(query) => {
+                (200, json!({"id_token": self.id_token(&query["nonce"]), "access_token": "access"}))
             }
             None => (400, json!({"error": "invalid_grant"})),
         }
@@ -207,7 +208,8 @@ impl Record {
             parts.map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".")
         };
         let signed = |id: &str, key: &KeyPair| {
-            let (text, mut signature) = (unsigned("RS256", id), vec![0; key.public_modulus_len()]);
+            let text = unsigned("RS256", id);
+            let mut signature = vec![0; key.public_modulus_len()];
             key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), text.as_bytes(), &mut signature).unwrap();
             format!("{text}.{}", URL_SAFE_NO_PAD.encode(signature))
         };
@@ -227,9 +229,9 @@ impl Record {
     }
 }
 
-/// Without `alg`, as Entra publishes its keys.
+/// Returns the public key as a JWK. It omits `alg`, as Microsoft Entra does.
 fn jwk(key: &KeyPair, id: &str, purpose: &str) -> Value {
-    // In DER, the modulus of 2,048 bits follows nine bytes.
+    // In DER, the 2,048-bit modulus starts after a nine-byte header.
     let modulus = URL_SAFE_NO_PAD.encode(&key.public_key().as_ref()[9..265]);
     json!({"kty": "RSA", "use": purpose, "kid": id, "n": modulus, "e": "AQAB"})
 }

@@ -1,4 +1,4 @@
-//! A fixed address in front of other mock servers, so that a provider can go down and come back.
+//! A TCP proxy with a fixed address in front of other mock servers, so that a provider can go down and come back.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::net::{Ipv4Addr, SocketAddr};
@@ -9,10 +9,10 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-/// Refuses connections until it is given a server to forward them to.
+/// A proxy that refuses connections until it is given a server to forward them to.
 pub struct Front {
     address: SocketAddr,
-    /// Dropping it stops the thread.
+    /// The address to forward to. Dropping this sender stops the thread.
     upstream: Option<watch::Sender<Option<SocketAddr>>>,
     thread: Option<JoinHandle<()>>,
     /// Each open connection holds a clone.
@@ -21,7 +21,7 @@ pub struct Front {
 
 impl Front {
     pub fn start() -> Self {
-        // A bound socket keeps its port from other tests, even while it is not listening.
+        // Binding reserves the port against other tests, even while the socket is not listening.
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
         let address = socket.local_addr().unwrap();

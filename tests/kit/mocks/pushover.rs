@@ -1,4 +1,5 @@
-//! Pushover's message and receipt APIs: checks each request after the documents, and fails in each documented way.
+//! A mock of Pushover's message and receipt APIs. It validates each request against the documentation and can fail
+//! in each documented way.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::{BTreeMap, VecDeque};
@@ -16,32 +17,32 @@ use super::server::{ServerThread, Shared};
 
 /// The only valid API token.
 pub const TOKEN: &str = "azGDORePK8gMaC0QOYAMyEEuzJnyUi";
-/// A user who has left.
+/// The key of a user who no longer has an account.
 pub const GONE: &str = "uGone000000000000000000000gone";
-/// A user whose telephone is logged out.
+/// The key of a user whose phone is logged out.
 pub const NO_DEVICE: &str = "uNoDevice000000000000000000000";
 
-/// What happens to a valid request.
+/// A failure to inject for a valid request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Failure {
-    /// 429: the messages of this month are used up.
+    /// 429 because the monthly message quota is used up.
     Quota,
-    /// 503 before anything was accepted.
+    /// 503 without accepting the message.
     Unavailable,
     /// 500 after the message was queued.
     QueuedAndFailed,
-    /// The message is queued, and the connection breaks before the answer.
+    /// Queues the message, then resets the connection before responding.
     QueuedAndReset,
-    /// No answer.
+    /// Never responds.
     Hang,
-    /// 403 by something else on the way.
+    /// 403 from an intermediary rather than from Pushover.
     Blocked,
 }
 
-/// A message, by its parameters.
+/// The form parameters of a message.
 pub type Fields = BTreeMap<String, String>;
 
-/// A message of emergency priority.
+/// An emergency-priority message.
 #[derive(Clone, Default, Debug)]
 struct Ringing {
     tags: Vec<String>,
@@ -53,14 +54,14 @@ struct Ringing {
 #[derive(Default)]
 struct Record {
     messages: Vec<Fields>,
-    /// By receipt.
+    /// Emergency-priority messages, keyed by receipt.
     ringing: BTreeMap<String, Ringing>,
     failures: VecDeque<Failure>,
     /// Whether cancellations fail.
     rejects_cancellations: bool,
     cancellations: usize,
     in_flight: usize,
-    /// What the documents forbid.
+    /// Client behavior that Pushover's documentation forbids.
     violations: Vec<String>,
 }
 
@@ -76,8 +77,8 @@ impl Server {
         let running = ServerThread::start(move |stream| {
             let record = shared.clone();
             async move {
-                // A client that disconnects ends its connection; nothing else is affected.
-                let _gone = serve(stream, &record).await;
+                // An I/O error means that the client disconnected, which affects only this connection.
+                let _disconnected = serve(stream, &record).await;
             }
         });
         Self { running, record }
@@ -87,7 +88,7 @@ impl Server {
         format!("http://{}", self.running.address)
     }
 
-    /// Fails like this once, after the failures queued before.
+    /// Queues a failure that applies to one request.
     pub fn fail_once(&self, failure: Failure) {
         self.record.with(|record| record.failures.push_back(failure));
     }
@@ -96,31 +97,37 @@ impl Server {
         self.record.with(|record| record.rejects_cancellations = rejects);
     }
 
-    /// How often somebody tried to cancel.
+    /// Returns the number of cancellation attempts.
     pub fn cancellations(&self) -> usize {
         self.record.with(|record| record.cancellations)
     }
 
-    /// What phones got.
+    /// Returns the messages that were delivered to phones.
     pub fn messages(&self) -> Vec<Fields> {
         self.record.with(|record| record.messages.clone())
     }
 
-    /// Confirms all that ring, as on a phone.
+    /// Acknowledges all ringing messages, as a user would on their phone.
     pub fn confirm(&self) {
-        self.record.with(|record| record.ringing.values_mut().for_each(|it| it.confirmed = true));
+        self.record.with(|record| record.ringing.values_mut().for_each(|message| message.confirmed = true));
     }
 
-    /// Number of messages that ring now.
+    /// Returns the number of messages that are currently ringing.
     pub fn ringing(&self) -> usize {
-        self.record.with(|record| record.ringing.values().filter(|it| !it.confirmed && !it.cancelled).count())
+        self.record.with(|record| {
+            record.ringing.values().filter(|message| !message.confirmed && !message.cancelled).count()
+        })
     }
 
     /// # Panics
-    /// If no message rings within `limit`.
+    /// Panics if no message is ringing within `limit`.
     pub fn wait_until_ringing(&self, limit: Duration) {
-        let rings = |record: &Record| record.ringing.values().any(|it| !it.confirmed && !it.cancelled);
-        assert!(self.record.wait(limit, |record| rings(record).then_some(())).is_some(), "nothing rings");
+        let is_ringing =
+            |record: &Record| record.ringing.values().any(|message| !message.confirmed && !message.cancelled);
+        assert!(
+            self.record.wait(limit, |record| is_ringing(record).then_some(())).is_some(),
+            "nothing rings"
+        );
     }
 
     pub fn violations(&self) -> Vec<String> {
@@ -138,7 +145,7 @@ async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()
             }
             if request.path == "/1/messages.json" { record.failures.pop_front() } else { None }
         });
-        let ends = InFlightGuard(record.clone());
+        let guard = InFlightGuard(record.clone());
         let (status, body) = match failure {
             Some(Failure::Quota) => {
                 (429, json!({"status": 0, "errors": ["application reached monthly message limit"]}))
@@ -155,17 +162,17 @@ async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()
             Some(Failure::QueuedAndFailed) => (500, Value::Null),
             _ => (status, body),
         };
-        drop(ends);
-        let left = if failure == Some(Failure::Quota) { 0 } else { 7496 };
+        drop(guard);
+        let remaining = if failure == Some(Failure::Quota) { 0 } else { 7496 };
         let headers = format!(
-            "X-Limit-App-Limit: 10000\r\nX-Limit-App-Remaining: {left}\r\nX-Limit-App-Reset: 4102444800\r\n"
+            "X-Limit-App-Limit: 10000\r\nX-Limit-App-Remaining: {remaining}\r\nX-Limit-App-Reset: 4102444800\r\n"
         );
         json::write_json_response(stream.get_mut(), status, &headers, &body).await?;
     }
     Ok(())
 }
 
-/// Counts a request until it ends, in whatever way.
+/// Decrements the number of in-flight requests when dropped, however the request ends.
 struct InFlightGuard(Shared<Record>);
 
 impl Drop for InFlightGuard {
@@ -215,18 +222,18 @@ fn respond(record: &mut Record, request: &Request) -> (u16, Value) {
                 ["cancel_by_tag", tag] => (None, Some(tag.trim_end_matches(".json"))),
                 _ => return (404, Value::Null),
             };
-            let is_meant = |(known, ringing): &(&String, &mut Ringing)| {
+            let is_match = |(known, ringing): &(&String, &mut Ringing)| {
                 Some(known.as_str()) == receipt
-                    || tag.is_some_and(|tag| ringing.tags.iter().any(|it| it == tag))
+                    || tag.is_some_and(|tag| ringing.tags.iter().any(|candidate| candidate == tag))
             };
-            record.ringing.iter_mut().filter(is_meant).for_each(|(_, it)| it.cancelled = true);
+            record.ringing.iter_mut().filter(is_match).for_each(|(_, message)| message.cancelled = true);
             (200, json!({"status": 1, "request": "64bd"}))
         }
         _ => (404, Value::Null),
     }
 }
 
-/// Accepts a message, if its parameters are valid.
+/// Accepts a message if its parameters are valid.
 fn queue(record: &mut Record, fields: Fields) -> (u16, Value) {
     let text = |name: &str| fields.get(name).map(String::as_str).unwrap_or_default();
     let number = |name: &str| text(name).parse::<i64>().ok();
@@ -251,7 +258,9 @@ fn queue(record: &mut Record, fields: Fields) -> (u16, Value) {
     let priority = number("priority").unwrap_or(0);
     let mut accepted = json!({"status": 1, "request": "647d2300-702c-4b38-8b2f-d56326ae460b"});
     if priority == 2 {
-        if number("retry").is_none_or(|retry| retry < 30) || number("expire").is_none_or(|it| it > 10_800) {
+        if number("retry").is_none_or(|retry| retry < 30)
+            || number("expire").is_none_or(|expire| expire > 10_800)
+        {
             return bad_request("retry", "retry and expire must be supplied with priority=2");
         }
         let receipt = format!("r{:029}", record.ringing.len());
@@ -265,7 +274,7 @@ fn queue(record: &mut Record, fields: Fields) -> (u16, Value) {
     (200, accepted)
 }
 
-/// A user's key.
+/// Builds a well-formed user key from a name.
 pub fn key(name: &str) -> String {
     let key = format!("u{name}{}", "0".repeat(30));
     key.get(..30).unwrap().to_owned()

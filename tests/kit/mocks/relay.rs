@@ -1,4 +1,5 @@
-//! How real mail relays refuse: replies of Postfix, Exchange Online and Google, each in its real phase.
+//! Rejection replies from Postfix, Exchange Online and Google, each sent in the same SMTP phase as the real relay
+//! sends it.
 
 use super::smtp::Phase;
 
@@ -10,7 +11,7 @@ pub enum RelayKind {
     Google,
 }
 
-/// What such a relay refuses.
+/// What the relay rejects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Restriction {
     /// Clients whose EHLO name is a bare host name.
@@ -19,17 +20,17 @@ pub enum Restriction {
     NoLogin,
     /// Recipients in other domains.
     Relaying,
-    /// Senders that it does not know yet.
+    /// Senders that the relay has not seen before.
     Greylisting,
     /// Unknown recipients.
     Unknown,
-    /// Nothing; but its positive replies are codes without text.
+    /// Rejects nothing, but sends success replies as bare codes without text.
     CodesOnly,
 }
 
-/// The client, and what the current command is about.
+/// The state of the SMTP client during the current command.
 pub(super) struct Client<'a> {
-    /// Its EHLO name.
+    /// The client's EHLO name.
     pub(super) name: &'a str,
     pub(super) is_authenticated: bool,
     /// The sender or recipient of the current command.
@@ -42,33 +43,34 @@ impl Client<'_> {
     }
 }
 
-/// The refusal in this phase, if the relay has one.
+/// Returns the relay's rejection reply in this phase, if any.
 pub(super) fn rejection(
-    house: RelayKind,
-    habit: Restriction,
+    relay: RelayKind,
+    restriction: Restriction,
     phase: Phase,
-    caller: &Client<'_>,
+    client: &Client<'_>,
 ) -> Option<String> {
     use RelayKind::{Exchange, Google, Postfix};
-    let (name, address) = (caller.name, caller.address);
-    let said = match (habit, house, phase) {
-        // Postfix delays this refusal until the first recipient.
-        (Restriction::BareName, Postfix, Phase::Rcpt) if caller.has_bare_name() => {
+    let name = client.name;
+    let address = client.address;
+    let reply = match (restriction, relay, phase) {
+        // Postfix delays this rejection until the first recipient.
+        (Restriction::BareName, Postfix, Phase::Rcpt) if client.has_bare_name() => {
             format!("504 5.5.2 <{name}>: Helo command rejected: need fully-qualified hostname")
         }
-        (Restriction::BareName, Exchange, Phase::Ehlo) if caller.has_bare_name() => {
+        (Restriction::BareName, Exchange, Phase::Ehlo) if client.has_bare_name() => {
             "501 5.5.4 Invalid domain name".into()
         }
-        (Restriction::BareName, Google, Phase::Ehlo) if caller.has_bare_name() => {
+        (Restriction::BareName, Google, Phase::Ehlo) if client.has_bare_name() => {
             "421 4.7.0 Try again later, closing connection. (EHLO) 4711 - gsmtp".into()
         }
-        (Restriction::NoLogin, Postfix, Phase::Rcpt) if !caller.is_authenticated => {
+        (Restriction::NoLogin, Postfix, Phase::Rcpt) if !client.is_authenticated => {
             "554 5.7.1 <unknown[192.0.2.1]>: Client host rejected: Access denied".into()
         }
-        (Restriction::NoLogin, Exchange, Phase::Email) if !caller.is_authenticated => {
+        (Restriction::NoLogin, Exchange, Phase::Email) if !client.is_authenticated => {
             "530 5.7.57 Client not authenticated to send mail. [AM0PR01CA0001.example]".into()
         }
-        (Restriction::NoLogin, Google, Phase::Email) if !caller.is_authenticated => {
+        (Restriction::NoLogin, Google, Phase::Email) if !client.is_authenticated => {
             "530-5.7.0 Authentication Required. For more information, go to\r\n\
              530 5.7.0 https://support.example/mail 4711 - gsmtp"
                 .into()
@@ -111,5 +113,5 @@ pub(super) fn rejection(
         }
         _ => return None,
     };
-    Some(said)
+    Some(reply)
 }

@@ -1,4 +1,5 @@
-//! Shared by the mock servers: a listener on its own thread, and a record that can be waited on.
+//! Building blocks for the mock servers: a listener that runs on its own thread, and shared state that tests can
+//! wait on.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::net::{IpAddr, Ipv4Addr, Shutdown, SocketAddr};
@@ -28,8 +29,8 @@ impl ServerThread {
         Self::start_at(IpAddr::V4(Ipv4Addr::LOCALHOST), serve)
     }
 
-    /// Like [`start`](Self::start), on another address of this machine.
-    pub(super) fn start_at<F>(at: IpAddr, serve: impl Fn(TcpStream) -> F + Send + 'static) -> Self
+    /// Like [`start`](Self::start), but listens on the given local address.
+    pub(super) fn start_at<F>(ip: IpAddr, serve: impl Fn(TcpStream) -> F + Send + 'static) -> Self
     where
         F: Future<Output = ()> + Send + 'static,
     {
@@ -38,7 +39,7 @@ impl ServerThread {
         let thread = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
             runtime.block_on(async {
-                let listener = listen(at);
+                let listener = listen(ip);
                 bound.send(listener.local_addr().unwrap()).unwrap();
                 loop {
                     tokio::select! {
@@ -57,15 +58,16 @@ impl ServerThread {
     }
 }
 
-/// A listener with small receive buffers, so that clients notice when the server stops reading.
-fn listen(at: IpAddr) -> TcpListener {
+/// Returns a listener with small receive buffers, so that clients notice when the server stops reading.
+fn listen(ip: IpAddr) -> TcpListener {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_recv_buffer_size(RECEIVE_BUFFER_BYTES).unwrap();
-    socket.bind(SocketAddr::new(at, 0)).unwrap();
+    socket.bind(SocketAddr::new(ip, 0)).unwrap();
     socket.listen(1024).unwrap()
 }
 
-/// Closing is not enough, because a child process that another test is starting shares the socket until it calls exec.
+/// Shuts down the listener. Closing it is not enough, because a child process that another test is spawning shares
+/// the socket until it calls exec.
 fn stop_listening(listener: TcpListener) {
     let socket = std::net::TcpStream::from(OwnedFd::from(listener.into_std().unwrap()));
     // Not every system can shut down a listening socket.
@@ -76,8 +78,8 @@ impl Drop for ServerThread {
     fn drop(&mut self) {
         drop(self.stop.take());
         if let Some(thread) = self.thread.take() {
-            let ended = thread.join();
-            assert!(ended.is_ok() || std::thread::panicking(), "a mock server panicked");
+            let result = thread.join();
+            assert!(result.is_ok() || std::thread::panicking(), "a mock server panicked");
         }
     }
 }
@@ -103,7 +105,7 @@ impl<T> Shared<T> {
         result
     }
 
-    /// Blocks the thread until `done` returns a value; `None` if it does not within `limit`.
+    /// Blocks until `done` returns a value. Returns `None` if that does not happen within `limit`.
     pub(super) fn wait<R>(&self, limit: Duration, mut done: impl FnMut(&mut T) -> Option<R>) -> Option<R> {
         let value = self.0.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut result = None;

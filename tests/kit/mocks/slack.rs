@@ -1,5 +1,5 @@
-//! Slack: its Web API, which checks messages as its documentation says, and people who press buttons, whose answers go to an
-//! address or through a socket.
+//! A mock of Slack. Its Web API validates messages against the documentation, and it simulates button presses,
+//! which are delivered over HTTP or Socket Mode.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::{BTreeMap, VecDeque};
@@ -24,42 +24,42 @@ use super::{json, slack_socket};
 pub const TOKEN: &str = "xoxb-2217-right";
 pub const APP_TOKEN: &str = "xapp-1-A1-right";
 pub const SIGNING_SECRET: &str = "8f742231b10e8888abcd99yyyzzz85a5";
-/// A member who has left.
+/// The ID of a deactivated member.
 pub const DISABLED: &str = "U0000GONE0";
-/// More messages than this in a second and a conversation are refused.
+/// Maximum number of messages per second in one conversation.
 const BURST: usize = 3;
-/// Of all blocks together. Slack does not document it; its users have measured it.
+/// Maximum combined length of all blocks. Slack does not document this limit, but its users have measured it.
 const BLOCKS_CHARS_MAX: usize = 13_200;
 
-/// What happens to a valid message.
+/// A failure to inject for a valid message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Failure {
     /// 200 with `ok: false` and this error.
     Error(&'static str),
-    /// 429 with this many seconds.
+    /// 429 with this many seconds in `Retry-After`.
     TooMany(u64),
-    /// 503 of a proxy.
+    /// 503 from a proxy.
     Unavailable,
-    /// The message is sent, and the answer is this status.
+    /// Posts the message, but responds with this status.
     SentAndFailed(u16),
-    /// The message is sent, and the connection breaks before the answer.
+    /// Posts the message, then resets the connection before responding.
     SentAndReset,
-    /// No answer.
+    /// Never responds.
     Hang,
 }
 
 #[derive(Default)]
 pub(super) struct Record {
-    /// As they are shown now, in order.
+    /// The current content of each message, in posting order.
     messages: Vec<Value>,
-    /// When messages came, by conversation.
+    /// The times at which messages were posted, by conversation.
     posted: BTreeMap<String, Vec<Timestamp>>,
-    /// What only the person sees who has pressed a button.
+    /// Ephemeral replies, which only the user who pressed the button sees.
     replies: Vec<Value>,
     rejected: Vec<String>,
     failures: VecDeque<Failure>,
     update_errors: VecDeque<&'static str>,
-    /// What the socket is to pass on, and what was confirmed.
+    /// Envelopes waiting to be sent over the socket. `confirmed` has the IDs of those that the app acknowledged.
     pub(super) outgoing: VecDeque<Value>,
     pub(super) confirmed: Vec<String>,
     pub(super) sockets: usize,
@@ -80,8 +80,8 @@ impl Server {
         let running = ServerThread::start(move |stream| {
             let record = shared.clone();
             async move {
-                // A client that disconnects ends its connection; nothing else is affected.
-                let _gone = serve(stream, &record).await;
+                // An I/O error means that the client disconnected, which affects only this connection.
+                let _disconnected = serve(stream, &record).await;
             }
         });
         Self { running, record }
@@ -91,7 +91,7 @@ impl Server {
         format!("http://{}/api", self.running.address)
     }
 
-    /// Fails like this once, after the failures queued before.
+    /// Queues a failure that applies to one request.
     pub fn fail_once(&self, failure: Failure) {
         self.record.with(|record| record.failures.push_back(failure));
     }
@@ -100,7 +100,7 @@ impl Server {
         self.record.with(|record| record.update_errors.push_back(error));
     }
 
-    /// All messages as they are shown now.
+    /// Returns the current content of all messages.
     pub fn messages(&self) -> Vec<Value> {
         self.record.with(|record| record.messages.clone())
     }
@@ -109,17 +109,17 @@ impl Server {
         self.record.with(|record| record.replies.clone())
     }
 
-    /// The errors of requests that break a rule of the documentation.
+    /// Returns the errors for requests that violated a documented rule.
     pub fn rejected(&self) -> Vec<String> {
         self.record.with(|record| record.rejected.clone())
     }
 
-    /// The envelopes that were confirmed.
+    /// Returns the IDs of the envelopes that the app acknowledged.
     pub fn confirmed(&self) -> Vec<String> {
         self.record.with(|record| record.confirmed.clone())
     }
 
-    /// From now on, behaves as if the app had reached its limit of connections.
+    /// Makes the server behave as if the app had reached its connection limit.
     pub fn reject_sockets(&self) {
         self.record.with(|record| record.has_too_many_sockets = true);
     }
@@ -128,7 +128,7 @@ impl Server {
         self.record.with(|record| record.sockets)
     }
 
-    /// What Slack sends when somebody presses a button of a message.
+    /// Returns the payload that Slack sends when a user presses a button on a message.
     pub fn button_payload(&self, message: usize, label: &str) -> Value {
         let message = self.messages()[message].clone();
         let blocks = message["blocks"].as_array().unwrap().iter();
@@ -151,7 +151,7 @@ impl Server {
         })
     }
 
-    /// Passes it on through the socket.
+    /// Sends a payload to the app over the socket.
     pub fn send_envelope(&self, kind: &str, payload: Value) {
         self.record.with(|record| {
             let id = format!("envelope-{}", record.outgoing.len() + record.confirmed.len() + 1);
@@ -166,7 +166,8 @@ impl Server {
     }
 }
 
-/// Posts a payload to `/answers/slack`, signed with this secret at this time. Returns the status.
+/// Posts a payload to `/answers/slack`, signed with `secret` and timestamped `age` ago. Returns the response
+/// status.
 pub fn call_back(address: &str, payload: &Value, secret: &str, age: Duration) -> u16 {
     let body =
         form_urlencoded::Serializer::new(String::new()).append_pair("payload", &payload.to_string()).finish();
@@ -276,8 +277,10 @@ impl Record {
                 if text("text").len() > 4_000 {
                     return Err("msg_too_long");
                 }
-                let is_it = |it: &&mut Value| it["channel"] == body["channel"] && it["ts"] == body["ts"];
-                let message = self.messages.iter_mut().find(is_it).ok_or("message_not_found")?;
+                let is_target = |message: &&mut Value| {
+                    message["channel"] == body["channel"] && message["ts"] == body["ts"]
+                };
+                let message = self.messages.iter_mut().find(is_target).ok_or("message_not_found")?;
                 if let Some(error) = self.update_errors.pop_front() {
                     return Err(error);
                 }
@@ -292,7 +295,7 @@ impl Record {
     }
 }
 
-/// The limits of messages.
+/// Checks a message against Slack's limits.
 fn check(message: &Value) -> Result<(), &'static str> {
     let length = |value: &Value| value.as_str().unwrap_or_default().chars().count();
     if !(1..=40_000).contains(&length(&message["text"])) {
@@ -303,19 +306,19 @@ fn check(message: &Value) -> Result<(), &'static str> {
     }
     let blocks = message["blocks"].as_array().map_or(&[][..], Vec::as_slice);
     let is_text = |text: &Value, max| (1..=max).contains(&length(&text["text"]));
-    let is_button = |it: &Value| {
-        it["type"] == "button"
-            && is_text(&it["text"], 75)
-            && it["text"]["type"] == "plain_text"
-            && length(&it["value"]) <= 2_000
-            && length(&it["url"]) <= 3_000
+    let is_button = |element: &Value| {
+        element["type"] == "button"
+            && is_text(&element["text"], 75)
+            && element["text"]["type"] == "plain_text"
+            && length(&element["value"]) <= 2_000
+            && length(&element["url"]) <= 3_000
     };
     let is_valid = |block: &Value| match block["type"].as_str().unwrap_or_default() {
         "header" => is_text(&block["text"], 150) && block["text"]["type"] == "plain_text",
         "section" => is_text(&block["text"], 3_000),
         "actions" => {
             let elements = block["elements"].as_array().map_or(&[][..], Vec::as_slice);
-            let mut ids: Vec<_> = elements.iter().map(|it| it["action_id"].to_string()).collect();
+            let mut ids: Vec<_> = elements.iter().map(|element| element["action_id"].to_string()).collect();
             ids.sort();
             ids.dedup();
             (1..=25).contains(&elements.len())

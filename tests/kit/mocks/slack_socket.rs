@@ -1,4 +1,5 @@
-//! The server's side of Slack's Socket Mode: a WebSocket that passes on what people do, and notes what is confirmed.
+//! The server side of Slack's Socket Mode: a WebSocket that delivers user interactions and records the
+//! acknowledgments.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::time::Duration;
@@ -66,7 +67,7 @@ async fn write(mut stream: impl AsyncWrite + Unpin, record: &Shared<Record>) -> 
     }
 }
 
-/// Reads masked texts of less than 126 bytes, as confirmations are.
+/// Reads acknowledgments. It supports only masked frames of under 126 bytes, which is enough for them.
 async fn read(mut stream: impl AsyncRead + Unpin, record: &Shared<Record>) -> std::io::Result<()> {
     loop {
         let mut head = [0; 6];

@@ -1,4 +1,4 @@
-//! An SMTP server that accepts mail, or fails in the phase that a test chooses.
+//! A mock SMTP server that accepts email, or fails in the phase that a test chooses.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::BTreeMap;
@@ -25,13 +25,14 @@ pub enum Phase {
     Email,
     Rcpt,
     Data,
-    /// After the first line of the mail, long before its end.
+    /// After the first line of the message, long before its end.
     Body,
-    /// After the dot that ends the mail.
+    /// After the dot that terminates the message.
     End,
 }
 
-/// What the server does instead of its usual reply. At [`Phase::End`] the mail counts as accepted unless it is refused.
+/// What the server does instead of sending its usual reply. At [`Phase::End`], the email counts as accepted unless
+/// the reply rejects it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Behavior {
     /// Replies with this line.
@@ -44,12 +45,12 @@ pub enum Behavior {
     Reset,
 }
 
-/// An accepted mail.
+/// An accepted email.
 #[derive(Clone, Debug)]
 pub struct Email {
     pub from: String,
     pub to: Vec<String>,
-    /// The complete mail, without SMTP's dot-stuffing.
+    /// The complete message, with SMTP dot-stuffing removed.
     pub raw: String,
     /// Whether it was sent over TLS.
     pub over_tls: bool,
@@ -62,7 +63,7 @@ pub struct Email {
 }
 
 impl Email {
-    /// The header with this name, unfolded.
+    /// Returns the unfolded value of a header.
     pub fn header(&self, name: &str) -> Option<String> {
         let (head, _) = self.raw.split_once("\r\n\r\n")?;
         let unfolded = head.replace("\r\n ", " ").replace("\r\n\t", " ");
@@ -72,21 +73,22 @@ impl Email {
         })
     }
 
-    /// Identifies a mail that is sent twice.
+    /// Returns the Message-ID, which tests use to detect duplicates.
     pub fn message_id(&self) -> String {
         self.header("Message-ID").unwrap()
     }
 
-    /// All of it, with quoted-printable decoded.
+    /// Returns the whole message, with quoted-printable decoded.
     pub fn text(&self) -> String {
         let raw = self.raw.replace("=\r\n", "").replace("\r\n", "\n");
-        let (mut bytes, mut rest) = (Vec::new(), raw.as_bytes());
+        let mut bytes = Vec::new();
+        let mut rest = raw.as_bytes();
         while let Some((first, after)) = rest.split_first() {
             let code =
                 after.get(..2).filter(|_| *first == b'=').and_then(|code| std::str::from_utf8(code).ok());
-            let coded = code.and_then(|code| u8::from_str_radix(code, 16).ok());
-            bytes.push(coded.unwrap_or(*first));
-            rest = if coded.is_some() { &after[2..] } else { after };
+            let decoded = code.and_then(|code| u8::from_str_radix(code, 16).ok());
+            bytes.push(decoded.unwrap_or(*first));
+            rest = if decoded.is_some() { &after[2..] } else { after };
         }
         String::from_utf8_lossy(&bytes).into_owned()
     }
@@ -101,7 +103,7 @@ struct Record {
     emails: Vec<Email>,
     connections: usize,
     script: BTreeMap<Phase, (Behavior, usize)>,
-    /// Which relays it imitates, and what each refuses.
+    /// The relays that the server imitates, and what each one rejects.
     restrictions: Vec<(RelayKind, Restriction)>,
     valid_token: String,
 }
@@ -109,11 +111,11 @@ struct Record {
 /// Extensions that the server supports.
 #[derive(Clone, Default)]
 pub struct Extensions {
-    /// The certificate, if it supports TLS.
+    /// The TLS configuration, if the server supports TLS.
     pub tls: Option<Arc<ServerConfig>>,
     /// Whether TLS starts with the first byte, rather than with STARTTLS.
     pub implicit: bool,
-    /// Whether it supports AUTH PLAIN; every password is correct.
+    /// Whether the server supports AUTH PLAIN. It accepts any password.
     pub auth: bool,
     /// Other extensions, such as `SIZE 1000`.
     pub others: &'static [&'static str],
@@ -130,25 +132,26 @@ impl Server {
         Self::start_with(Extensions::default())
     }
 
-    /// Like [`start`](Self::start), on another address of this machine.
-    pub fn start_at(at: IpAddr) -> Self {
-        Self::start_on(at, Extensions::default())
+    /// Like [`start`](Self::start), but listens on the given local address.
+    pub fn start_at(ip: IpAddr) -> Self {
+        Self::start_on(ip, Extensions::default())
     }
 
     /// Starts a server with these extensions.
-    pub fn start_with(skills: Extensions) -> Self {
-        Self::start_on(IpAddr::V4(Ipv4Addr::LOCALHOST), skills)
+    pub fn start_with(extensions: Extensions) -> Self {
+        Self::start_on(IpAddr::V4(Ipv4Addr::LOCALHOST), extensions)
     }
 
-    fn start_on(at: IpAddr, skills: Extensions) -> Self {
+    fn start_on(ip: IpAddr, extensions: Extensions) -> Self {
         let record = Shared::new(Record::default());
         let shared = record.clone();
-        let running = ServerThread::start_at(at, move |stream| {
-            let (record, skills) = (shared.clone(), skills.clone());
+        let running = ServerThread::start_at(ip, move |stream| {
+            let record = shared.clone();
+            let extensions = extensions.clone();
             async move {
                 record.with(|record| record.connections += 1);
-                // A client that disconnects ends its session; nothing else is affected.
-                let _gone = serve(stream, &record, &skills).await;
+                // An error means that the connection was closed, which affects only this session.
+                let _disconnected = serve(stream, &record, &extensions).await;
             }
         });
         Self { running, record }
@@ -163,32 +166,32 @@ impl Server {
         format!("smtp://{}", self.address())
     }
 
-    /// The section of a server's configuration that uses it.
+    /// Returns the `pd` configuration section for sending email through this server.
     pub fn config(&self) -> String {
         format!("[deliver.email]\nrelays = ['{}']\nfrom = 'pd@example.com'\n", self.url())
     }
 
-    /// Behaves like this in that phase from now on.
-    pub fn set_behavior(&self, phase: Phase, behaviour: Behavior) {
-        self.set_behavior_times(phase, behaviour, usize::MAX);
+    /// Applies the behavior to every session that enters the phase.
+    pub fn set_behavior(&self, phase: Phase, behavior: Behavior) {
+        self.set_behavior_times(phase, behavior, usize::MAX);
     }
 
-    /// Behaves like this the next `times` times that a session enters the phase.
-    pub fn set_behavior_times(&self, phase: Phase, behaviour: Behavior, times: usize) {
-        self.record.with(|record| record.script.insert(phase, (behaviour, times)));
+    /// Applies the behavior the next `times` times that a session enters the phase.
+    pub fn set_behavior_times(&self, phase: Phase, behavior: Behavior, times: usize) {
+        self.record.with(|record| record.script.insert(phase, (behavior, times)));
     }
 
-    /// From now on refuses this, with the replies of such a relay.
-    pub fn restrict(&self, house: RelayKind, habit: Restriction) {
-        self.record.with(|record| record.restrictions.push((house, habit)));
+    /// Adds a restriction, which is enforced with the replies of the given relay.
+    pub fn restrict(&self, relay: RelayKind, restriction: Restriction) {
+        self.record.with(|record| record.restrictions.push((relay, restriction)));
     }
 
-    /// From now on, this is the only OAuth access token that XOAUTH2 accepts.
+    /// Sets the only OAuth access token that XOAUTH2 accepts.
     pub fn set_valid_token(&self, token: &str) {
         self.record.with(|record| token.clone_into(&mut record.valid_token));
     }
 
-    /// Accepts everything from now on.
+    /// Clears all scripted behaviors and restrictions.
     pub fn accept_all(&self) {
         self.record.with(|record| {
             record.script.clear();
@@ -196,7 +199,7 @@ impl Server {
         });
     }
 
-    /// All accepted mails, in order.
+    /// Returns all accepted emails, in order.
     pub fn emails(&self) -> Vec<Email> {
         self.record.with(|record| record.emails.clone())
     }
@@ -205,7 +208,7 @@ impl Server {
         self.record.with(|record| record.connections)
     }
 
-    /// How often each mail was accepted, by Message-ID.
+    /// Returns how many times each email was accepted, by Message-ID.
     pub fn counts(&self) -> BTreeMap<String, usize> {
         let mut counts = BTreeMap::new();
         for email in self.emails() {
@@ -214,10 +217,10 @@ impl Server {
         counts
     }
 
-    /// Blocks until `count` mails are accepted, and returns them.
+    /// Blocks until `count` emails have been accepted, and returns them.
     ///
     /// # Panics
-    /// If there are fewer after `limit`.
+    /// Panics if fewer emails have been accepted after `limit`.
     pub fn wait_for(&self, count: usize, limit: Duration) -> Vec<Email> {
         let enough = |record: &mut Record| (record.emails.len() >= count).then(|| record.emails.clone());
         let got = self.record.wait(limit, enough);
@@ -225,7 +228,7 @@ impl Server {
     }
 }
 
-/// The connection is closed, by the client or on purpose.
+/// The connection was closed, either by the client or deliberately by the server.
 #[derive(Debug)]
 struct Disconnected;
 
@@ -267,27 +270,34 @@ enum SessionEnd {
     StartTls,
 }
 
-async fn serve(stream: TcpStream, record: &Shared<Record>, skills: &Extensions) -> Result<(), Disconnected> {
-    if skills.implicit {
-        let acceptor = TlsAcceptor::from(skills.tls.clone().unwrap());
-        return Session::new(acceptor.accept(stream).await?, record, skills, true).run(true).await.map(drop);
+async fn serve(
+    stream: TcpStream,
+    record: &Shared<Record>,
+    extensions: &Extensions,
+) -> Result<(), Disconnected> {
+    if extensions.implicit {
+        let acceptor = TlsAcceptor::from(extensions.tls.clone().unwrap());
+        return Session::new(acceptor.accept(stream).await?, record, extensions, true)
+            .run(true)
+            .await
+            .map(drop);
     }
-    let mut session = Session::new(stream, record, skills, false);
+    let mut session = Session::new(stream, record, extensions, false);
     if let SessionEnd::StartTls = session.run(true).await? {
-        let acceptor = TlsAcceptor::from(skills.tls.clone().unwrap());
+        let acceptor = TlsAcceptor::from(extensions.tls.clone().unwrap());
         let stream = acceptor.accept(session.stream.into_inner()).await?;
-        Session::new(stream, record, skills, true).run(false).await?;
+        Session::new(stream, record, extensions, true).run(false).await?;
     }
     Ok(())
 }
 
 impl<'a, S: Stream> Session<'a, S> {
-    fn new(stream: S, record: &'a Shared<Record>, skills: &'a Extensions, protected: bool) -> Self {
+    fn new(stream: S, record: &'a Shared<Record>, extensions: &'a Extensions, over_tls: bool) -> Self {
         Self {
             stream: BufReader::new(stream),
             record,
-            extensions: skills,
-            over_tls: protected,
+            extensions,
+            over_tls,
             login: None,
             ehlo_name: String::new(),
         }
@@ -297,7 +307,9 @@ impl<'a, S: Stream> Session<'a, S> {
         if greet {
             self.reply_or_fail(Phase::Greeting, "220 double ESMTP").await?;
         }
-        let (mut from, mut to, mut parameters) = (String::new(), Vec::new(), String::new());
+        let mut from = String::new();
+        let mut to = Vec::new();
+        let mut parameters = String::new();
         loop {
             let line = self.read_line().await?;
             let (verb, rest) = line.split_once(' ').unwrap_or((&line, ""));
@@ -344,7 +356,7 @@ impl<'a, S: Stream> Session<'a, S> {
         }
     }
 
-    /// XOAUTH2, with Google's way of reporting an error.
+    /// Handles XOAUTH2, reporting errors the way Google does.
     async fn log_in_with_token(&mut self, argument: &str) -> Result<(), Disconnected> {
         let proof = match argument.split_once(' ') {
             Some((_, proof)) if argument.len() <= 505 => proof.to_owned(),
@@ -386,9 +398,9 @@ impl<'a, S: Stream> Session<'a, S> {
         loop {
             let line = self.read_line().await?;
             if raw.is_empty()
-                && let Some(behaviour) = self.scripted(Phase::Body)
+                && let Some(behavior) = self.scripted(Phase::Body)
             {
-                self.fail(behaviour).await?;
+                self.fail(behavior).await?;
             }
             if line == "." {
                 break;
@@ -396,9 +408,10 @@ impl<'a, S: Stream> Session<'a, S> {
             raw.push_str(line.strip_prefix('.').unwrap_or(&line));
             raw.push_str("\r\n");
         }
-        let behaviour = self.scripted(Phase::End);
-        if !matches!(behaviour, Some(Behavior::Reply(reply)) if !reply.starts_with('2')) {
-            let (from, to) = (from.to_owned(), to.to_vec());
+        let behavior = self.scripted(Phase::End);
+        if !matches!(behavior, Some(Behavior::Reply(reply)) if !reply.starts_with('2')) {
+            let from = from.to_owned();
+            let to = to.to_vec();
             let email = Email {
                 from,
                 to,
@@ -410,8 +423,8 @@ impl<'a, S: Stream> Session<'a, S> {
             };
             self.record.with(|record| record.emails.push(email));
         }
-        match behaviour {
-            Some(behaviour) => self.fail(behaviour).await,
+        match behavior {
+            Some(behavior) => self.fail(behavior).await,
             None => self.reply("250 2.0.0 taken as 4711").await,
         }
     }
@@ -421,32 +434,33 @@ impl<'a, S: Stream> Session<'a, S> {
         self.reply_about(phase, "", usual).await
     }
 
-    /// The same for a command that names a sender or a recipient.
+    /// Like `reply_or_fail`, but for a command that names a sender or a recipient.
     async fn reply_about(&mut self, phase: Phase, address: &str, usual: &str) -> Result<bool, Disconnected> {
-        let caller = Client { name: &self.ehlo_name, is_authenticated: self.login.is_some(), address };
-        let habits = self.record.with(|record| record.restrictions.clone());
-        let mut objections = habits.iter().map(|(house, habit)| rejection(*house, *habit, phase, &caller));
-        if let Some(said) = objections.find_map(|objection| objection) {
-            self.reply(&said).await?;
+        let client = Client { name: &self.ehlo_name, is_authenticated: self.login.is_some(), address };
+        let restrictions = self.record.with(|record| record.restrictions.clone());
+        let mut rejections =
+            restrictions.iter().map(|(relay, restriction)| rejection(*relay, *restriction, phase, &client));
+        if let Some(reply) = rejections.find_map(|rejection| rejection) {
+            self.reply(&reply).await?;
             // After a 421 the server closes the connection.
-            return if said.starts_with("421") { Err(Disconnected) } else { Ok(false) };
+            return if reply.starts_with("421") { Err(Disconnected) } else { Ok(false) };
         }
         match self.scripted(phase) {
-            Some(behaviour) => self.fail(behaviour).await.map(|()| false),
+            Some(behavior) => self.fail(behavior).await.map(|()| false),
             None => self.reply(usual).await.map(|()| true),
         }
     }
 
     fn scripted(&self, phase: Phase) -> Option<Behavior> {
         self.record.with(|record| {
-            let (behaviour, times) = record.script.get_mut(&phase)?;
+            let (behavior, times) = record.script.get_mut(&phase)?;
             *times = times.checked_sub(1)?;
-            Some(*behaviour)
+            Some(*behavior)
         })
     }
 
-    async fn fail(&mut self, behaviour: Behavior) -> Result<(), Disconnected> {
-        match behaviour {
+    async fn fail(&mut self, behavior: Behavior) -> Result<(), Disconnected> {
+        match behavior {
             Behavior::Reply(reply) => self.reply(reply).await,
             Behavior::Bytes(bytes) => Ok(self.stream.get_mut().write_all(bytes).await?),
             Behavior::Hang => std::future::pending().await,
@@ -459,11 +473,11 @@ impl<'a, S: Stream> Session<'a, S> {
     }
 
     async fn reply(&mut self, reply: &str) -> Result<(), Disconnected> {
-        let terse = self
-            .record
-            .with(|record| record.restrictions.iter().any(|(_, habit)| *habit == Restriction::CodesOnly));
-        let one_good_line = reply.starts_with(['2', '3']) && !reply.contains('\n');
-        let answer = if terse && one_good_line { &reply[..3] } else { reply };
+        let terse = self.record.with(|record| {
+            record.restrictions.iter().any(|(_, restriction)| *restriction == Restriction::CodesOnly)
+        });
+        let is_single_line_success = reply.starts_with(['2', '3']) && !reply.contains('\n');
+        let answer = if terse && is_single_line_success { &reply[..3] } else { reply };
         self.stream.get_mut().write_all(format!("{answer}\r\n").as_bytes()).await?;
         Ok(self.stream.get_mut().flush().await?)
     }
@@ -477,7 +491,7 @@ impl<'a, S: Stream> Session<'a, S> {
     }
 }
 
-/// The address in `FROM:<ann@example.com> SIZE=1`.
+/// Extracts the address from an argument such as `FROM:<ann@example.com> SIZE=1`.
 fn parse_address(rest: &str) -> String {
     let start = rest.find('<').map_or(0, |at| at + 1);
     let end = rest.find('>').unwrap_or(rest.len());

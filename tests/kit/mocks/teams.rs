@@ -1,4 +1,4 @@
-//! A workflow of Microsoft Teams: accepts Adaptive Cards as its documentation says, and fails in each documented way.
+//! A mock Microsoft Teams workflow. It accepts Adaptive Cards as documented and can fail in each documented way.
 
 use std::collections::VecDeque;
 
@@ -10,25 +10,25 @@ use super::http::{Request, read_request};
 use super::json;
 use super::server::{ServerThread, Shared};
 
-/// The size from which Teams refuses a card, after the workflow has accepted it.
+/// Maximum card size. Teams rejects a larger card only after the workflow has accepted it.
 const BYTES_MAX: usize = 28 * 1024;
 
-/// What happens to a valid card.
+/// A failure to inject for a valid card.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Failure {
-    /// 429 with this many seconds.
+    /// 429 with this many seconds in `Retry-After`.
     TooMany(u64),
-    /// 400: the workflow is switched off.
+    /// 400 because the workflow is disabled.
     Disabled,
-    /// 401: not everybody may trigger the workflow.
+    /// 401 because the workflow restricts who may trigger it.
     Forbidden,
-    /// 404: the workflow was deleted.
+    /// 404 because the workflow was deleted.
     Deleted,
     /// 502 after the card was accepted.
     PostedAndFailed,
-    /// The card is accepted, and the connection breaks before the answer.
+    /// Accepts the card, then resets the connection before responding.
     PostedAndReset,
-    /// No answer.
+    /// Never responds.
     Hang,
 }
 
@@ -50,8 +50,8 @@ impl Server {
         let running = ServerThread::start(move |stream| {
             let record = shared.clone();
             async move {
-                // A client that disconnects ends its connection; nothing else is affected.
-                let _gone = serve(stream, &record).await;
+                // An I/O error means that the client disconnected, which affects only this connection.
+                let _disconnected = serve(stream, &record).await;
             }
         });
         Self { running, record }
@@ -65,7 +65,7 @@ impl Server {
         )
     }
 
-    /// Fails like this once, after the failures queued before.
+    /// Queues a failure that applies to one request.
     pub fn fail_once(&self, failure: Failure) {
         self.record.with(|record| record.failures.push_back(failure));
     }
@@ -106,12 +106,13 @@ async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()
     Ok(())
 }
 
-/// Teams has counted a card of 24,453 bytes as 28,897.
+/// Whether Teams would accept a card of this size. The size is scaled up because Teams has been seen to count a
+/// 24,453-byte card as 28,897 bytes.
 fn fits(card: &Value) -> bool {
     card.to_string().len() * 28_897 / 24_453 <= BYTES_MAX
 }
 
-/// The card of a request, or the status and the code of the error.
+/// Extracts the card from a request, or returns an HTTP status and an error code.
 fn card(request: &Request) -> Result<Value, (u16, &'static str)> {
     if request.method != "POST" || !request.path.contains("sig=Ab-c_9") {
         return Err((401, "AuthorizationFailed"));

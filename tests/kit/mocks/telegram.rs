@@ -1,4 +1,4 @@
-//! Telegram's Bot API: sends and edits messages, and passes on what people do in their chats, as its server does.
+//! A mock of Telegram's Bot API. It sends and edits messages, and delivers users' chat activity as updates.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::{BTreeMap, VecDeque};
@@ -13,41 +13,41 @@ use super::http::{Request, read_request};
 use super::json;
 use super::server::{ServerThread, Shared};
 
-/// The valid tokens, of two bots. A server has the chats and the updates of one.
+/// Valid tokens for two bots. A mock server holds the chats and updates of only one bot.
 pub const OTHER_TOKEN: &str = "220201543:AAHdqTcvCH1vGWJxfSeofSAs0K5PALDsaw";
 pub const TOKEN: &str = "110201543:AAHdqTcvCH1vGWJxfSeofSAs0K5PALDsaw";
 /// The chat of a user who has blocked the bot.
 pub const BLOCKED: i64 = 403;
-/// A group that has moved to [`MOVED`].
+/// A group that has migrated to [`MOVED`].
 pub const GROUP: i64 = -4408;
 pub const MOVED: i64 = -1_001_234;
 const FIRST_UPDATE: i64 = 801;
 
-/// What happens to a valid message.
+/// A failure to inject for a valid message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Failure {
-    /// 429 with this many seconds.
+    /// 429 with this many seconds in `retry_after`.
     TooMany(u64),
     /// 500 after the message was sent.
     SentAndFailed,
-    /// The message is sent, and the connection breaks before the answer.
+    /// Sends the message, then resets the connection before responding.
     SentAndReset,
-    /// No answer.
+    /// Never responds.
     Hang,
 }
 
 #[derive(Default)]
 struct Record {
-    /// As they are shown now, in order.
+    /// The current content of each message, in sending order.
     messages: Vec<Value>,
-    /// What was shown to those who pressed buttons.
+    /// The notifications shown to users who pressed a button.
     notices: Vec<String>,
     updates: VecDeque<Value>,
     updates_total: i64,
     failures: VecDeque<Failure>,
-    /// The body of all answers to requests for updates.
+    /// If set, the body of every `getUpdates` response.
     garbled: Option<Value>,
-    /// Of its clock.
+    /// How far the server's clock is ahead of real time.
     ahead: Duration,
 }
 
@@ -63,8 +63,8 @@ impl Server {
         let running = ServerThread::start(move |stream| {
             let record = shared.clone();
             async move {
-                // A client that disconnects ends its connection; nothing else is affected.
-                let _gone = serve(stream, &record).await;
+                // An I/O error means that the client disconnected, which affects only this connection.
+                let _disconnected = serve(stream, &record).await;
             }
         });
         Self { running, record }
@@ -74,12 +74,12 @@ impl Server {
         format!("http://{}", self.running.address)
     }
 
-    /// Fails like this once, after the failures queued before.
+    /// Queues a failure that applies to one request.
     pub fn fail_once(&self, failure: Failure) {
         self.record.with(|record| record.failures.push_back(failure));
     }
 
-    /// All messages as they are shown now.
+    /// Returns the current content of all messages.
     pub fn messages(&self) -> Vec<Value> {
         self.record.with(|record| record.messages.clone())
     }
@@ -93,7 +93,7 @@ impl Server {
         self.record.with(|record| record.updates.len())
     }
 
-    /// A user presses a button of a message.
+    /// Simulates a user pressing a button on a message.
     pub fn press(&self, user: i64, message: usize, label: &str) {
         let message = self.messages()[message].clone();
         let buttons = message["reply_markup"]["inline_keyboard"].as_array().unwrap().iter();
@@ -108,13 +108,13 @@ impl Server {
         });
     }
 
-    /// A user writes to the bot.
+    /// Simulates a user sending a message to the bot.
     pub fn write(&self, user: i64, text: &str) {
         let message = self.user_message(user, text);
         self.update(|_| ("message", message));
     }
 
-    /// A user replies to a message.
+    /// Simulates a user replying to a message.
     pub fn reply(&self, user: i64, message: usize, text: &str) {
         let mut reply = self.user_message(user, text);
         reply["reply_to_message"] = self.messages()[message].clone();
@@ -128,16 +128,16 @@ impl Server {
         json!({"message_id": id, "from": {"id": user}, "chat": chat, "date": date, "text": text})
     }
 
-    pub fn advance_clock(&self, by: Duration) {
-        self.record.with(|record| record.ahead += by);
+    pub fn advance_clock(&self, duration: Duration) {
+        self.record.with(|record| record.ahead += duration);
     }
 
-    /// From now on, answers requests for updates with 200 and this body, as a proxy may.
+    /// Makes `getUpdates` respond with 200 and this body, as a proxy might.
     pub fn garble_updates(&self, body: Value) {
         self.record.with(|record| record.garbled = Some(body));
     }
 
-    /// Drops the updates, and numbers the next ones from the start, as for another bot.
+    /// Drops pending updates and restarts their numbering, as if the bot had been replaced.
     pub fn reset_update_queue(&self) {
         self.record.with(|record| {
             record.updates.clear();
@@ -148,10 +148,10 @@ impl Server {
     fn update(&self, update: impl FnOnce(i64) -> (&'static str, Value)) {
         self.record.with(|record| {
             record.updates_total += 1;
-            let (kind, what) = update(record.updates_total);
+            let (kind, payload) = update(record.updates_total);
             record
                 .updates
-                .push_back(json!({"update_id": FIRST_UPDATE + record.updates_total - 1, kind: what}));
+                .push_back(json!({"update_id": FIRST_UPDATE + record.updates_total - 1, kind: payload}));
         });
     }
 }
@@ -205,14 +205,15 @@ fn rejection(status: u16, description: &str) -> (u16, Value) {
     (status, json!({"ok": false, "error_code": status, "description": description}))
 }
 
-/// Only requests that write to a group or ask for its members get this; edits do not.
+/// Returns the error for a migrated group. Telegram sends it for new messages and member queries, but not for
+/// edits.
 fn moved() -> (u16, Value) {
     let (status, mut body) = rejection(400, "Bad Request: group chat was upgraded to a supergroup chat");
     body["parameters"] = json!({"migrate_to_chat_id": MOVED});
     (status, body)
 }
 
-/// Waits for updates for a while. An offset deletes those before it, unless it is far beyond the last one.
+/// Long-polls for updates. An offset deletes all earlier updates, unless it is far beyond the latest one.
 async fn updates(record: &Shared<Record>, body: &Value) -> (u16, Value) {
     if let Some(body) = record.with(|record| record.garbled.clone()) {
         return (200, body);
@@ -283,7 +284,7 @@ fn edit(record: &mut Record, body: &Value) -> (u16, Value) {
     (200, json!({"ok": true, "result": new}))
 }
 
-/// What Telegram refuses in a text and its buttons.
+/// Returns the error that Telegram would report for a message's text or buttons, if any.
 fn validation_error(body: &Value) -> Option<&'static str> {
     let text = body["text"].as_str().unwrap_or_default();
     if text.trim().is_empty() {
@@ -296,7 +297,7 @@ fn validation_error(body: &Value) -> Option<&'static str> {
     let data: BTreeMap<String, usize> = rows
         .iter()
         .flat_map(|row| row.as_array().unwrap())
-        .map(|it| it["callback_data"].as_str().map(|data| (data.to_owned(), data.len())).unwrap())
+        .map(|button| button["callback_data"].as_str().map(|data| (data.to_owned(), data.len())).unwrap())
         .collect();
     let fits = data.values().all(|length| (1..=64).contains(length));
     (!fits).then_some("Bad Request: BUTTON_DATA_INVALID")

@@ -1,5 +1,5 @@
-//! Twilio: takes messages and calls as its documentation says, calls back with a signature, and fails in each documented
-//! way. The test plays the people whose telephones ring.
+//! A mock of Twilio. It accepts messages and calls as documented, sends signed callbacks, and can fail in each
+//! documented way. Tests play the part of the recipients.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::{BTreeMap, VecDeque};
@@ -26,20 +26,20 @@ pub const TOKEN: &str = "9f2b6c0e1d3a4857";
 pub const NUMBER: &str = "+15550100100";
 /// A messaging service with that number.
 pub const SERVICE: &str = "MG00000000000000000000000000000001";
-/// A number whose owner has written STOP, and one that takes no text messages.
+/// A number whose owner has replied STOP, and a number that cannot receive SMS.
 pub const UNSUBSCRIBED: &str = "+15550100610";
 pub const LANDLINE: &str = "+15550100614";
 
-/// What happens to a request for a message or a call.
+/// A failure to inject for a request to send a message or place a call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Failure {
-    /// This status, with this error code.
+    /// Responds with this status and error code.
     Reject(u16, u32),
-    /// The message is sent, and the answer is 500.
+    /// Sends the message, but responds with 500.
     AcceptAndFail,
-    /// The message is sent, and the connection breaks before the answer.
+    /// Sends the message, then resets the connection before responding.
     AcceptAndReset,
-    /// The message is sent, and no answer comes.
+    /// Sends the message, but never responds.
     AcceptAndHang,
 }
 
@@ -48,13 +48,13 @@ pub enum Failure {
 pub struct Sent {
     pub sid: String,
     form: BTreeMap<String, String>,
-    /// What its resource shows, besides the form.
+    /// The status that the REST resource reports, along with `error_code` and the form fields.
     status: &'static str,
     error_code: Option<u32>,
 }
 
 impl Sent {
-    /// A parameter of the request; empty if there is none.
+    /// Returns a request parameter, or an empty string if it is missing.
     pub fn get(&self, name: &str) -> &str {
         self.form.get(name).map_or("", String::as_str)
     }
@@ -74,14 +74,14 @@ impl Sent {
 
 #[derive(Default)]
 struct Record {
-    /// Requests for messages and calls, accepted or not.
+    /// Number of requests to send a message or place a call, whether accepted or not.
     attempts: usize,
     sent: Vec<Sent>,
-    /// The list of messages, the oldest first.
+    /// The account's message list, oldest first.
     listed: Vec<Value>,
-    /// So many of them show in the list; `None`: all.
+    /// Number of messages that are visible in the list, or `None` if all are.
     shown: Option<usize>,
-    /// Who has asked for the first page of the list, each time.
+    /// The client address of each request for the first page of the list.
     polls: Vec<IpAddr>,
     failures: VecDeque<Failure>,
 }
@@ -96,15 +96,15 @@ impl Server {
         Self::start_at(IpAddr::V4(Ipv4Addr::LOCALHOST))
     }
 
-    /// Like [`start`](Self::start), on another address of this machine.
-    pub fn start_at(at: IpAddr) -> Self {
+    /// Like [`start`](Self::start), but listens on the given local address.
+    pub fn start_at(ip: IpAddr) -> Self {
         let record = Shared::new(Record::default());
         let shared = record.clone();
-        let running = ServerThread::start_at(at, move |stream| {
+        let running = ServerThread::start_at(ip, move |stream| {
             let record = shared.clone();
             async move {
-                // A client that disconnects ends its connection; nothing else is affected.
-                let _gone = serve(stream, &record).await;
+                // An I/O error means that the client disconnected, which affects only this connection.
+                let _disconnected = serve(stream, &record).await;
             }
         });
         Self { running, record }
@@ -114,7 +114,7 @@ impl Server {
         format!("http://{}", self.running.address)
     }
 
-    /// The section of a server's configuration that uses it.
+    /// Returns the `pd` configuration section for using this server.
     pub fn config(&self, token_file: &str) -> String {
         let url = self.url();
         format!(
@@ -122,7 +122,7 @@ impl Server {
         )
     }
 
-    /// Fails like this once, after the failures queued before.
+    /// Queues a failure that applies to one request.
     pub fn fail_once(&self, failure: Failure) {
         self.record.with(|record| record.failures.push_back(failure));
     }
@@ -131,47 +131,48 @@ impl Server {
         self.record.with(|record| record.attempts)
     }
 
-    /// What was sent to a number, in order.
+    /// Returns the messages and calls sent to a number, in order.
     pub fn sent_to(&self, to: &str) -> Vec<Sent> {
         self.record.with(|record| sent_to(record, to))
     }
 
-    /// Blocks until `count` messages or calls were sent to a number, and returns the last one.
+    /// Blocks until `count` messages or calls have been sent to a number, and returns the last of them.
     ///
     /// # Panics
-    /// If there are fewer after `limit`.
+    /// Panics if fewer have been sent after `limit`.
     pub fn wait_for(&self, to: &str, count: usize, limit: Duration) -> Sent {
         let last = self.record.wait(limit, |record| sent_to(record, to).get(count - 1).cloned());
         last.unwrap_or_else(|| panic!("{count} expected to {to} in {limit:?}: {:?}", self.sent_to(to)))
     }
 
-    /// Somebody writes to our number, and Twilio stores it for whoever asks.
+    /// Simulates an inbound SMS, which Twilio stores for clients to poll.
     pub fn receive(&self, from: &str, text: &str) {
         self.record.with(|record| record.list("inbound", from, NUMBER, text));
     }
 
-    /// Another program of the account sends a text.
+    /// Simulates another application sending an SMS from the same account.
     pub fn send_from_other_app(&self, text: &str) {
         self.record.with(|record| record.list("outbound-api", NUMBER, "+15550100199", text));
     }
 
-    /// Whatever happens during `work` happens between two polls.
+    /// Hides the messages that `work` adds until it returns, so that they all appear between two polls.
     pub fn between_polls(&self, work: impl FnOnce()) {
         self.record.with(|record| record.shown = Some(record.listed.len()));
         work();
         self.record.with(|record| record.shown = None);
     }
 
-    /// Who has asked for the list of messages, each time.
+    /// Returns the client address of each poll of the message list.
     pub fn polls(&self) -> Vec<IpAddr> {
         self.record.with(|record| record.polls.clone())
     }
 
-    /// A message ends like this, for whoever asks.
+    /// Sets the final status that clients see when they poll a message.
     pub fn set_final_status(&self, sid: &str, status: &'static str, error_code: Option<u32>) {
         self.record.with(|record| {
             let sent = record.sent.iter_mut().find(|sent| sent.sid == sid).unwrap();
-            (sent.status, sent.error_code) = (status, error_code);
+            sent.status = status;
+            sent.error_code = error_code;
         });
     }
 }
@@ -180,33 +181,36 @@ fn sent_to(record: &Record, to: &str) -> Vec<Sent> {
     record.sent.iter().filter(|sent| sent.get("To") == to).cloned().collect()
 }
 
-/// Somebody writes to our number, whose webhook is at `pd`. Returns the status and the TwiML that Twilio gets.
+/// Simulates an inbound SMS by calling the webhook of the server at `pd`. Returns the response status and TwiML.
 pub fn post_inbound_sms(pd: &str, sid: &str, from: &str, text: &str, token: &str) -> (u16, String) {
     let form =
         [("MessageSid", sid), ("SmsStatus", "received"), ("From", from), ("To", NUMBER), ("Body", text)];
     post(&format!("{pd}/answers/twilio"), &form, token)
 }
 
-/// Twilio reports how a message or a call ended.
+/// Sends the status callback that reports the outcome of a message or call.
 pub fn report(sent: &Sent, status: &str, error_code: Option<u32>) -> u16 {
     let code = error_code.map(|code| code.to_string()).unwrap_or_default();
     let kind = if sent.is_call() { ["CallSid", "CallStatus"] } else { ["MessageSid", "MessageStatus"] };
     let mut form = vec![(kind[0], sent.sid.as_str()), (kind[1], status)];
-    form.extend(error_code.is_some().then_some(("ErrorCode", code.as_str())));
+    if error_code.is_some() {
+        form.push(("ErrorCode", code.as_str()));
+    }
     post(sent.get("StatusCallback"), &form, TOKEN).0
 }
 
-/// Somebody presses a key during a call. `twiml` is what Twilio executes: that of the call, or the answer to a key before.
+/// Simulates a key press during a call. `twiml` is the document that Twilio is executing: either the call's initial
+/// TwiML or the response to an earlier key press.
 pub fn press(call: &Sent, twiml: &str, digit: &str) -> String {
     let (_, action) = twiml.split_once("action=\"").unwrap_or_else(|| panic!("no keys in {twiml}"));
     let url = action.split('"').next().unwrap().replace("&amp;", "&");
     let form = [("CallSid", call.sid.as_str()), ("CallStatus", "in-progress"), ("Digits", digit)];
-    let (status, said) = post(&url, &form, TOKEN);
-    assert_eq!(status, 200, "{said}");
-    said
+    let (status, body) = post(&url, &form, TOKEN);
+    assert_eq!(status, 200, "{body}");
+    body
 }
 
-/// A signed request of Twilio.
+/// Sends a request signed the way Twilio signs its callbacks.
 pub fn post(url: &str, form: &[(&str, &str)], token: &str) -> (u16, String) {
     let mut sorted = form.to_vec();
     sorted.sort_unstable();
@@ -228,8 +232,8 @@ pub fn post(url: &str, form: &[(&str, &str)], token: &str) -> (u16, String) {
     let mut response = String::new();
     stream.read_to_string(&mut response).unwrap();
     let status = response.split(' ').nth(1).and_then(|status| status.parse().ok());
-    let (_, said) = response.split_once("\r\n\r\n").unwrap_or_default();
-    (status.unwrap_or_else(|| panic!("no answer: {response:?}")), said.to_owned())
+    let (_, response_body) = response.split_once("\r\n\r\n").unwrap_or_default();
+    (status.unwrap_or_else(|| panic!("no answer: {response:?}")), response_body.to_owned())
 }
 
 async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()> {
@@ -257,11 +261,14 @@ async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()
 }
 
 fn rejection(status: u16, code: u32) -> (u16, Value) {
-    let more = format!("https://www.twilio.com/docs/errors/{code}");
-    (status, json!({"code": code, "message": format!("Error {code}"), "more_info": more, "status": status}))
+    let more_info = format!("https://www.twilio.com/docs/errors/{code}");
+    (
+        status,
+        json!({"code": code, "message": format!("Error {code}"), "more_info": more_info, "status": status}),
+    )
 }
 
-/// Status and body, or status and error code.
+/// An HTTP status and body on success, or an HTTP status and Twilio error code on failure.
 type HandlerResult = Result<(u16, Value), (u16, u32)>;
 
 impl Record {
@@ -275,18 +282,18 @@ impl Record {
         }));
     }
 
-    /// The newest first. The token of a page is the number of messages that are left.
+    /// Returns one page of the message list, newest first. The page token is the number of remaining messages.
     fn page(&self, path: &str, mut query: BTreeMap<String, String>) -> HandlerResult {
-        let number = |name: &str| query.get(name).and_then(|it| it.parse::<usize>().ok());
+        let number = |name: &str| query.get(name).and_then(|value| value.parse::<usize>().ok());
         let size = Some(number("PageSize").unwrap_or(50))
             .filter(|size| (1..=1000).contains(size))
             .ok_or((400, 20001))?;
         let end = number("PageToken").or(self.shown).unwrap_or(self.listed.len());
-        let is_asked =
+        let matches_filter =
             |(_, message): &(usize, &Value)| query.get("To").is_none_or(|to| message["to"] == to.as_str());
-        let mut left = self.listed[..end].iter().enumerate().rev().filter(is_asked);
-        let messages: Vec<_> = left.by_ref().take(size).map(|(_, message)| message).collect();
-        let next = left.next().map(|(at, _)| at + 1).map(|end| {
+        let mut remaining = self.listed[..end].iter().enumerate().rev().filter(matches_filter);
+        let messages: Vec<_> = remaining.by_ref().take(size).map(|(_, message)| message).collect();
+        let next = remaining.next().map(|(at, _)| at + 1).map(|end| {
             query.insert("PageToken".to_owned(), end.to_string());
             format!(
                 "{path}?{}",
@@ -311,10 +318,12 @@ impl Record {
             }
             ("GET", "Messages.json") => {
                 let query = fields(query.as_bytes());
-                // Each message of an old account would be listed.
+                // Without a date filter, the client would list every message in a long-lived account.
                 let is_bounded = query.get("DateSent>").is_some_and(|day| day.len() == 10);
                 assert!(is_bounded, "{query:?}");
-                self.polls.extend((!query.contains_key("PageToken")).then_some(client));
+                if !query.contains_key("PageToken") {
+                    self.polls.push(client);
+                }
                 (self.page(path, query), None)
             }
             ("GET", resource) => {
@@ -347,7 +356,7 @@ fn fields(text: &[u8]) -> BTreeMap<String, String> {
     form_urlencoded::parse(text).into_owned().collect()
 }
 
-/// The documented conditions of a message or a call.
+/// Validates a message or call against the documented rules. Returns Twilio's error code on failure.
 fn check(form: &BTreeMap<String, String>, is_call: bool) -> Result<(), u32> {
     let get = |name: &str| form.get(name).map_or("", String::as_str);
     let is_url = |url: &str| {

@@ -1,4 +1,4 @@
-//! A browser's end of Web Push: its keys, and what it does with a request that reaches its push service.
+//! The browser side of Web Push: a subscription's keys, and the decryption of requests that reach its push service.
 
 use aws_lc_rs::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::agreement::{self, ECDH_P256, PrivateKey, UnparsedPublicKey};
@@ -22,13 +22,14 @@ impl Subscription {
         Self { service: Server::start(), private: PrivateKey::generate(&ECDH_P256).unwrap() }
     }
 
-    /// As a browser's `toJSON` gives it.
+    /// Returns the subscription in the format of a browser's `toJSON`.
     pub fn to_json(&self) -> Value {
         let public = URL_SAFE_NO_PAD.encode(self.private.compute_public_key().unwrap());
         json!({"endpoint": self.service.url(), "keys": {"p256dh": public, "auth": URL_SAFE_NO_PAD.encode(AUTH)}})
     }
 
-    /// Checks that the holder of `server_key` has sent this request to this service, and decrypts it.
+    /// Verifies that the request was signed with `server_key` for this push service, and returns the decrypted
+    /// payload.
     pub fn read(&self, request: &Request, server_key: &str) -> Value {
         let decode = |text: &str| URL_SAFE_NO_PAD.decode(text).unwrap();
         let (token, key) =
@@ -45,8 +46,9 @@ impl Subscription {
             let extracted = sign(&Key::new(HMAC_SHA256, salt), secret);
             sign(&Key::new(HMAC_SHA256, extracted.as_ref()), &[info, &[1]].concat()).as_ref().to_vec()
         };
-        let (salt, sender, mut record) =
-            (&request.body[..16], &request.body[21..86], request.body[86..].to_vec());
+        let salt = &request.body[..16];
+        let sender = &request.body[21..86];
+        let mut record = request.body[86..].to_vec();
         let info = [b"WebPush: info\0", self.private.compute_public_key().unwrap().as_ref(), sender].concat();
         let sender = UnparsedPublicKey::new(&ECDH_P256, sender);
         let material =

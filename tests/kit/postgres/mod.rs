@@ -1,4 +1,4 @@
-//! Real PostgreSQL servers, each on a loopback address of its own, and what can happen to them.
+//! Real PostgreSQL servers, each on its own loopback address, and the failures that tests can inject into them.
 
 mod patroni;
 mod wire;
@@ -19,42 +19,46 @@ pub use self::wire::Wire;
 use crate::cluster::supervisor::{Process, Supervisor};
 use crate::rig::poll;
 
-/// Below the ports that the system gives out.
+/// The server port, chosen to be below the ephemeral port range.
 pub const PORT: u16 = 15432;
 /// Generous: the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The role `pd` may do nothing outside the schemas that it is given.
+/// Creates the `pd` role, which has no permissions outside the schemas that it is granted.
 const SETUP: [&str; 2] = ["CREATE ROLE pd LOGIN", "CREATE DATABASE pd"];
 
-/// Defaults of the role that would break the promises if `pd` relied on them.
+/// Role defaults that would break the delivery guarantees if `pd` did not override them.
 pub const HOSTILE_DEFAULTS: &str = "ALTER ROLE pd SET synchronous_commit = off; \
     ALTER ROLE pd SET client_min_messages = error; ALTER ROLE pd SET default_transaction_isolation = 'repeatable read'";
 
-/// Where a program is: in `PATH`, or where Debian puts it. Panics if it is not installed.
+/// Finds a program in `PATH` or in Debian's install locations. Panics if it is not installed.
 pub fn find_program(name: &str) -> PathBuf {
     let path = std::env::var_os("PATH").unwrap_or_default();
-    let debian =
-        fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten().map(|it| it.path().join("bin"));
-    let places = std::env::split_paths(&path).chain(debian).chain([PathBuf::from("/usr/sbin")]);
-    let found = places.map(|place| place.join(name)).find(|file| file.is_file());
+    let debian = fs::read_dir("/usr/lib/postgresql")
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path().join("bin"));
+    let directories = std::env::split_paths(&path).chain(debian).chain([PathBuf::from("/usr/sbin")]);
+    let found = directories.map(|directory| directory.join(name)).find(|file| file.is_file());
     found.unwrap_or_else(|| panic!("`{name}` is not installed: see docs/design/testing.md"))
 }
 
-/// The directory of PostgreSQL's programs.
+/// Returns the directory that contains the PostgreSQL binaries.
 fn bin_dir() -> &'static Path {
     static FOUND: OnceLock<PathBuf> = OnceLock::new();
     FOUND.get_or_init(|| find_program("initdb").canonicalize().unwrap().parent().unwrap().to_owned())
 }
 
-/// An address that nothing else on this machine uses.
+/// Returns a loopback address that nothing else on this machine uses.
 pub fn new_address() -> Ipv4Addr {
     static NEXT: AtomicU8 = AtomicU8::new(1);
     let [.., high, low] = std::process::id().to_be_bytes();
     Ipv4Addr::new(127, 64 + high % 128, low, NEXT.fetch_add(1, Relaxed))
 }
 
-/// A directory, and the processes in it, which end with it. They do not run as root: PostgreSQL refuses that.
+/// A temporary directory and the processes that run in it, which are killed when it is dropped. They run as an
+/// unprivileged user because PostgreSQL does not run as root.
 #[derive(Clone)]
 pub struct Machine(Arc<Supervisor>);
 
@@ -78,7 +82,8 @@ impl Machine {
         } else {
             ""
         };
-        let (files, programs) = (self.path(""), bin_dir());
+        let files = self.path("");
+        let programs = bin_dir();
         format!(
             "cd '{}'; PATH='{}':$PATH; exec setpriv {user} --pdeathsig KILL {command}",
             files.display(),
@@ -86,12 +91,12 @@ impl Machine {
         )
     }
 
-    /// Starts a command in the directory; its output is kept under this name.
+    /// Starts a command in the directory, and saves its output under `name`.
     pub fn spawn(&self, name: &str, command: &str) -> Process {
         self.0.run(name, &self.script(command))
     }
 
-    /// Runs a command in the directory to its end.
+    /// Runs a command in the directory and waits for it to succeed.
     pub fn run(&self, command: &str) {
         let output = Command::new("bash").args(["-c", &self.script(command)]).output().unwrap();
         assert!(output.status.success(), "{command}: {output:?}");
@@ -102,7 +107,7 @@ impl Machine {
     }
 }
 
-/// The answer of the superuser's statements in a database, or their error.
+/// Runs SQL as the superuser in the given database. Returns the output or the error message.
 fn psql(address: Ipv4Addr, database: &str, sql: &str) -> Result<String, String> {
     let target = format!(
         "host={address} port={PORT} user=postgres dbname={database} connect_timeout=5 sslmode=disable"
@@ -113,22 +118,23 @@ fn psql(address: Ipv4Addr, database: &str, sql: &str) -> Result<String, String> 
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
 }
 
-/// Signals the first process of the server with this data directory, and then its children.
+/// Signals the postmaster for this data directory, and then its children.
 fn signal_all(data: &Path, signal: Signal) {
     let lock = fs::read_to_string(data.join("postmaster.pid")).unwrap_or_default();
-    let Some(first) = lock.lines().next() else { return };
-    // The id of a server that has ended may be another process's by now.
-    if fs::read_link(format!("/proc/{first}/cwd")).ok() != data.canonicalize().ok() {
+    let Some(postmaster) = lock.lines().next() else { return };
+    // If the server has exited, its PID may have been reused by another process.
+    if fs::read_link(format!("/proc/{postmaster}/cwd")).ok() != data.canonicalize().ok() {
         return;
     }
-    let children = fs::read_to_string(format!("/proc/{first}/task/{first}/children")).unwrap_or_default();
-    for id in [first].into_iter().chain(children.split_whitespace()) {
-        // It may have ended meanwhile.
+    let children =
+        fs::read_to_string(format!("/proc/{postmaster}/task/{postmaster}/children")).unwrap_or_default();
+    for id in [postmaster].into_iter().chain(children.split_whitespace()) {
+        // The process may have exited in the meantime.
         let _ = rustix::process::kill_process(Pid::from_raw(id.parse().unwrap()).unwrap(), signal);
     }
 }
 
-/// The URL of a schema on these servers.
+/// Returns the URL of a schema on these servers.
 pub fn url(addresses: &[Ipv4Addr], schema: &str) -> String {
     let hosts: Vec<String> = addresses.iter().map(|address| format!("{address}:{PORT}")).collect();
     format!("postgres://pd@{}/pd?schema={schema}", hosts.join(","))
@@ -149,7 +155,7 @@ pub struct Server {
     process: Mutex<Option<Process>>,
 }
 
-/// One server without a standby for all tests that leave it alone.
+/// Returns a standalone server, shared by all tests that do not disrupt it.
 pub fn shared() -> &'static Server {
     static SERVER: OnceLock<Server> = OnceLock::new();
     SERVER.get_or_init(|| {
@@ -160,7 +166,7 @@ pub fn shared() -> &'static Server {
 }
 
 impl Server {
-    /// A new primary with the database `pd`.
+    /// Starts a new primary with a `pd` database.
     pub fn start() -> Self {
         let server = Self::on(Machine::new(), "primary");
         server
@@ -178,7 +184,7 @@ impl Server {
         Self { address: new_address(), machine, name, process: Mutex::default() }
     }
 
-    /// A primary and its standby, for which commits do not wait.
+    /// Starts a primary with an asynchronous standby.
     pub fn asynchronous_pair() -> (Self, Self) {
         let primary = Self::start();
         let standby = Self::on(primary.machine.clone(), "standby");
@@ -190,7 +196,7 @@ impl Server {
         (primary, standby)
     }
 
-    /// A primary and the standby that its commits wait for.
+    /// Starts a primary with a synchronous standby.
     pub fn pair() -> (Self, Self) {
         let (primary, standby) = Self::asynchronous_pair();
         primary.set("synchronous_standby_names", "*");
@@ -202,15 +208,17 @@ impl Server {
         self.machine.path(self.name)
     }
 
-    /// Outside the data directory, from which a base backup would copy the socket's lock file.
+    /// Returns the socket directory. It is outside the data directory so that a base backup does not copy the
+    /// socket's lock file.
     pub fn socket_dir(&self) -> PathBuf {
         self.machine.path(&format!("{}-socket", self.name))
     }
 
-    /// Starts it, and waits until it answers.
+    /// Starts the server and waits until it accepts queries.
     pub fn up(&self) {
         self.machine.run(&format!("mkdir -p {}", self.socket_dir().display()));
-        let (name, address) = (self.name, self.address);
+        let name = self.name;
+        let address = self.address;
         let settings = "-c dynamic_shared_memory_type=mmap -c shared_buffers=32MB";
         let command = format!(
             "postgres -D {name} -h {address} -p {PORT} -k {} {settings}",
@@ -224,10 +232,10 @@ impl Server {
         );
     }
 
-    /// Ends it at once, without a checkpoint and without waiting for its standby.
+    /// Stops the server immediately, without a checkpoint and without waiting for its standby.
     pub fn crash(&self) {
         let Some(process) = self.process.lock().unwrap().take() else { return };
-        // Not SIGKILL, which would leave its shared memory behind.
+        // SIGKILL would leak the server's shared memory.
         process.signal(Signal::QUIT);
         signal_all(&self.data(), Signal::CONT);
         assert!(poll(TIMEOUT, || !process.is_running()), "{}", self.machine.output(self.name));
@@ -246,30 +254,30 @@ impl Server {
         psql(self.address, "pd", sql).unwrap_or_else(|error| panic!("{sql}: {error}"))
     }
 
-    /// Waits until a query says true.
+    /// Waits until a query returns true.
     pub fn wait_for(&self, query: &str) {
         assert!(poll(TIMEOUT, || psql(self.address, "pd", query).as_deref() == Ok("t")), "{query}");
     }
 
-    /// Waits until its standby has all that it has.
+    /// Waits until the standby has caught up with this server.
     pub fn wait_for_standby(&self) {
         let position = self.sql("SELECT pg_current_wal_lsn()");
         self.wait_for(&format!("SELECT bool_or(replay_lsn >= '{position}') FROM pg_stat_replication"));
     }
 
-    /// Changes a setting of the running server.
+    /// Changes a setting on the running server.
     pub fn set(&self, name: &str, value: &str) {
         self.sql(&format!("ALTER SYSTEM SET {name} = '{value}'"));
         self.sql("SELECT pg_reload_conf()");
         self.wait_for(&format!("SELECT current_setting('{name}') = '{value}'"));
     }
 
-    /// The name of a new, empty schema of the role `pd`.
+    /// Creates an empty schema owned by the `pd` role, and returns its name.
     pub fn new_schema(&self) -> String {
         new_schema(self.address)
     }
 
-    /// The URL of a new, empty schema on this server alone.
+    /// Creates an empty schema and returns a URL for it that lists only this server.
     pub fn new_url(&self) -> String {
         url(&[self.address], &self.new_schema())
     }

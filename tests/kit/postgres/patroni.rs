@@ -1,4 +1,4 @@
-//! Three servers that Patroni replicates strictly synchronously and fails over, with its default timings.
+//! A three-node Patroni cluster with strict synchronous replication and the default failover timings.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -28,7 +28,8 @@ impl Patroni {
         }
         let machine = Machine::new();
         let etcd = new_address();
-        let (clients, peers) = (format!("http://{etcd}:12379"), format!("http://{etcd}:12380"));
+        let clients = format!("http://{etcd}:12379");
+        let peers = format!("http://{etcd}:12380");
         let command = format!(
             "etcd --data-dir etcd --listen-client-urls {clients} --advertise-client-urls {clients} \
              --listen-peer-urls {peers} --initial-advertise-peer-urls {peers} --initial-cluster default={peers}"
@@ -48,38 +49,38 @@ impl Patroni {
         patroni
     }
 
-    /// The URL of a new, empty schema.
+    /// Creates an empty schema and returns its URL.
     pub fn new_url(&self) -> String {
         let addresses: Vec<_> = self.nodes.iter().map(|(address, _)| *address).collect();
         url(&addresses, &new_schema(addresses[self.wait_until_healthy()]))
     }
 
-    /// The members by role, as Patroni knows them.
+    /// Returns the name of a member that has this role, according to Patroni.
     fn member(&self, role: &str) -> Option<String> {
-        let ask = |(address, _): &(Ipv4Addr, _)| {
+        let query_node = |(address, _): &(Ipv4Addr, _)| {
             let cluster: Value = serde_json::from_str(&call_api(*address, "/cluster", &[])?).ok()?;
             let members = cluster["members"].as_array()?;
             Some(members.iter().find(|member| member["role"] == role)?["name"].as_str()?.to_owned())
         };
-        self.nodes.iter().find_map(ask)
+        self.nodes.iter().find_map(query_node)
     }
 
-    /// Waits for a primary with two standbys, one of them synchronous, and returns its node.
+    /// Waits until there is a primary with two standbys, one of them synchronous. Returns the primary's index.
     pub fn wait_until_healthy(&self) -> usize {
         let query = "SELECT count(*) = 2 AND bool_or(sync_state = 'sync') FROM pg_stat_replication";
         let mut primary = None;
-        let is_whole = poll(TIMEOUT * 2, || {
+        let is_healthy = poll(TIMEOUT * 2, || {
             primary = self
                 .nodes
                 .iter()
                 .position(|(address, _)| psql(*address, "postgres", query).as_deref() == Ok("t"));
             primary.is_some() && self.member("sync_standby").is_some()
         });
-        assert!(is_whole, "{}\n{}", self.machine.output("node0"), self.machine.output("node1"));
+        assert!(is_healthy, "{}\n{}", self.machine.output("node0"), self.machine.output("node1"));
         primary.unwrap()
     }
 
-    /// Hands over to the synchronous standby, and returns when that is done.
+    /// Switches over to the synchronous standby and waits for that to complete.
     pub fn switch_over(&self) {
         let primary = self.wait_until_healthy();
         let body =
@@ -87,20 +88,21 @@ impl Patroni {
         call_api(self.nodes[primary].0, "/switchover", &["--data", &body]).expect("a switchover");
     }
 
-    /// Kills the primary's Patroni and PostgreSQL, and returns when another node takes commits.
+    /// Kills Patroni and PostgreSQL on the primary, and waits until another node accepts commits.
     pub fn kill_primary(&self) {
         let primary = self.wait_until_healthy();
         self.nodes[primary].1.kill();
         signal_all(&self.machine.path(&format!("node{primary}")), Signal::KILL);
         let query =
             "SELECT NOT pg_is_in_recovery() AND bool_or(sync_state = 'sync') FROM pg_stat_replication";
-        let works = |(address, _): &(Ipv4Addr, _)| psql(*address, "postgres", query).as_deref() == Ok("t");
-        assert!(poll(TIMEOUT, || self.nodes.iter().any(works)), "no failover");
+        let accepts_commits =
+            |(address, _): &(Ipv4Addr, _)| psql(*address, "postgres", query).as_deref() == Ok("t");
+        assert!(poll(TIMEOUT, || self.nodes.iter().any(accepts_commits)), "no failover");
     }
 }
 
 impl Drop for Patroni {
-    /// Patroni detaches its servers, so they would not end with it.
+    /// Stops the PostgreSQL servers explicitly, because Patroni detaches them and they would outlive it.
     fn drop(&mut self) {
         for (node, (_, patroni)) in self.nodes.iter().enumerate() {
             patroni.kill();
@@ -121,7 +123,8 @@ fn spawn(machine: &Machine, node: usize) -> Process {
 }
 
 fn configuration(machine: &Machine, node: usize, address: Ipv4Addr, etcd: Ipv4Addr) -> String {
-    let (api, server) = (format!("{address}:{API_PORT}"), format!("{address}:{PORT}"));
+    let api = format!("{address}:{API_PORT}");
+    let server = format!("{address}:{PORT}");
     let rules = ["host all,replication all 127.0.0.0/8 trust"];
     let parameters =
         json!({"unix_socket_directories": "", "dynamic_shared_memory_type": "mmap", "wal_log_hints": "on"});

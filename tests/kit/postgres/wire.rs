@@ -1,4 +1,5 @@
-//! A network between clients and a server that loses or delays what the open connections carry. New ones work.
+//! A TCP proxy that can hold back the traffic on existing connections, to simulate loss or delay. New connections
+//! are unaffected.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
@@ -22,8 +23,8 @@ pub struct Wire {
 impl Wire {
     pub fn to(server: Ipv4Addr) -> Self {
         let wire = Self { address: new_address(), connections: Arc::default() };
-        let (listener, connections) =
-            (TcpListener::bind((wire.address, PORT)).unwrap(), Arc::clone(&wire.connections));
+        let listener = TcpListener::bind((wire.address, PORT)).unwrap();
+        let connections = Arc::clone(&wire.connections);
         std::thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 let Ok(server) = TcpStream::connect((server, PORT)) else { continue };
@@ -44,7 +45,7 @@ impl Wire {
         self.connections.lock().unwrap().iter().for_each(|holds| holds.responses.store(true, SeqCst));
     }
 
-    /// Delivers the requests that were held, also those of clients that have gone.
+    /// Delivers the requests that were held back, including those from clients that have disconnected.
     pub fn release_requests(&self) {
         self.connections.lock().unwrap().iter().for_each(|holds| holds.requests.store(false, SeqCst));
     }
@@ -58,7 +59,8 @@ impl Drop for Wire {
 }
 
 fn forward(from: &TcpStream, to: &TcpStream, holds: Arc<Holds>, is_held: fn(&Holds) -> &AtomicBool) {
-    let (mut from, mut to) = (from.try_clone().unwrap(), to.try_clone().unwrap());
+    let mut from = from.try_clone().unwrap();
+    let mut to = to.try_clone().unwrap();
     to.set_nodelay(true).unwrap();
     std::thread::spawn(move || {
         let mut buffer = vec![0; 64 << 10];
@@ -66,7 +68,8 @@ fn forward(from: &TcpStream, to: &TcpStream, holds: Arc<Holds>, is_held: fn(&Hol
             while is_held(&holds).load(SeqCst) {
                 std::thread::sleep(Duration::from_millis(10));
             }
-            // If the client has gone, the server must not notice before it has done what it was sent.
+            // If the client has disconnected, the server must not notice until it has executed the requests that it
+            // was sent.
             let _ = to.write_all(&buffer[..length]);
         }
         let _ = to.shutdown(Shutdown::Write);

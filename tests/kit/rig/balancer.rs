@@ -1,4 +1,4 @@
-//! An HTTP/1.1 load balancer that sends each request to the next server, even within one connection.
+//! An HTTP/1.1 load balancer that distributes requests round-robin, even within one connection.
 
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -73,7 +73,7 @@ fn forward_requests(client: &TcpStream, backends: &Backends) -> io::Result<()> {
     }
 }
 
-/// The connection for one request. It stays open until the client sends the next one.
+/// The backend connection for one request. It stays open until the client sends its next request.
 struct Upstream {
     stream: TcpStream,
     is_finished: Arc<AtomicBool>,

@@ -1,4 +1,4 @@
-//! What a browser does without scripts: it keeps cookies, follows redirects and links, and sends forms.
+//! A minimal browser without JavaScript. It stores cookies, follows redirects and links, and submits forms.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +10,9 @@ const REDIRECTS_MAX: usize = 10;
 
 #[derive(Clone, Debug, Default)]
 pub struct Browser {
-    /// Of all hosts.
+    /// One cookie jar, shared by all hosts.
     pub cookies: BTreeMap<String, String>,
-    /// Further lines of each request's head.
+    /// Extra header lines to send with every request.
     pub headers: String,
 }
 
@@ -24,12 +24,12 @@ pub struct Page {
 }
 
 impl Page {
-    /// Asserts the status, and that these are in the text.
+    /// Asserts that the page has this status and that its text contains all of `parts`.
     #[track_caller]
     pub fn shows(&self, status: u16, parts: &[&str]) -> &Self {
         let text = self.text();
         assert!(
-            self.status == status && parts.iter().all(|it| text.contains(it)),
+            self.status == status && parts.iter().all(|part| text.contains(part)),
             "{} {}: {text}",
             self.status,
             self.url
@@ -60,7 +60,7 @@ impl Browser {
         self.load(page.url.join(&attribute(link, "href").unwrap()).unwrap(), None)
     }
 
-    /// Types into the fields with these names, and presses the first button whose label begins with this.
+    /// Fills in the named fields, and presses the first button whose label starts with `label`.
     #[track_caller]
     pub fn press(&mut self, page: &Page, label: &str, typed: &[(&str, &str)]) -> Page {
         let mut forms = page.html.split("<form").skip(1).map(|form| form.split("</form>").next().unwrap());
@@ -83,11 +83,12 @@ impl Browser {
         self.load(target, Some((page.url.origin().ascii_serialization(), body)))
     }
 
-    /// `form` is the origin of its page, and its fields.
+    /// Loads a URL, following redirects. To submit a form, pass the origin of its page and its encoded fields as
+    /// `form`.
     fn load(&mut self, mut url: Url, mut form: Option<(String, String)>) -> Page {
         for _ in 0..REDIRECTS_MAX {
-            let (host, path) =
-                (&url[Position::BeforeHost..Position::AfterPort], &url[Position::BeforePath..]);
+            let host = &url[Position::BeforeHost..Position::AfterPort];
+            let path = &url[Position::BeforePath..];
             let cookies =
                 Vec::from_iter(self.cookies.iter().map(|(name, value)| format!("{name}={value}"))).join("; ");
             let head = format!("{path} HTTP/1.1\r\nhost: {host}\r\ncookie: {cookies}\r\n{}", self.headers);
@@ -123,7 +124,7 @@ impl Browser {
     }
 }
 
-/// What follows the name of each such tag.
+/// Returns the text that follows the tag name, for each tag with this name.
 fn tags<'a>(html: &'a str, name: &'a str) -> impl Iterator<Item = &'a str> {
     html.split('<').filter_map(move |tag| tag.strip_prefix(name).filter(|rest| rest.starts_with([' ', '>'])))
 }
@@ -140,5 +141,5 @@ fn attribute(tag: &str, name: &str) -> Option<String> {
 fn unescape(html: &str) -> String {
     let entities =
         [("&#34;", "\""), ("&#39;", "'"), ("&#60;", "<"), ("&#62;", ">"), ("&#38;", "&"), ("&amp;", "&")];
-    entities.into_iter().fold(html.to_owned(), |text, (entity, sign)| text.replace(entity, sign))
+    entities.into_iter().fold(html.to_owned(), |text, (entity, character)| text.replace(entity, character))
 }

@@ -1,4 +1,4 @@
-//! A real headless Chromium with one page, driven by its debugging protocol over a pipe.
+//! A real headless Chromium with one page, controlled through the DevTools protocol over a pipe.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, Command, Stdio};
@@ -13,7 +13,8 @@ use super::poll;
 /// A generous limit: the machine may be busy with other tests.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// It reads descriptor 3 and writes 4. No name resolves, so it reaches only this machine.
+/// The command that starts Chromium, which reads from file descriptor 3 and writes to 4. Name resolution is
+/// disabled so that it can reach only this machine.
 const START: &str = "exec chromium --headless=new --remote-debugging-pipe --no-sandbox --no-proxy-server --disable-gpu \
     --disable-dev-shm-usage --disable-background-networking --disable-component-update --no-first-run \
     --host-resolver-rules='MAP * ~NOTFOUND , EXCLUDE 127.0.0.1' --user-data-dir=\"$HOME\" 3<&0 4>&1 >/dev/null 2>&1 </dev/null";
@@ -22,7 +23,7 @@ const START: &str = "exec chromium --headless=new --remote-debugging-pipe --no-s
 pub struct Chromium {
     child: Child,
     messages: Receiver<Value>,
-    /// Those that answer no call.
+    /// Protocol messages that were not the response to a call.
     pub events: Vec<Value>,
     calls: u64,
     session: Value,
@@ -36,10 +37,12 @@ impl Chromium {
             .arg("--version")
             .output()
             .expect("`chromium` must be installed: see docs/design/testing.md");
-        let (profile, mut command) = (TempDir::new().unwrap(), Command::new("sh"));
+        let profile = TempDir::new().unwrap();
+        let mut command = Command::new("sh");
         command.args(["-c", START]).env("HOME", profile.path());
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let (output, (sender, messages)) = (BufReader::new(child.stdout.take().unwrap()), channel());
+        let output = BufReader::new(child.stdout.take().unwrap());
+        let (sender, messages) = channel();
         std::thread::spawn(move || {
             output
                 .split(0)
@@ -95,7 +98,7 @@ impl Chromium {
         }
     }
 
-    /// Also works where the page's own scripts are turned off.
+    /// Evaluates a script. This works even if the page's own scripts are disabled.
     #[track_caller]
     pub fn evaluate(&mut self, script: &str) -> Value {
         self.evaluate_in(&self.session.clone(), script).unwrap()
@@ -104,8 +107,9 @@ impl Chromium {
     #[track_caller]
     pub fn evaluate_in_worker(&mut self, script: &str) -> Value {
         let targets = self.call("Target.getTargets", json!({}))["targetInfos"].take();
-        let is_ours =
-            |it: &&Value| it["type"] == "service_worker" && it["url"].as_str().unwrap().starts_with("http");
+        let is_ours = |target: &&Value| {
+            target["type"] == "service_worker" && target["url"].as_str().unwrap().starts_with("http")
+        };
         let session = self.attach(&targets.as_array().unwrap().iter().find(is_ours).unwrap()["targetId"]);
         self.evaluate_in(&session, script).unwrap()
     }
@@ -113,8 +117,8 @@ impl Chromium {
     /// Waits until the script's value is neither null nor false, and returns it.
     #[track_caller]
     pub fn wait_for(&mut self, script: &str) -> Value {
-        let (mut value, loaded) =
-            (Ok(Value::Null), format!("document.readyState === 'complete' && ({script})"));
+        let mut value = Ok(Value::Null);
+        let loaded = format!("document.readyState === 'complete' && ({script})");
         let holds = poll(LIMIT, || {
             value = self.evaluate_in(&self.session.clone(), &loaded);
             !matches!(value, Err(_) | Ok(Value::Null | Value::Bool(false)))
@@ -144,7 +148,8 @@ impl Chromium {
         self.call("Emulation.setDeviceMetricsOverride", size);
     }
 
-    /// Clicks on the middle of the first visible control whose name begins with this, once nothing covers it.
+    /// Clicks the center of the first visible control whose name starts with `name`, waiting until nothing covers
+    /// it.
     #[track_caller]
     pub fn press(&mut self, name: &str) {
         let point = self.wait_for(&format!(
@@ -164,7 +169,7 @@ impl Chromium {
         }
     }
 
-    /// Types into the first visible field of this name, or chooses the option that begins with the text.
+    /// Fills in the first visible field with this name. For a dropdown, selects the option that starts with `text`.
     #[track_caller]
     pub fn fill(&mut self, name: &str, text: &str) {
         let text = json!(text);
@@ -180,18 +185,18 @@ impl Chromium {
         self.call("Input.dispatchKeyEvent", json!({"type": "keyDown", "key": key}));
     }
 
-    /// What scripts have thrown, and what the content security policy has refused.
+    /// Returns uncaught exceptions and content security policy violations.
     pub fn errors(&self) -> Vec<&Value> {
-        let is_complaint = |it: &&Value| {
-            it["method"] == "Runtime.exceptionThrown" || it["params"]["entry"]["source"] == "security"
+        let is_error = |event: &&Value| {
+            event["method"] == "Runtime.exceptionThrown" || event["params"]["entry"]["source"] == "security"
         };
-        self.events.iter().filter(is_complaint).collect()
+        self.events.iter().filter(is_error).collect()
     }
 }
 
 impl Drop for Chromium {
     fn drop(&mut self) {
-        // It ends with its pipe.
+        // Chromium exits when its pipe is closed.
         drop(self.child.stdin.take());
         if !poll(LIMIT, || !matches!(self.child.try_wait(), Ok(None))) {
             let _ = self.child.kill();

@@ -1,4 +1,4 @@
-//! The server's wall clock, stopped or put forward by a shim, so that no test waits for a timer.
+//! Freezes or advances the server's wall clock through a shim, so that tests do not have to wait for timers.
 
 use std::fs::OpenOptions;
 use std::path::PathBuf;
@@ -9,30 +9,30 @@ use super::Rig;
 use super::power::compile;
 use super::system::PRELOAD;
 
-/// In the home directory; its length is how many seconds the clock is ahead.
+/// A file in the home directory whose length is the number of seconds that the clock is ahead.
 const AHEAD_FILE: &str = "clock-ahead";
 
 impl Rig {
-    /// Stops the clock at these seconds since 1970, from the next start on.
+    /// Freezes the clock at this Unix time, in seconds. Takes effect at the next start.
     pub fn stop_clock_at(&mut self, seconds: &str) {
         self.load_clock_shim("CLOCK_AT", seconds);
     }
 
-    /// Makes [`advance_clock`](Self::advance_clock) work from the next start on.
+    /// Enables [`advance_clock`](Self::advance_clock). Takes effect at the next start.
     pub fn control_clock(&mut self) {
         let file = self.home().join(AHEAD_FILE);
         std::fs::write(&file, "").unwrap();
         self.load_clock_shim("CLOCK_AHEAD", file.to_str().unwrap());
     }
 
-    /// Puts the clock forward by whole seconds. Timers that become due fire with the next input at the latest.
-    pub fn advance_clock(&self, by: Duration) {
-        self.change_clock(|ahead| ahead + by.as_secs());
+    /// Advances the clock by whole seconds. Timers that become due fire no later than the next input.
+    pub fn advance_clock(&self, duration: Duration) {
+        self.change_clock(|ahead| ahead + duration.as_secs());
     }
 
-    /// Takes back whole seconds of [`advance_clock`](Self::advance_clock).
-    pub fn set_clock_back(&self, by: Duration) {
-        self.change_clock(|ahead| ahead - by.as_secs());
+    /// Moves the clock back by whole seconds, undoing some or all of [`advance_clock`](Self::advance_clock).
+    pub fn set_clock_back(&self, duration: Duration) {
+        self.change_clock(|ahead| ahead - duration.as_secs());
     }
 
     fn change_clock(&self, seconds_ahead: impl FnOnce(u64) -> u64) {
@@ -41,7 +41,7 @@ impl Rig {
         file.set_len(seconds_ahead(file.metadata().unwrap().len())).unwrap();
     }
 
-    /// A line for [`shell`](Self::shell), after which commands have the server's clock.
+    /// Returns lines for a [`shell`](Self::shell) script that make subsequent commands use the server's clock.
     pub fn share_clock(&self) -> String {
         let shared = self.env_vars.iter().filter(|(name, _)| name == PRELOAD || name.starts_with("CLOCK_"));
         shared.map(|(name, value)| format!("export {name}='{value}'\n")).collect()

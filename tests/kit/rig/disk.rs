@@ -6,13 +6,14 @@ use std::process::Command;
 
 pub const SIZE_MIB: usize = 48;
 
-/// A small file system in memory, unmounted when dropped.
+/// A small in-memory file system, unmounted when dropped.
 pub struct Disk {
     parent: tempfile::TempDir,
 }
 
 impl Disk {
-    /// `None`, after a line on standard error, where mounting is not permitted. In CI it must be.
+    /// Mounts the disk. If mounting is not permitted, prints a note to stderr and returns `None`, or panics when
+    /// running as root in CI.
     pub fn mount(test: &str) -> Option<Self> {
         let disk = Self { parent: tempfile::Builder::new().prefix("pd-disk").tempdir().unwrap() };
         fs::create_dir(disk.path()).unwrap();
@@ -38,9 +39,10 @@ impl Disk {
         self.parent.path().join("disk")
     }
 
-    pub fn remount(&self, how: &str) {
-        let status = Command::new("mount").args(["-o", &format!("remount,{how}")]).arg(self.path()).status();
-        assert!(status.unwrap().success(), "remount,{how}");
+    pub fn remount(&self, options: &str) {
+        let status =
+            Command::new("mount").args(["-o", &format!("remount,{options}")]).arg(self.path()).status();
+        assert!(status.unwrap().success(), "remount,{options}");
     }
 
     /// Writes until the disk is full.

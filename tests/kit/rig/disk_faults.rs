@@ -1,4 +1,5 @@
-//! A disk that becomes read-only or fails to sync while the server has its files open: a shim and its switch.
+//! Uses a shim and a control file to simulate a disk that becomes read-only or fails to sync while the server has
+//! its files open.
 
 use std::fs;
 use std::path::PathBuf;
@@ -7,21 +8,21 @@ use std::sync::OnceLock;
 use super::Rig;
 use super::power::compile;
 
-/// Controls the disk of a server. Dropping it removes the control file, so end the server first.
+/// Injects faults into a server's disk. Dropping this removes the control file, so stop the server first.
 pub struct DiskFaults {
     folder: tempfile::TempDir,
 }
 
 impl DiskFaults {
-    /// Installs the shim for the data of `rig`, which must not be running. The disk works at first.
+    /// Installs the shim for the data directory of `rig`, which must not be running. The disk starts out healthy.
     pub fn install(rig: &mut Rig) -> Self {
-        let switch = Self { folder: tempfile::Builder::new().prefix("pd-switch").tempdir().unwrap() };
+        let faults = Self { folder: tempfile::Builder::new().prefix("pd-switch").tempdir().unwrap() };
         rig.create_data_dir();
         let data = rig.data().to_str().unwrap().to_owned();
         rig.preload(&build_shim());
         rig.set_env("READONLY_DIR", &data);
-        rig.set_env("READONLY_CONTROL", switch.control_file().to_str().unwrap());
-        switch
+        rig.set_env("READONLY_CONTROL", faults.control_file().to_str().unwrap());
+        faults
     }
 
     /// Makes all files read-only.
@@ -39,12 +40,12 @@ impl DiskFaults {
         fs::remove_file(self.control_file()).unwrap();
     }
 
-    fn set_mode(&self, to: &str) {
+    fn set_mode(&self, mode: &str) {
         assert!(self.folder.path().join("control.ready").exists(), "the shim was not loaded");
-        // Renamed, so that the shim never reads half a file.
-        let made = self.folder.path().join("made");
-        fs::write(&made, to).unwrap();
-        fs::rename(made, self.control_file()).unwrap();
+        // Write and then rename, so that the shim never reads a partial file.
+        let temporary = self.folder.path().join("made");
+        fs::write(&temporary, mode).unwrap();
+        fs::rename(temporary, self.control_file()).unwrap();
     }
 
     fn control_file(&self) -> PathBuf {

@@ -1,4 +1,4 @@
-//! A small HTTP/1.1 client: one connection that stays open.
+//! A minimal HTTP/1.1 client that uses a single persistent connection.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,10 +6,10 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
-/// Timeout of each read and write.
+/// Timeout for each read and write.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A connection; requests are sent one after the other.
+/// A connection that sends one request at a time.
 pub struct Connection {
     stream: BufReader<TcpStream>,
 }
@@ -17,7 +17,7 @@ pub struct Connection {
 #[derive(Clone, Debug)]
 pub struct Response {
     pub status: u16,
-    /// Names are in lower case. Several cookies are lines of one value.
+    /// Header names are lowercase. Multiple `Set-Cookie` headers are joined with newlines.
     pub headers: BTreeMap<String, String>,
     pub body: Vec<u8>,
 }
@@ -27,7 +27,7 @@ impl Response {
         serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("{error}: {self}"))
     }
 
-    /// The header with this name in lower case; empty if there is none.
+    /// Returns the value of a header, or an empty string if it is missing. `name` must be lowercase.
     pub fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", String::as_str)
     }
@@ -62,7 +62,7 @@ impl Connection {
         self.request_with(method, path, &header, body)
     }
 
-    /// The same with these lines in its head, each with its line end.
+    /// Like `request`, but with custom header lines, each of which must end with CRLF.
     pub fn request_with(
         &mut self,
         method: &str,
@@ -78,7 +78,7 @@ impl Connection {
         self.send(&request, body.unwrap_or_default())
     }
 
-    /// `head` has all lines before the empty one.
+    /// Sends a raw request. `head` contains the request line and headers, without the blank line that follows them.
     pub fn send(&mut self, head: &str, body: &[u8]) -> io::Result<Response> {
         self.stream.get_mut().write_all(&[head.as_bytes(), b"\r\n", body].concat())?;
         self.read_response()
@@ -92,7 +92,8 @@ impl Connection {
         loop {
             let line = self.read_line()?;
             let Some((name, value)) = line.split_once(':') else { break };
-            let (name, value) = (name.to_ascii_lowercase(), value.trim());
+            let name = name.to_ascii_lowercase();
+            let value = value.trim();
             let earlier = headers.remove(&name).filter(|_| name == "set-cookie");
             headers.insert(
                 name,

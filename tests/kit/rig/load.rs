@@ -1,4 +1,4 @@
-//! Load: connections that send events without a pause and remember each response.
+//! A load generator that sends events continuously and records each response.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -8,7 +8,8 @@ use std::time::Duration;
 use super::event;
 use super::http::Connection;
 
-/// Threads that send events. They outlive the server: while it is down, they keep trying with new events.
+/// Threads that send events. They survive server restarts, and keep trying with new events while the server is
+/// down.
 pub struct Load {
     target: Arc<Target>,
     clients: Vec<JoinHandle<()>>,
@@ -26,7 +27,8 @@ struct Target {
 #[derive(Clone, Debug)]
 pub struct SentEvent {
     pub dedup_key: String,
-    /// `None`: the connection broke before a response, so the event may be stored or not.
+    /// The response status, or `None` if the connection broke first. In that case the event may or may not have
+    /// been stored.
     pub status: Option<u16>,
 }
 
@@ -38,8 +40,8 @@ impl SentEvent {
 }
 
 impl Load {
-    /// Starts `senders` connections. Each event has its own dedup key, which starts with `name`; a sender waits for
-    /// `pause` between two events.
+    /// Starts `senders` connections, each of which waits for `pause` between events. Every event has a unique dedup
+    /// key that starts with `name`.
     pub fn start(address: &str, routing_key: &str, name: &str, senders: usize, pause: Duration) -> Self {
         let target = Arc::new(Target {
             address: Mutex::new(address.to_owned()),
@@ -55,7 +57,7 @@ impl Load {
         Self { clients: (0..senders).map(spawn_client).collect(), target }
     }
 
-    /// Sends to this address from the next request on.
+    /// Sends subsequent requests to this address.
     pub fn redirect(&self, address: &str) {
         address.clone_into(&mut self.target.address.lock().unwrap());
     }
@@ -64,7 +66,7 @@ impl Load {
         self.target.sent.lock().unwrap().iter().filter(|sent| sent.accepted()).count()
     }
 
-    /// Stops the senders. Returns everything that was sent; the events of one sender are in order.
+    /// Stops the clients and returns everything that they sent. Each client's events are in order.
     pub fn finish(self) -> Vec<SentEvent> {
         self.target.stop.store(true, Ordering::Relaxed);
         for client in self.clients {

@@ -1,4 +1,5 @@
-//! Runs the real binary: a server with its own home directory, requests to it, kills and power cuts.
+//! Runs the real binary as a server with its own home directory. Tests can send it requests, kill it, and simulate
+//! power cuts.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 pub mod balancer;
@@ -37,24 +38,24 @@ pub use process::pseudo_terminal;
 
 /// How long a server may take to start. Generous, since other tests may keep the machine busy.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long an orderly shutdown may take.
+/// How long a graceful shutdown may take.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
-/// The pause between two checks of a condition.
+/// How often a condition is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// A server and its client. Dropping it ends the server and removes all files.
+/// A server and a client for it. Dropping the rig kills the server and removes all its files.
 pub struct Rig {
     home: TempDir,
     data: PathBuf,
     config: Option<String>,
-    /// More environment variables for the server.
+    /// Extra environment variables for the server.
     env_vars: Vec<(String, String)>,
-    /// More arguments for `pd serve`.
+    /// Extra arguments for `pd serve`.
     arguments: Vec<String>,
     /// Whether the server's output is a terminal.
     terminal: bool,
     host: Option<Host>,
-    /// Listen address; by default any free port.
+    /// The listen address, or `None` for any free port.
     address: Option<String>,
     /// Path of the server's binary.
     program: String,
@@ -65,14 +66,15 @@ pub struct Rig {
     context: Context,
 }
 
-/// Where a server runs, if not beside the tests: such as in a network namespace.
+/// A separate environment to run a server in, such as a network namespace.
 pub struct Host {
     pub address: IpAddr,
-    /// Builds the command that runs a program there; signals to the process must reach the program.
+    /// Builds a command that runs a program on this host. Signals sent to the resulting process must reach the
+    /// program.
     pub command: Box<dyn Fn(&str) -> Command + Send>,
 }
 
-/// What a client needs, as in `pd context show`.
+/// A client's connection settings, as shown by `pd context show`.
 #[derive(Clone, Default, Debug)]
 pub struct Context {
     pub address: String,
@@ -93,7 +95,7 @@ impl Rig {
         rig
     }
 
-    /// Starts a server without a configuration file on a terminal, as a new user does.
+    /// Starts a server on a terminal without a configuration file, as a new user would.
     pub fn start_on_terminal() -> Self {
         let mut rig = Self::prepare("");
         rig.use_terminal();
@@ -101,7 +103,7 @@ impl Rig {
         rig
     }
 
-    /// Creates the home directory and the configuration; the server is not started yet.
+    /// Creates the home directory and the configuration without starting the server.
     pub fn prepare(config: &str) -> Self {
         // The default on macOS is 256 open files, too few for parallel tests.
         static RAISED: OnceLock<Option<u64>> = OnceLock::new();
@@ -129,17 +131,17 @@ impl Rig {
         }
     }
 
-    /// Stores the data in this directory, such as on a small disk. To be called before the first start.
+    /// Sets the data directory, for example to one on a small disk. Call this before the first start.
     pub fn set_data_dir(&mut self, folder: &Path) {
         self.data = folder.to_owned();
     }
 
-    /// Runs the server there from the next start on.
-    pub fn set_host(&mut self, stand: Host) {
-        self.host = Some(stand);
+    /// Sets the host that the server runs on. Takes effect at the next start.
+    pub fn set_host(&mut self, host: Host) {
+        self.host = Some(host);
     }
 
-    /// Keeps the present address from the next start on.
+    /// Makes the server reuse its current address when it restarts.
     pub fn keep_address(&mut self) {
         // A load balancer's address never changes.
         if self.pair.is_none() {
@@ -147,49 +149,50 @@ impl Rig {
         }
     }
 
-    /// Replaces the configuration from the next start on.
+    /// Replaces the configuration. Takes effect at the next start.
     pub fn configure(&mut self, config: &str) {
         self.config = Some(config.to_owned());
     }
 
-    /// Uses the token and routing key of another server, which has bootstrapped the same installation.
+    /// Uses the token and routing key of another server that bootstrapped the same installation.
     pub fn use_credentials_of(&mut self, other: &Context) {
         self.context = Context { address: String::new(), ..other.clone() };
     }
 
-    /// Runs this binary from the next start on, such as that of a release.
+    /// Sets the binary to run, such as an earlier release. Takes effect at the next start.
     pub fn set_program(&mut self, program: &str) {
         program.clone_into(&mut self.program);
     }
 
-    /// Gives the server a terminal from the next start on, so that users can be paged on the console.
+    /// Attaches the server to a terminal so that users can be paged on the console. Takes effect at the next start.
     pub fn use_terminal(&mut self) {
         self.terminal = true;
     }
 
-    /// Sets an environment variable of the server from the next start on.
+    /// Sets an environment variable for the server. Takes effect at the next start.
     pub fn set_env(&mut self, name: &str, value: &str) {
         self.env_vars.push((name.to_owned(), value.to_owned()));
     }
 
-    /// Loads a shim into the server from the next start on, beside those that it has.
+    /// Adds a shim to the libraries that the server preloads. Takes effect at the next start.
     fn preload(&mut self, shim: &Path) {
         let loaded =
             self.env_vars.iter().rfind(|(name, _)| name == system::PRELOAD).map_or("", |(_, all)| all);
         self.set_env(system::PRELOAD, format!("{loaded}:{}", shim.display()).trim_start_matches(':'));
     }
 
-    /// Adds arguments to `pd serve` from the next start on.
+    /// Adds arguments to `pd serve`. Takes effect at the next start.
     pub fn add_arguments(&mut self, arguments: &[&str]) {
         self.arguments.extend(arguments.iter().map(|&argument| argument.to_owned()));
     }
 
     /// Starts the server and waits until it is ready.
     pub fn up(&mut self) {
-        self.try_up().unwrap_or_else(|said| panic!("the server did not start: {said}"));
+        self.try_up().unwrap_or_else(|output| panic!("the server did not start: {output}"));
     }
 
-    /// Starts the server without waiting for it, except until the power-cut shim is loaded.
+    /// Starts the server without waiting for it to listen. If power cuts are enabled, waits until their shim is
+    /// loaded.
     pub fn spawn(&mut self) {
         let mut command = self.serve_command(&self.data);
         if let Some(power) = &self.power {
@@ -201,15 +204,16 @@ impl Rig {
         }
     }
 
-    /// Starts the server and waits until it listens, ready or not. Returns its output if it exits first.
+    /// Starts the server and waits until it is listening, even if it is not ready. If it exits first, returns its
+    /// output as the error.
     pub fn listen(&mut self) -> Result<(), String> {
         self.spawn();
         let server = self.server.as_mut().expect("just begun");
         match server.address(START_TIMEOUT) {
             Ok(address) => self.context.address = address,
-            Err(said) => {
+            Err(output) => {
                 self.server = None;
-                return Err(said);
+                return Err(output);
             }
         }
         Ok(())
@@ -221,13 +225,14 @@ impl Rig {
         self.listen()?;
         if self.context.token.is_empty() {
             // Bootstrapping an installation on a cluster takes a while.
-            let mut said = String::new();
-            let learnt = poll(START_TIMEOUT, || self.read_context().map_err(|error| said = error).is_ok());
-            assert!(learnt, "{said}\n{}", self.output());
+            let mut last_error = String::new();
+            let has_context =
+                poll(START_TIMEOUT, || self.read_context().map_err(|error| last_error = error).is_ok());
+            assert!(has_context, "{last_error}\n{}", self.output());
             // The context is written before the store has the token.
-            let founded =
+            let is_bootstrapped =
                 poll(START_TIMEOUT, || self.try_get("/users").is_ok_and(|response| response.status == 200));
-            assert!(founded, "{}", self.output());
+            assert!(is_bootstrapped, "{}", self.output());
         }
         let ready =
             poll(START_TIMEOUT, || self.try_get("/health").is_ok_and(|response| response.status == 200));
@@ -240,16 +245,17 @@ impl Rig {
         if ready { self.start_second_server() } else { Err(format!("never ready\n{}", self.output())) }
     }
 
-    /// Reads token and routing key from the context that the first start has created.
+    /// Reads the token and routing key from the context that the first start created.
     fn read_context(&mut self) -> Result<(), String> {
-        // The context with our address belongs to this start; others are of earlier starts that were interrupted.
+        // The context with our address belongs to this start. Any others were left by earlier starts that were
+        // interrupted.
         let listed = self.pd(&["context", "list", "-o", "json"]).stdout;
         let listed: Vec<Value> = serde_json::from_slice(&listed).unwrap_or_default();
         let ours = listed
             .iter()
-            .find(|it| it["url"].as_str().is_some_and(|url| url.contains(&self.context.address)));
+            .find(|context| context["url"].as_str().is_some_and(|url| url.contains(&self.context.address)));
         let mut arguments = vec!["context", "show", "-o", "json"];
-        arguments.extend(ours.and_then(|it| it["name"].as_str()));
+        arguments.extend(ours.and_then(|context| context["name"].as_str()));
         let output = self.pd(&arguments);
         if !output.status.success() {
             return Err(format!("pd context show: {output:?}"));
@@ -282,19 +288,20 @@ impl Rig {
         self.server.as_ref().expect("a server is up").pid()
     }
 
-    /// The server's output since its last start.
+    /// Returns the server's output since it was last started.
     pub fn output(&self) -> String {
         self.server.iter().chain(self.second_server()).map(Server::output).collect()
     }
 
-    /// A `pd` command that sees no settings of this machine.
+    /// Returns a `pd` command that is isolated from this machine's settings.
     pub fn command(&self) -> Command {
         let mut command = Command::new(crate::program());
         self.isolate(&mut command);
         command
     }
 
-    /// Runs a bash script that finds the real `pd` and its contexts. It stops at the first failure.
+    /// Runs a bash script with the real `pd` on its `PATH` and access to the rig's contexts. The script stops at
+    /// the first failure.
     pub fn shell(&self, script: &str) -> Output {
         let mut command = Command::new("bash");
         self.isolate(&mut command);
@@ -325,7 +332,7 @@ impl Rig {
     fn serve_command(&self, data: &Path) -> Command {
         let pd = self.program.as_str();
         let (mut command, listen) = match &self.host {
-            Some(stand) => ((stand.command)(pd), format!("{}:0", stand.address)),
+            Some(host) => ((host.command)(pd), format!("{}:0", host.address)),
             None => (Command::new(pd), self.address.clone().unwrap_or_else(|| "127.0.0.1:0".to_owned())),
         };
         self.isolate(&mut command);
@@ -341,11 +348,11 @@ impl Rig {
         command
     }
 
-    /// Runs a client command against the server and waits for its end.
+    /// Runs a client command against the server and waits for it to exit.
     pub fn pd(&self, arguments: &[&str]) -> Output {
         let mut command = self.command();
         if !self.context.token.is_empty() {
-            // After a restart the server has another port.
+            // The saved context may be stale, because the server's port changes on restart.
             command
                 .env("PD_URL", self.url())
                 .env("PD_TOKEN", &self.context.token)
@@ -354,7 +361,7 @@ impl Rig {
         command.args(arguments).stdin(std::process::Stdio::null()).output().unwrap()
     }
 
-    /// Like [`pd`](Self::pd), for a command that must succeed. Returns its standard output.
+    /// Like [`pd`](Self::pd), but asserts that the command succeeds and returns its standard output.
     pub fn ok(&self, arguments: &[&str]) -> String {
         let output = self.pd(arguments);
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
@@ -367,14 +374,15 @@ impl Rig {
         self.rest("POST", "/configuration", Some(&serde_json::json!({ "configuration": configuration })));
     }
 
-    /// Adds an integration to the first service, with these arguments of `pd integration add`; returns its key.
+    /// Adds an integration to the default service, passing these arguments to `pd integration add`. Returns its
+    /// key.
     pub fn add_integration(&self, arguments: &[&str]) -> String {
         self.ok(&[&["integration", "add", "default", "--jq", ".integration_key"], arguments].concat())
             .trim()
             .to_owned()
     }
 
-    /// Writes a secret of the server into a file, and returns its path.
+    /// Writes a secret to a file for the server to read, and returns the file's path.
     pub fn secret_file(&self, name: &str, secret: &str) -> String {
         let path = self.home().join(name);
         std::fs::write(&path, secret).unwrap();
@@ -393,7 +401,7 @@ impl Rig {
         self.request("POST", "/v2/enqueue", Some(body.to_string().as_bytes())).unwrap()
     }
 
-    /// A GET request with the token.
+    /// Sends an authenticated GET request.
     pub fn get(&self, path: &str) -> Response {
         self.try_get(path).unwrap_or_else(|error| panic!("GET {path}: {error}\n{}", self.output()))
     }
@@ -402,12 +410,12 @@ impl Rig {
         self.request("GET", path, None)
     }
 
-    /// A request with the token, on its own connection.
+    /// Sends an authenticated request on a new connection.
     pub fn request(&self, method: &str, path: &str, body: Option<&[u8]>) -> std::io::Result<Response> {
         Connection::open(&self.context.address)?.request(method, path, &self.context.token, body)
     }
 
-    /// A REST request that must succeed. Returns the response's JSON.
+    /// Sends a REST request, asserts that it succeeds, and returns the JSON response.
     pub fn rest(&self, method: &str, path: &str, body: Option<&Value>) -> Value {
         let bytes = body.map(|body| body.to_string().into_bytes());
         let response = self.request(method, path, bytes.as_deref()).unwrap();
@@ -415,17 +423,17 @@ impl Rig {
         if response.body.is_empty() { Value::Null } else { response.json() }
     }
 
-    /// All items of a REST list, from all its pages.
+    /// Returns all items of a paginated REST list.
     pub fn list(&self, path: &str, name: &str) -> Vec<Value> {
-        let mut found = Vec::new();
-        let join = if path.contains('?') { '&' } else { '?' };
+        let mut items = Vec::new();
+        let separator = if path.contains('?') { '&' } else { '?' };
         loop {
-            let page = self.rest("GET", &format!("{path}{join}limit=100&offset={}", found.len()), None);
-            found.extend(
+            let page = self.rest("GET", &format!("{path}{separator}limit=100&offset={}", items.len()), None);
+            items.extend(
                 page[name].as_array().unwrap_or_else(|| panic!("no {name} in {page}")).iter().cloned(),
             );
             if page["more"] != true {
-                return found;
+                return items;
             }
         }
     }
@@ -433,12 +441,13 @@ impl Rig {
     /// Waits until `condition` holds.
     ///
     /// # Panics
-    /// If it does not within `limit`; the message contains the server's output.
+    /// Panics if that takes longer than `limit`. The message includes the server's output.
     pub fn wait_until(&self, what: &str, limit: Duration, condition: impl FnMut() -> bool) {
         assert!(poll(limit, condition), "not within {limit:?}: {what}\n{}", self.output());
     }
 
-    /// Waits until the server commits nothing any more: a sync that fails halfway ends the process.
+    /// Waits until the server has stopped committing. This matters before injecting a disk fault, for example,
+    /// because a sync that fails midway makes the process exit.
     pub fn wait_until_idle(&self) {
         let commits = || {
             if self.pair.is_some() {
@@ -461,12 +470,12 @@ impl Rig {
         self.server.take().expect("a server is up").kill();
     }
 
-    /// Waits until the server ends by itself; `None` if it does not within `limit`.
+    /// Waits for the server to exit on its own. Returns `None` if it is still running after `limit`.
     pub fn wait_for_exit(&mut self, limit: Duration) -> Option<ExitStatus> {
         self.server.as_mut().expect("a server was up").wait_for_exit(limit)
     }
 
-    /// Sends SIGTERM and waits for the end. Returns the exit code.
+    /// Sends SIGTERM, waits for the server to exit, and returns its exit code.
     pub fn term(&mut self) -> Option<i32> {
         if let Some(second) = self.take_second_server() {
             second.term(STOP_TIMEOUT);
@@ -484,32 +493,33 @@ impl Rig {
         self.up();
     }
 
-    /// Kills and starts the server while its database is down, so it only waits until the server listens.
+    /// Kills and restarts the server while its database is down. It cannot become ready, so this waits only until
+    /// it is listening.
     pub fn restart_without_database(&mut self) {
         self.kill9();
         self.listen().unwrap_or_else(|error| panic!("the server did not start: {error}"));
     }
 
-    /// Creates the data directory with the server's permissions: for its own user only.
+    /// Creates the data directory with owner-only permissions, as the server would.
     pub fn create_data_dir(&self) {
         std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.data).unwrap();
     }
 
-    /// From the next start on, a power cut can be simulated: it keeps only synced bytes.
+    /// Enables simulated power cuts, which preserve only synced data. Takes effect at the next start.
     pub fn enable_power_cuts(&mut self) {
         assert!(self.server.is_none(), "the power supply is plugged in before the start");
         self.create_data_dir();
         self.power = Some(SyncTracker::of(&self.data));
     }
 
-    /// Cuts the power; the next start finds what would be on a disk.
+    /// Simulates a power cut, so that the next start sees only what would have reached the disk.
     pub fn cut_power(&mut self, unsynced: Unsynced) {
         self.kill9();
         self.power.take().expect("a power supply").cut(unsynced);
     }
 }
 
-/// The body of `POST /v2/enqueue`.
+/// Builds a request body for `POST /v2/enqueue`.
 pub fn event(routing_key: &str, action: &str, dedup_key: &str) -> Value {
     serde_json::json!({
         "routing_key": routing_key,
@@ -519,9 +529,9 @@ pub fn event(routing_key: &str, action: &str, dedup_key: &str) -> Value {
     })
 }
 
-/// Checks `condition` until it holds; false if it does not within `limit`.
+/// Polls `condition` until it is true. Returns `false` if that takes longer than `limit`.
 pub fn poll(limit: Duration, mut condition: impl FnMut() -> bool) -> bool {
-    // A check takes time, too, so rounds cannot be counted instead.
+    // Measure elapsed time instead of counting attempts, because each check also takes time.
     let clock = SystemClock::new();
     loop {
         if condition() {

@@ -6,18 +6,18 @@ use serde_json::{Value, json};
 
 use super::{Rig, event};
 
-/// How long something immediate may take on a busy machine.
+/// How long to wait for something that should be immediate, allowing for a busy machine.
 const SOON: Duration = Duration::from_secs(60);
 
 pub const ANN: &str = "+4917012345671";
 
-/// Creates a user with these contact methods: the type, the number, and after how many minutes it is used.
+/// Creates a user with these contact methods, each given as its type, address and delay in minutes.
 pub fn user(rig: &Rig, name: &str, methods: &[(&str, &str, u32)]) -> String {
     let user = json!({"user": {"type": "user", "name": name, "email": format!("{name}@example.com")}});
     let user = rig.rest("POST", "/users", Some(&user))["user"]["id"].as_str().unwrap().to_owned();
     for list in ["notification_rules", "contact_methods"] {
-        for it in rig.list(&format!("/users/{user}/{list}"), list) {
-            rig.rest("DELETE", &format!("/users/{user}/{list}/{}", it["id"].as_str().unwrap()), None);
+        for item in rig.list(&format!("/users/{user}/{list}"), list) {
+            rig.rest("DELETE", &format!("/users/{user}/{list}/{}", item["id"].as_str().unwrap()), None);
         }
     }
     for (kind, number, delay) in methods {
@@ -36,10 +36,12 @@ pub fn user(rig: &Rig, name: &str, methods: &[(&str, &str, u32)]) -> String {
     user
 }
 
-/// Opens an incident that pages this user at once: the first page of a service does not wait for a bundle. Returns its number.
+/// Opens an incident that pages this user immediately, and returns its number. It uses a new service, because a
+/// service's first page is not delayed for bundling.
 pub fn open(rig: &Rig, user: &str) -> u64 {
     let number = rig.get("/status").json()["status"]["incidents"]["opened"].as_u64().unwrap() + 1;
-    let (name, key) = (format!("shop {number}"), format!("{number:a>32}"));
+    let name = format!("shop {number}");
+    let key = format!("{number:a>32}");
     let level = json!({"delay": "30m", "targets": [{"user": format!("{user}@example.com")}]});
     rig.apply(&json!({
         "escalation_policies": [{"name": name, "levels": [level]}],
@@ -50,19 +52,21 @@ pub fn open(rig: &Rig, user: &str) -> u64 {
     number
 }
 
-/// The same, and waits until the page is recorded as sent.
+/// Like `open`, but also waits until the page is recorded as sent.
 pub fn open_and_page(rig: &Rig, user: &str) -> u64 {
     let number = open(rig, user);
-    rig.wait_until("it is sent", SOON, || outcomes(rig, number).first().is_some_and(|it| it.0 == "success"));
+    rig.wait_until("it is sent", SOON, || {
+        outcomes(rig, number).first().is_some_and(|outcome| outcome.0 == "success")
+    });
     number
 }
 
 pub fn incident(rig: &Rig, number: u64) -> Value {
     let incidents = rig.list("/incidents", "incidents");
-    incidents.into_iter().find(|it| it["incident_number"] == number).unwrap_or_default()
+    incidents.into_iter().find(|incident| incident["incident_number"] == number).unwrap_or_default()
 }
 
-/// An incident's log entries of one type, such as `acknowledge`.
+/// Returns an incident's log entries of one type, such as `acknowledge`.
 pub fn entries(rig: &Rig, number: u64, kind: &str) -> Vec<Value> {
     let incident = incident(rig, number);
     let Some(id) = incident["id"].as_str() else { return Vec::new() };
@@ -70,10 +74,10 @@ pub fn entries(rig: &Rig, number: u64, kind: &str) -> Vec<Value> {
     entries.into_iter().filter(|entry| entry["type"] == format!("{kind}_log_entry")).collect()
 }
 
-/// What became of an incident's messages, the latest first: status and detail.
+/// Returns the delivery status and detail of each of an incident's messages, newest first.
 pub fn outcomes(rig: &Rig, number: u64) -> Vec<(String, String)> {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let entries = entries(rig, number, "notify");
     let sent = entries.iter().map(|entry| &entry["channel"]["notification"]);
-    sent.map(|it| (text(&it["status"]), text(&it["detail"]))).collect()
+    sent.map(|notification| (text(&notification["status"]), text(&notification["detail"]))).collect()
 }

@@ -1,4 +1,5 @@
-//! Power cuts: builds the shim that records what was synced, and leaves a directory as a cut would.
+//! Simulates power cuts. A shim records what was synced, which is used to rewrite a directory as a power cut would
+//! have left it.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -36,7 +37,7 @@ impl SyncTracker {
         Self { folder: folder.canonicalize().unwrap(), shadow }
     }
 
-    /// Environment variables of the process.
+    /// Returns the environment variables to set on the tracked process.
     pub fn env(&self) -> [(&'static str, PathBuf); 3] {
         [
             ("LD_PRELOAD", build_shim()),
@@ -45,12 +46,13 @@ impl SyncTracker {
         ]
     }
 
-    /// Whether a process has loaded the shim. One that was killed earlier has written nothing.
+    /// Whether a process has loaded the shim. A process that was killed before loading it has written nothing.
     pub fn is_loaded(&self) -> bool {
         self.shadow.path().join("ready").exists()
     }
 
-    /// Leaves in the directory what is on the disk after a cut. The process must have been killed.
+    /// Rewrites the directory to contain only what would survive a power cut. The process must already have been
+    /// killed.
     pub fn cut(self, unsynced: Unsynced) {
         let tree = self.shadow.path().join("tree");
         assert!(self.is_loaded(), "the process did not load the shim");
@@ -68,16 +70,17 @@ impl SyncTracker {
         for (path, bytes) in after {
             let path = self.folder.join(path);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
-            // The image has no permissions. Key files must be readable by their owner only, so all files are.
+            // The image does not record permissions. Key files must be readable only by their owner, so every file
+            // gets that mode.
             let mut file = File::options().write(true).create_new(true).mode(0o600).open(path).unwrap();
             file.write_all(&bytes).unwrap();
         }
     }
 
-    /// Keeps a random part of what was not synced.
-    fn keep_random_part(&self, tree: &Path, after: &mut BTreeMap<PathBuf, Vec<u8>>, chance: &mut Rng) {
+    /// Adds a random subset of the unsynced changes to `after`.
+    fn keep_random_part(&self, tree: &Path, after: &mut BTreeMap<PathBuf, Vec<u8>>, rng: &mut Rng) {
         let data = self.shadow.path().join("data");
-        // The latest content of each durable file, by its image's inode.
+        // The latest content of each durable file, keyed by the inode of its image.
         let mut newest = BTreeMap::new();
         let real = list_files(&self.folder);
         for path in &real {
@@ -88,49 +91,50 @@ impl SyncTracker {
         }
         for (path, bytes) in after.iter_mut() {
             if let Some(newest) = newest.get(&fs::metadata(tree.join(path)).unwrap().ino()) {
-                *bytes = mix_sectors(bytes, newest, chance);
+                *bytes = mix_sectors(bytes, newest, rng);
             }
         }
-        // A name appears or disappears as a whole: the file system's journal guarantees that.
-        let gone: Vec<PathBuf> = after.keys().filter(|path| !real.contains(path)).cloned().collect();
-        for path in gone {
-            if chance.coin() {
+        // The file system's journal guarantees that a name appears or disappears atomically.
+        let removed: Vec<PathBuf> = after.keys().filter(|path| !real.contains(path)).cloned().collect();
+        for path in removed {
+            if rng.coin() {
                 after.remove(&path);
             }
         }
         for path in real {
-            if !after.contains_key(&path) && chance.coin() {
-                // What was synced under another name is complete under this one, too.
+            if !after.contains_key(&path) && rng.coin() {
+                // Data that was synced under the file's previous name is also intact under this one.
                 let inode = fs::metadata(self.folder.join(&path)).unwrap().ino();
                 let synced = fs::read(data.join(inode.to_string())).unwrap_or_default();
                 let newest = fs::read(self.folder.join(&path)).unwrap();
-                after.insert(path, mix_sectors(&synced, &newest, chance));
+                after.insert(path, mix_sectors(&synced, &newest, rng));
             }
         }
     }
 }
 
-/// `old` with some sectors of `new`, and a size between those of the two.
-fn mix_sectors(old: &[u8], new: &[u8], chance: &mut Rng) -> Vec<u8> {
-    let (low, high) = (old.len().min(new.len()), old.len().max(new.len()));
-    let size = match chance.below(3) {
+/// Returns `old` with some sectors replaced from `new`, and with a length between theirs.
+fn mix_sectors(old: &[u8], new: &[u8], rng: &mut Rng) -> Vec<u8> {
+    let low = old.len().min(new.len());
+    let high = old.len().max(new.len());
+    let size = match rng.below(3) {
         0 => old.len(),
         1 => new.len(),
-        _ => low + chance.below((high - low) as u64 + 1) as usize,
+        _ => low + rng.below((high - low) as u64 + 1) as usize,
     };
     let mut mixed = old.to_vec();
     mixed.resize(size, 0);
     for (at, sector) in new.chunks(SECTOR).enumerate() {
         let from = at * SECTOR;
         let to = (from + sector.len()).min(size);
-        if from < to && chance.coin() {
+        if from < to && rng.coin() {
             mixed[from..to].copy_from_slice(&sector[..to - from]);
         }
     }
     mixed
 }
 
-/// All regular files in `folder` and below; paths are relative to it.
+/// Lists all regular files under `folder` recursively, with paths relative to it.
 pub fn list_files(folder: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut folders = vec![folder.to_owned()];
@@ -156,12 +160,14 @@ pub fn build_shim() -> PathBuf {
     BUILT.get_or_init(|| compile("powerloss.c", "libpowerloss.so", &flags)).clone()
 }
 
-/// Compiles `tests/shim/<source>`. The result's name contains the process id, since other runs may compile it, too.
+/// Compiles `tests/shim/<source>`. The compiler writes to a temporary name that contains the process ID, because
+/// other test runs may be compiling the same shim.
 pub fn compile(source: &str, result: &str, flags: &[&str]) -> PathBuf {
     let source = crate::in_repository("tests/shim").join(source);
     let executable = std::env::current_exe().unwrap();
     let folder = executable.parent().unwrap();
-    let (temporary, path) = (folder.join(format!("{result}.{}", std::process::id())), folder.join(result));
+    let temporary = folder.join(format!("{result}.{}", std::process::id()));
+    let path = folder.join(result);
     let output = Command::new("cc")
         .args(["-std=gnu11", "-O2", "-Wall", "-Wextra", "-Werror"])
         .args(flags)

@@ -1,4 +1,4 @@
-//! One process of `pd serve` and its output.
+//! A `pd serve` process and its output.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read};
@@ -8,40 +8,40 @@ use std::time::Duration;
 
 use super::poll;
 
-/// Dropping it kills the process.
+/// A running server, which is killed when dropped.
 pub(super) struct Server {
     child: Child,
     output: Arc<Mutex<String>>,
 }
 
 impl Server {
-    /// Its output is a terminal or a pipe.
+    /// Starts the server, with its stdout connected to a terminal if `terminal` is set and to a pipe otherwise.
     pub(super) fn start(mut command: Command, terminal: bool) -> Self {
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let said = Arc::new(Mutex::new(String::new()));
+        let output = Arc::new(Mutex::new(String::new()));
         if terminal {
             let (ours, theirs) = pseudo_terminal();
             command.stdout(theirs);
-            collect_output(ours, &said);
+            collect_output(ours, &output);
         }
         let mut child = command.spawn().unwrap();
         if let Some(stdout) = child.stdout.take() {
-            collect_output(stdout, &said);
+            collect_output(stdout, &output);
         }
-        collect_output(child.stderr.take().unwrap(), &said);
-        Self { child, output: said }
+        collect_output(child.stderr.take().unwrap(), &output);
+        Self { child, output }
     }
 
     pub(super) fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    /// Everything printed so far; lines of both streams are mixed.
+    /// Returns everything printed so far, with stdout and stderr lines interleaved.
     pub(super) fn output(&self) -> String {
         self.output.lock().unwrap().clone()
     }
 
-    /// Waits until the server logs its listen address. The error is its output.
+    /// Waits until the server logs its listen address. If it does not, returns its output as the error.
     pub(super) fn address(&mut self, limit: Duration) -> Result<String, String> {
         let mut found = None;
         poll(limit, || {
@@ -49,10 +49,10 @@ impl Server {
             found.is_some() || self.child.try_wait().unwrap().is_some()
         });
         found.ok_or_else(|| {
-            let ended = self.child.try_wait().unwrap();
-            // The last output may arrive after the end of the process.
+            let exit_status = self.child.try_wait().unwrap();
+            // The last output may arrive after the process has exited.
             poll(Duration::from_millis(500), || !self.output().is_empty());
-            format!("{ended:?}\n{}", self.output())
+            format!("{exit_status:?}\n{}", self.output())
         })
     }
 
@@ -70,7 +70,7 @@ impl Server {
         self.child.wait().unwrap();
     }
 
-    /// Sends SIGTERM. Returns the exit code; `None` if a signal ended the process.
+    /// Sends SIGTERM and returns the exit code, or `None` if the process was killed by a signal.
     pub(super) fn term(mut self, limit: Duration) -> Option<i32> {
         self.signal(rustix::process::Signal::TERM);
         self.wait_for_exit(limit)
@@ -87,22 +87,22 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // Both fail only if the process has ended already.
+        // These calls fail only if the process has already exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// The address after `http://` in the line that reports it.
-fn listen_address(said: &str) -> Option<String> {
+/// Extracts the listen address from the server's output.
+fn listen_address(output: &str) -> Option<String> {
     let line =
-        said.split_inclusive('\n').find(|line| line.contains("listening on ") && line.ends_with('\n'))?;
+        output.split_inclusive('\n').find(|line| line.contains("listening on ") && line.ends_with('\n'))?;
     let address = line.split_once("http://")?.1;
     let end = address.find(|c: char| !(c.is_ascii_digit() || c == '.' || c == ':')).unwrap_or(address.len());
     Some(address[..end].to_owned())
 }
 
-/// Both ends of a terminal: the side of its user, and the side of a program.
+/// Opens a pseudo-terminal. Returns the user's end and the program's end, in that order.
 pub fn pseudo_terminal() -> (File, File) {
     use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
     let ours = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
@@ -113,13 +113,13 @@ pub fn pseudo_terminal() -> (File, File) {
     (File::from(ours), theirs)
 }
 
-fn collect_output(stream: impl Read + Send + 'static, said: &Arc<Mutex<String>>) {
-    let said = Arc::clone(said);
+fn collect_output(stream: impl Read + Send + 'static, output: &Arc<Mutex<String>>) {
+    let output = Arc::clone(output);
     std::thread::spawn(move || {
         let mut lines = BufReader::new(stream);
         let mut line = Vec::new();
         while lines.read_until(b'\n', &mut line).is_ok_and(|read| read > 0) {
-            said.lock().unwrap().push_str(&String::from_utf8_lossy(&line));
+            output.lock().unwrap().push_str(&String::from_utf8_lossy(&line));
             line.clear();
         }
     });

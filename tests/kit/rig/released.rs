@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::{Context, Rig};
 
 impl Rig {
-    /// Unpacks the data of this commit and uses its credentials. Call it before the first start.
+    /// Unpacks the data directory saved for this commit and uses its credentials. Call this before the first start.
     pub fn use_released_data(&mut self, commit: &str) {
         let golden = crate::in_repository("tests/golden").join(commit).join("data");
         fs::create_dir(self.data()).unwrap();
@@ -26,7 +26,8 @@ impl Rig {
         }
         let context: Value = serde_json::from_slice(&fs::read(golden.join("context.json")).unwrap()).unwrap();
         let field = |name: &str| context[name].as_str().unwrap().to_owned();
-        let (token, routing_key) = (field("token"), field("routing_key"));
+        let token = field("token");
+        let routing_key = field("routing_key");
         self.use_credentials_of(&Context { address: String::new(), token, routing_key });
     }
 }

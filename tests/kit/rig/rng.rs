@@ -1,4 +1,4 @@
-//! Seeded random numbers: the same seed repeats a run.
+//! Seeded random numbers, so that a run can be reproduced from its seed.
 
 /// A SplitMix64 generator.
 pub struct Rng(u64);
@@ -16,7 +16,7 @@ impl Rng {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `bound`, which must not be 0.
+    /// Returns a number below `bound`, which must not be 0.
     pub fn below(&mut self, bound: u64) -> u64 {
         self.number() % bound
     }
@@ -26,7 +26,8 @@ impl Rng {
     }
 }
 
-/// The seed of this run, which `.cargo/config.toml` sets. It is printed, so that a failure can be repeated.
+/// Returns the seed for this run, which `.cargo/config.toml` sets. The seed is printed so that failures can be
+/// reproduced.
 pub fn seed(test: &str) -> u64 {
     let seed =
         std::env::var("PD_TEST_SEED").map_or(1, |seed| seed.parse().expect("PD_TEST_SEED is a number"));

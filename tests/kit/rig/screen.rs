@@ -1,4 +1,4 @@
-//! A program on its own terminal: a test sends keys and reads the screen.
+//! Runs a program on a pseudo-terminal, so that a test can send it keys and read the screen.
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -12,11 +12,11 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::{Rig, poll, pseudo_terminal, system};
 
-/// How long something immediate may take on a busy machine.
+/// How long to wait for something that should be immediate, allowing for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(40);
 
 pub struct Screen {
-    /// Ends when the terminal is closed and all output has been parsed.
+    /// The reader thread, which exits once the terminal is closed and all output has been parsed.
     reader: JoinHandle<()>,
     child: Child,
     keys: File,
@@ -24,7 +24,7 @@ pub struct Screen {
 }
 
 impl Screen {
-    /// Runs the command on a terminal of 80 columns and 24 lines, with only the environment variables set on it.
+    /// Runs the command on an 80x24 terminal. It gets only the environment variables that are set on `command`.
     pub fn run(command: &Command) -> Self {
         Self::with_size(command, 80, 24)
     }
@@ -51,7 +51,8 @@ impl Screen {
         let child = session.stdin(end()).stdout(end()).stderr(end()).spawn().unwrap();
         let size = |number| NonZeroU16::new(number).unwrap();
         let seen = Arc::new(Mutex::new(vt100::Parser::new(size(rows), size(columns), 100)));
-        let (mut output, parser) = (ours.try_clone().unwrap(), Arc::clone(&seen));
+        let mut output = ours.try_clone().unwrap();
+        let parser = Arc::clone(&seen);
         let reader = std::thread::spawn(move || {
             let mut bytes = [0; 4096];
             while let Ok(read @ 1..) = output.read(&mut bytes) {
@@ -65,12 +66,12 @@ impl Screen {
         (&self.keys).write_all(keys.as_bytes()).unwrap();
     }
 
-    /// The screen's content.
+    /// Returns the text on the screen.
     pub fn text(&self) -> String {
         self.parser.lock().unwrap().screen().contents()
     }
 
-    /// A copy of the screen with its colors, to draw on another terminal.
+    /// Returns a copy of the screen, including colors, for drawing on another terminal.
     pub(crate) fn snapshot(&self) -> vt100::Screen {
         self.parser.lock().unwrap().screen().clone()
     }
@@ -79,7 +80,7 @@ impl Screen {
         self.child.try_wait().unwrap().is_some()
     }
 
-    /// Whether the program uses the alternate screen, rather than the shell's.
+    /// Whether the program has switched to the terminal's alternate screen.
     pub fn is_full_screen(&self) -> bool {
         self.parser.lock().unwrap().screen().alternate_screen()
     }
@@ -103,7 +104,7 @@ impl Screen {
         kill_process(pid, signal).unwrap();
     }
 
-    /// Whether the process is stopped, according to the system.
+    /// Whether the operating system reports the process as stopped.
     pub fn is_stopped(&self) -> bool {
         system::process_state(self.pid()) == Some('T')
     }
@@ -112,7 +113,7 @@ impl Screen {
         self.child.id()
     }
 
-    /// Waits for the end of the process. Returns its exit code.
+    /// Waits for the process to exit and returns its exit code.
     pub fn exit_code(&mut self) -> Option<i32> {
         let mut status = None;
         poll(TIMEOUT, || {
@@ -127,7 +128,7 @@ impl Screen {
 
 impl Drop for Screen {
     fn drop(&mut self) {
-        // Both fail only if the process has ended already.
+        // These calls fail only if the process has already exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

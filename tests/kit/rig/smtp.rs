@@ -11,7 +11,7 @@ pub const CONFIG: &str = "[smtp]\nlisten = \"127.0.0.1:0\"\n";
 pub struct Client<S = TcpStream>(pub BufReader<S>);
 
 impl Client {
-    /// Returns it with the greeting.
+    /// Connects to the rig's SMTP listener. Returns the client and the server's greeting.
     pub fn connect(rig: &Rig) -> (Self, String) {
         let output = rig.output();
         // Older releases use the second wording.
@@ -27,7 +27,7 @@ impl Client {
 }
 
 impl<S: Read + Write> Client<S> {
-    /// Empty once the server has closed the connection.
+    /// Reads the next reply, or returns an empty string if the server has closed the connection.
     pub fn reply(&mut self) -> String {
         let mut reply = String::new();
         loop {
@@ -43,9 +43,9 @@ impl<S: Read + Write> Client<S> {
         self.reply()
     }
 
-    /// Returns the first refusal, or the reply to the mail.
+    /// Sends an email. Returns the first rejection, or the server's reply to the message itself.
     pub fn send(&mut self, to: &str, email: impl AsRef<[u8]>) -> String {
-        let recipients = to.split(',').map(|it| format!("RCPT TO:<{it}>"));
+        let recipients = to.split(',').map(|recipient| format!("RCPT TO:<{recipient}>"));
         for line in std::iter::once("MAIL FROM:<ups@example.org>".to_owned())
             .chain(recipients)
             .chain(["DATA".to_owned()])

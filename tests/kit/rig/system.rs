@@ -17,7 +17,7 @@ pub const SECOND_LOOPBACK: &str = if IS_LINUX { "127.0.0.2" } else { "[::1]" };
 /// The environment variable that loads a shared library into a process.
 pub(super) const PRELOAD: &str = if IS_LINUX { "LD_PRELOAD" } else { "DYLD_INSERT_LIBRARIES" };
 
-/// A command that executes its arguments in a new session, with stdin as the controlling terminal.
+/// Returns a command that executes its arguments in a new session, with stdin as the controlling terminal.
 pub(super) fn new_terminal_session() -> Command {
     if IS_LINUX {
         let mut command = Command::new("setsid");
@@ -30,7 +30,8 @@ pub(super) fn new_terminal_session() -> Command {
     command
 }
 
-/// The state letter that `ps` shows, such as `T` (stopped) or `Z` (zombie). `None` if there is no such process.
+/// Returns the state letter that `ps` shows, such as `T` (stopped) or `Z` (zombie), or `None` if there is no such
+/// process.
 pub fn process_state(pid: u32) -> Option<char> {
     if IS_LINUX {
         let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
@@ -51,7 +52,8 @@ pub fn count_processes_with(text: &str) -> usize {
 
 /// Watches a process for `period`, and fails if it polls or spins. Linux only.
 ///
-/// An idle process is woken by its timers, so the wakeup rate does not depend on the machine's speed as CPU time does.
+/// This counts wakeups instead of CPU time. An idle process is woken only by its timers, so the wakeup rate does
+/// not depend on the machine's speed.
 #[track_caller]
 pub fn assert_idle(pid: u32, period: Duration, wakeups_per_second_max: u32) {
     let clock = SystemClock::new();
@@ -76,7 +78,7 @@ struct Thread {
     sleeps: u64,
 }
 
-/// The threads of a process by ID, except those that exit while they are being read.
+/// Returns a process's threads by ID, skipping any that exit while they are being read.
 fn threads(pid: u32) -> BTreeMap<String, Thread> {
     let mut threads = BTreeMap::new();
     for task in fs::read_dir(format!("/proc/{pid}/task")).unwrap().flatten() {

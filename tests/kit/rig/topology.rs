@@ -22,7 +22,7 @@ pub(super) struct Pair {
     second: Option<Server>,
     second_address: String,
     balancer: Balancer,
-    /// Last, so that it is released after the servers are gone.
+    /// Declared last so that it is released after the servers have stopped.
     keyspace: Option<KeyspaceLease>,
 }
 
@@ -38,7 +38,8 @@ impl KeyspaceLease {
         let Some(url) = free else { return Self(cluster.url(&cluster.keyspace(), Datacenter::One)) };
         let stores = Stores::from_default(url.parse().unwrap());
         let clear = async || {
-            let (clock, ids) = (Arc::new(SystemClock::new()), Arc::new(SystemIds));
+            let clock = Arc::new(SystemClock::new());
+            let ids = Arc::new(SystemIds);
             let database =
                 Database::open(&stores.intakes, &stores, Purpose::Repairing, clock, ids).await.ok()?;
             database.cassandra()?.clear().await.ok()
@@ -56,7 +57,8 @@ impl Drop for KeyspaceLease {
 }
 
 impl Pair {
-    /// The configuration of both servers. As in the manual, their links point at the load balancer.
+    /// Returns the configuration for both servers. Their public URL points at the load balancer, as the manual
+    /// recommends.
     pub(super) fn configure(&self, config: &str) -> String {
         let public_url = if config.contains("public_url") {
             String::new()
@@ -68,7 +70,8 @@ impl Pair {
 }
 
 impl Rig {
-    /// Starts one server on SQLite whatever the topology, for a test of its connections, limits, signals or files.
+    /// Starts a single server on SQLite regardless of the topology. Use this to test a server's connections,
+    /// limits, signals or files.
     pub fn start_alone(config: &str) -> Self {
         let mut rig = Self::prepare(config);
         rig.ignore_topology();
@@ -76,12 +79,12 @@ impl Rig {
         rig
     }
 
-    /// The same for a rig that is not started yet.
+    /// Makes a rig that has not been started yet run a single server regardless of the topology.
     pub fn ignore_topology(&mut self) {
         self.ignores_topology = true;
     }
 
-    /// Runs two servers on this empty store from the next start on.
+    /// Makes the rig run two servers on this empty store. Takes effect at the next start.
     pub fn use_two_servers(&mut self, url: &str) {
         self.wait_until("the tables exist", START_TIMEOUT * 5, || {
             self.pd(&["store", "init", url]).status.success()
@@ -97,7 +100,8 @@ impl Rig {
         });
     }
 
-    /// A test that names its own store or prepares its own data keeps its single server.
+    /// Applies `PD_TEST_TOPOLOGY`. A test that configures its own store or prepares its own data keeps its single
+    /// server.
     pub(super) fn apply_topology(&mut self) {
         let Ok(topology) = std::env::var("PD_TEST_TOPOLOGY") else { return };
         let names_store = self.config.as_ref().is_some_and(|config| config.contains("[store"));
@@ -107,7 +111,7 @@ impl Rig {
         match topology.as_str() {
             "postgres" => self.use_two_servers(&crate::postgres::shared().new_url()),
             "cassandra" => {
-                // On its own thread, because the test may be running inside an async runtime.
+                // Use a separate thread, because the test may be running inside an async runtime.
                 let keyspace = std::thread::spawn(KeyspaceLease::acquire).join().unwrap();
                 self.use_two_servers(&keyspace.0);
                 self.pair.as_mut().expect("just set").keyspace = Some(keyspace);
@@ -144,7 +148,7 @@ impl Rig {
         Ok(())
     }
 
-    /// Bypasses the load balancer.
+    /// Returns the second server's URL, which bypasses the load balancer.
     pub fn second_url(&self) -> String {
         format!("http://{}", self.pair.as_ref().expect("two servers").second_address)
     }

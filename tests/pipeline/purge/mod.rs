@@ -1,4 +1,4 @@
-//! Scheduled jobs: what they delete, what they keep when interrupted at any point, and their pace.
+//! Scheduled jobs: what they delete, what they preserve when interrupted at any point, and how they are paced.
 
 mod pace;
 mod retention;

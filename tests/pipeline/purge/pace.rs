@@ -1,4 +1,4 @@
-//! The pace of scheduled jobs.
+//! Pacing of scheduled jobs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use pd_kit::purge_fixture::TestClock;
 
-/// A job that reads for ever.
+/// A job that keeps reading from the store for longer than any test runs.
 struct ReadingJob(Arc<dyn JournalStore>, &'static str);
 
 impl Job for ReadingJob {
@@ -35,7 +35,7 @@ impl Job for ReadingJob {
     }
 }
 
-/// The number of steps that two jobs take in a minute on a store with this latency.
+/// Returns the number of steps that two jobs take in one minute on a store with the given latency.
 async fn steps_in_a_minute(latency: Duration) -> u64 {
     let clock = TestClock::new();
     let store = MemoryStore::with_faults(
@@ -52,7 +52,7 @@ async fn steps_in_a_minute(latency: Duration) -> u64 {
     let journal: Arc<dyn JournalStore> = Arc::new(store.handle(0));
     let job = |name| Box::new(ReadingJob(Arc::clone(&journal), name)) as Box<dyn Job>;
     let running = tokio::spawn(pacer.run(vec![job("one"), job("two")]));
-    // By now both jobs have started: their first rounds are spread out.
+    // The jobs' first rounds are staggered, so wait until both have started.
     clock.sleep(Duration::from_secs(20)).await;
     let steps = || statuses.borrow().values().map(|status| status.steps).sum::<u64>();
     let before = steps();
@@ -64,12 +64,12 @@ async fn steps_in_a_minute(latency: Duration) -> u64 {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_store_is_left_in_peace() {
+async fn jobs_slow_down_when_store_is_slow() {
     let fast = steps_in_a_minute(Duration::ZERO).await;
     let slow = steps_in_a_minute(Duration::from_millis(50)).await;
     let slower = steps_in_a_minute(Duration::from_millis(500)).await;
-    // On a fast store each of the two jobs takes a step every 50 ms. On a slow one only one job takes a step at a time,
-    // and both then pause for ten times its duration.
+    // On a fast store, each job takes a step every 50 ms. On a slow store, only one job takes a step at a time, and
+    // both then pause for ten times the duration of that step.
     assert!((2000..=2400).contains(&fast), "{fast}");
     assert!((100..=110).contains(&slow), "{slow}");
     assert!((10..=11).contains(&slower), "{slower}");
@@ -104,7 +104,7 @@ impl Job for FailingJob {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_round_is_told_and_tried_again() {
+async fn failed_round_is_reported_and_retried() {
     let clock = TestClock::new();
     let shutdown = CancellationToken::new();
     let (pacer, mut statuses) = Pacer::new(

@@ -1,4 +1,4 @@
-//! Archiving, expiry, and the deletion of doors.
+//! Archiving, expiry, and the deletion of intake journals.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +24,7 @@ fn take_stage_inputs(bench: &mut Fixture) -> Vec<Input> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn closed_incidents_move_to_the_archive_whole_and_once() {
+async fn closed_incidents_are_archived_completely_and_only_once() {
     let mut bench = bench().await;
     bench.accept("trigger", &["a", "b"]).await;
     bench.accept("trigger", &["a"]).await;
@@ -48,7 +48,7 @@ async fn closed_incidents_move_to_the_archive_whole_and_once() {
     let sent: Vec<_> = bench.bodies.values().cloned().collect();
     assert_eq!(bodies, [sent[0].clone(), sent[2].clone()], "the first and the latest");
 
-    // The process dies before the stage has removed the incident: archiving it again changes nothing.
+    // If the process dies before the stage has removed the incident, archiving it again changes nothing.
     bench.run_jobs().await;
     assert_eq!(take_stage_inputs(&mut bench), inputs);
     bench.decide(inputs, Vec::new()).await;
@@ -66,7 +66,7 @@ async fn closed_incidents_move_to_the_archive_whole_and_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stage_that_is_behind_is_waited_for() {
+async fn archiving_waits_for_a_lagging_stage() {
     let mut bench = bench().await;
     bench.accept("trigger", &["a"]).await;
     bench.accept("resolve", &["a"]).await;
@@ -88,7 +88,7 @@ async fn a_stage_that_is_behind_is_waited_for() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn silent_doors_are_closed_and_drained_ones_dropped() {
+async fn idle_intakes_are_closed_and_drained_ones_dropped() {
     let mut bench = bench().await;
     let mine = bench.intake;
     let theirs = bench.open_intake(Uuid::from_u128(2)).await;
@@ -118,9 +118,9 @@ async fn silent_doors_are_closed_and_drained_ones_dropped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_door_that_was_never_read_is_not_dropped() {
+async fn unread_intake_is_not_dropped() {
     let mut bench = bench().await;
-    // Registered, written and closed before the stage has read the list of doors.
+    // This intake is registered, written to and closed before the stage has read the list of intakes.
     let unknown = Uuid::from_u128(5);
     bench.intake = unknown;
     bench.accept("trigger", &["a"]).await;
@@ -132,8 +132,8 @@ async fn a_door_that_was_never_read_is_not_dropped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_drained_door_is_dropped_after_its_cursors_are_forgotten_but_an_unread_one_is_not() {
-    // With 300 more registrations, that of the drained door is truncated.
+async fn drained_intake_without_cursors_is_dropped_but_unread_one_is_kept() {
+    // With 300 later registrations, the drained intake's registration is truncated.
     for later_intakes in [0, 300] {
         let mut bench = bench().await;
         let drained = bench.intake;
@@ -154,7 +154,7 @@ async fn a_drained_door_is_dropped_after_its_cursors_are_forgotten_but_an_unread
         let unread = JournalName::intake_events(bench.intake);
         bench.env.intakes.close(&unread).await.unwrap();
         bench.clock.advance(2 * DAY);
-        // The first round truncates the list of doors.
+        // The first round truncates the list of intakes.
         bench.run_jobs().await;
         bench.run_jobs().await;
         assert!(bench.env.intakes.journals().await.unwrap().contains(&unread));

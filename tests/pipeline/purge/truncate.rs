@@ -19,7 +19,8 @@ async fn bench(store: &MemoryStore) -> Fixture {
     Fixture::new(Arc::clone(&journal), journal, &folder.path().join("key")).await
 }
 
-/// Appends this many entries to the door, each decided on its own; the keys repeat, so that there are 40 incidents.
+/// Appends `entries` entries to the intake and decides each one separately. The keys repeat, so there are at most
+/// 40 incidents.
 async fn append_events(bench: &mut Fixture, entries: u64) {
     for n in 0..entries {
         let keys = [format!("a{}", n % 20), format!("b{}", n % 20)];
@@ -30,7 +31,7 @@ async fn append_events(bench: &mut Fixture, entries: u64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_snapshot_is_what_a_replay_gives() {
+async fn snapshot_state_matches_full_replay() {
     let store = MemoryStore::new();
     let mut bench = bench(&store).await;
     append_events(&mut bench, 30).await;
@@ -48,11 +49,11 @@ async fn a_snapshot_is_what_a_replay_gives() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_last_two_whole_snapshots_are_kept() {
+async fn last_two_intact_snapshots_are_kept() {
     let store = MemoryStore::new();
     let mut bench = bench(&store).await;
     let log = JournalName::incidents();
-    let at = async |bench: &Fixture| -> Vec<Seq> {
+    let snapshot_positions = async |bench: &Fixture| -> Vec<Seq> {
         bench.env.incidents.snapshots(&log).await.unwrap().iter().map(|snapshot| snapshot.at).collect()
     };
     let mut taken = Vec::new();
@@ -60,10 +61,10 @@ async fn the_last_two_whole_snapshots_are_kept() {
         append_events(&mut bench, 5).await;
         bench.run_jobs().await;
         taken.insert(0, bench.incidents.next);
-        assert_eq!(at(&bench).await, taken[..taken.len().min(2)]);
+        assert_eq!(snapshot_positions(&bench).await, taken[..taken.len().min(2)]);
     }
 
-    // A newer snapshot that is damaged does not count: the two before it stay, and a restart uses them.
+    // A newer snapshot that is damaged does not count, so the two before it are kept and a restart uses them.
     append_events(&mut bench, 5).await;
     let damaged = Snapshot {
         at: bench.incidents.next,
@@ -77,23 +78,24 @@ async fn the_last_two_whole_snapshots_are_kept() {
     journal.seal_snapshot(&log, damaged.clone()).await.unwrap();
     bench.assert_nothing_missing().await;
     bench.run_jobs().await;
-    assert_eq!(at(&bench).await, [damaged.at, taken[0], taken[1]]);
+    assert_eq!(snapshot_positions(&bench).await, [damaged.at, taken[0], taken[1]]);
     bench.assert_nothing_missing().await;
     append_events(&mut bench, 5).await;
     bench.run_jobs().await;
-    assert_eq!(at(&bench).await, [bench.incidents.next, damaged.at, taken[0]]);
+    assert_eq!(snapshot_positions(&bench).await, [bench.incidents.next, damaged.at, taken[0]]);
     bench.assert_nothing_missing().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_is_truncated_early_and_everything_in_time() {
+async fn entries_are_truncated_only_after_retention() {
     let store = MemoryStore::new();
     let mut bench = bench(&store).await;
     append_events(&mut bench, 600).await;
     bench.run_jobs().await;
     append_events(&mut bench, 10).await;
     bench.run_jobs().await;
-    let (incidents, events) = (JournalName::incidents(), JournalName::intake_events(bench.intake));
+    let incidents = JournalName::incidents();
+    let events = JournalName::intake_events(bench.intake);
     assert_eq!(
         (bench.first_slot(&incidents).await, bench.first_slot(&events).await),
         (0, 0),
@@ -102,19 +104,20 @@ async fn nothing_is_truncated_early_and_everything_in_time() {
 
     bench.clock.advance(DAY);
     bench.run_jobs().await;
-    // More than 600 entries are below the older snapshot and below every cursor: two segments.
+    // More than 600 entries precede both the older snapshot and every cursor, which makes two full segments.
     assert_eq!((bench.first_slot(&incidents).await, bench.first_slot(&events).await), (512, 512));
     bench.assert_nothing_missing().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_journal_that_is_too_large_keeps_nothing_for_its_age() {
+async fn oversized_journal_is_truncated_regardless_of_age() {
     let store = MemoryStore::new();
     let mut bench = bench(&store).await;
     append_events(&mut bench, 300).await;
     bench.settings.journal_bytes_max = 1;
     bench.run_jobs().await;
-    let (incidents, events) = (JournalName::incidents(), JournalName::intake_events(bench.intake));
+    let incidents = JournalName::incidents();
+    let events = JournalName::intake_events(bench.intake);
     assert_eq!(bench.first_slot(&incidents).await, 0, "one snapshot is not enough");
     assert_eq!(bench.first_slot(&events).await, 256);
     append_events(&mut bench, 1).await;
@@ -124,7 +127,7 @@ async fn a_journal_that_is_too_large_keeps_nothing_for_its_age() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_cursor_of_the_other_stage_holds_truncation_back() {
+async fn notify_cursor_holds_back_truncation() {
     let store = MemoryStore::new();
     let mut bench = bench(&store).await;
     append_events(&mut bench, 100).await;
@@ -149,7 +152,7 @@ async fn an_idle_installation_writes_nothing() {
     let store = MemoryStore::new();
     let mut bench = bench(&store).await;
     append_events(&mut bench, 30).await;
-    // The events expire first, and deleting them takes writes.
+    // Let the events expire first, because deleting them requires writes.
     for _ in 0..3 {
         bench.clock.advance(2 * DAY);
         bench.run_jobs().await;
@@ -174,7 +177,8 @@ async fn a_crash_at_any_step_loses_nothing_that_is_needed() {
     let store = MemoryStore::new();
     let mut bench = bench(&store).await;
     append_events(&mut bench, 300).await;
-    // Some incidents are closed, and the older half of the door's entries is drained and no longer needed.
+    // Give the jobs work to do: some closed incidents, and a drained intake that holds the older half of the
+    // events.
     bench.accept("resolve", &["a1", "a2", "b3"]).await;
     bench.consume().await;
     bench.run_jobs().await;
@@ -193,18 +197,19 @@ async fn a_crash_at_any_step_loses_nothing_that_is_needed() {
         store.set_faults(|_: &Op| Fault::None);
         store.restore(&before);
         bench.archive = Arc::default();
-        let (reached, left) = (Arc::new(Signal::new()), Arc::new(Mutex::new(k)));
+        let reached = Arc::new(Signal::new());
+        let ops_left = Arc::new(Mutex::new(k));
         let signal = Arc::clone(&reached);
         store.set_faults(move |_: &Op| {
-            let mut left = left.lock().unwrap();
-            if *left == 0 {
+            let mut remaining = ops_left.lock().unwrap();
+            if *remaining == 0 {
                 signal.notify_one();
                 return Fault::Stall(DAY);
             }
-            *left -= 1;
+            *remaining -= 1;
             Fault::None
         });
-        let ended = tokio::select! {
+        let completed = tokio::select! {
             biased;
             () = reached.notified() => false,
             () = bench.run_jobs() => true,
@@ -219,7 +224,7 @@ async fn a_crash_at_any_step_loses_nothing_that_is_needed() {
         let logs = bench.env.intakes.journals().await.unwrap();
         assert!(!logs.contains(&JournalName::intake_events(old)), "after a crash at step {k}");
         steps = k;
-        if ended {
+        if completed {
             break;
         }
     }

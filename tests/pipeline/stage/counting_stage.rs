@@ -1,4 +1,4 @@
-//! A stage whose rules count lines: small enough to show what the loop does with any stage.
+//! A minimal stage that counts lines, for testing the stage loop independently of the domain rules.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,9 +10,14 @@ use pd_pipeline::stage::{Body, Error, InputPosition, Lanes, SourceInput, Stage};
 use pd_store::journal::{Entry, JournalName, Seq};
 use serde::{Deserialize, Serialize};
 
-/// An input. The first word of a line says what it does: `quiet` leads to no fact; `boom` makes the rules panic; `doom`
-/// does so even as a quarantined input; `big` leads to a fact of this many bytes; `timer` to a fact this many
-/// milliseconds later; `mine` makes the rules fail for ever from then on.
+/// An input line. Its first word selects the behavior:
+///
+/// - `quiet` produces no fact.
+/// - `boom` makes `decide` panic.
+/// - `doom` makes `decide` panic, even after the input has been quarantined.
+/// - `big N` produces a fact with N bytes of padding.
+/// - `timer N` sets a timer that produces a fact N milliseconds later.
+/// - `mine N` sets a timer that makes every call to `decide` panic once it is due.
 #[derive(Clone, Debug)]
 pub(super) enum Line {
     Text(Arc<str>),
@@ -131,7 +136,7 @@ impl Stage for CountingStage {
 
     fn read(&self, log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Line>>, Error> {
         if matches!(log.as_str(), "incidents" | "notify") {
-            // What the other stage has counted is an input of this one, but leads to nothing.
+            // Facts from the other stage are inputs to this one, but they produce no facts here.
             let body = Body::<Fact>::decode(log, seq, entry)?;
             let input = |_| Some(Line::Text("quiet".into()));
             return Ok(body.facts.iter().map(input).map(|input| at(entry, input)).collect());

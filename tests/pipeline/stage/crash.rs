@@ -1,4 +1,4 @@
-//! Each input is consumed exactly once, although the process dies at any moment.
+//! Each input is consumed exactly once, no matter when the process crashes.
 
 use std::time::Duration;
 
@@ -12,35 +12,35 @@ use super::fixture::{Fixture, SeededIds};
 const SEEDS: u64 = 60;
 const RESTARTS: u64 = 8;
 
-/// One run: senders write all the time; processes live for some milliseconds each, one after another. The last one
-/// lives until everything is done.
+/// Runs the scenario for one seed. Alert sources keep writing while successive processes each run for a few
+/// milliseconds and are killed. The last process runs until every input has been consumed.
 async fn run(seed: u64) {
     let foreign = Bytes::from_static(br#"{"cursors":[],"facts":[]}"#);
     let faults = SeededFaults::new(seed, 250, Duration::from_millis(30)).with_foreign(FORMAT, foreign);
-    let world = Fixture::new(seed, faults);
-    let chance = SeededIds::new(!seed);
+    let fixture = Fixture::new(seed, faults);
+    let rng = SeededIds::new(!seed);
     let mut names = Vec::new();
-    for life in 0..RESTARTS {
-        // Sometimes two overlap: the old one was not dead yet.
-        let one = world.run(1).await;
-        let two = if chance.random().is_multiple_of(3) { Some(world.run(2).await) } else { None };
-        for burst in 0..chance.random() % 6 {
+    for generation in 0..RESTARTS {
+        // Sometimes two processes overlap, as if the old one had not exited yet.
+        let one = fixture.run(1).await;
+        let two = if rng.random().is_multiple_of(3) { Some(fixture.run(2).await) } else { None };
+        for burst in 0..rng.random() % 6 {
             let lines: Vec<_> =
-                (0..=chance.random() % 4).map(|n| format!("event {life}-{burst}-{n}")).collect();
-            world.feed(&lines).await;
+                (0..=rng.random() % 4).map(|n| format!("event {generation}-{burst}-{n}")).collect();
+            fixture.feed(&lines).await;
             names.extend(lines);
-            world.clock.sleep(Duration::from_millis(chance.random() % 40)).await;
+            fixture.clock.sleep(Duration::from_millis(rng.random() % 40)).await;
         }
         one.kill().await;
         if let Some(two) = two {
             two.kill().await;
         }
     }
-    world.set_faults(NoFaults);
-    let last = world.run(3).await;
-    world.wait_until("all are counted", || last.counted() == names.len()).await;
+    fixture.set_faults(NoFaults);
+    let last = fixture.run(3).await;
+    fixture.wait_until("all are counted", || last.counted() == names.len()).await;
     last.stop().await;
-    world.assert_each_once(names).await;
+    fixture.assert_each_once(names).await;
 }
 
 #[tokio::test(start_paused = true)]

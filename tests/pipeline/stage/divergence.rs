@@ -1,5 +1,5 @@
-//! Processes that cannot or must not continue while the others do: an older release meets new facts, rules fail, or
-//! states differ.
+//! Cases in which one process must stop while the others continue: an older release reads newer facts, its rules
+//! fail, or its state diverges.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,8 @@ use super::fixture::{Fixture, PRODUCER};
 use super::fleet::Fleet;
 use super::takeover::{TAKEOVER, shared_settings};
 
-/// The counting stage of an older release: it does not know the fact for quarantine, and its rules fail on `new` lines.
+/// The counting stage of an older release. It does not know the quarantine fact, and its rules fail on lines that
+/// start with `new`.
 struct OlderStage(CountingStage);
 
 #[derive(Serialize, Deserialize)]
@@ -91,32 +92,32 @@ impl Stage for OlderStage {
     fn on_appended(&mut self, _: &[OldFact], _: &Arc<State>) {}
 }
 
-/// The error that stops the older release after the newer one has consumed this line.
+/// Returns the error that stops the older release after the newer one has consumed `line`.
 async fn stopped_by(line: &str) -> Error {
-    let world = Fixture::new(1, NoFaults);
-    let newer = world
+    let fixture = Fixture::new(1, NoFaults);
+    let newer = fixture
         .run_with(1, shared_settings(PeerSettings::default()), || Box::new(NoCrashMarker))
         .await
         .unwrap();
-    world.feed(&["event 0"]).await;
-    world.wait_until("it is counted", || newer.counted() == 1).await;
-    let given = world.process_env(2).0;
-    let stage = || OlderStage(world.counting_stage());
-    let older = world
-        .run_stage(given, stage, shared_settings(PeerSettings::default()), || Box::new(NoCrashMarker))
+    fixture.feed(&["event 0"]).await;
+    fixture.wait_until("it is counted", || newer.counted() == 1).await;
+    let env = fixture.process_env(2).0;
+    let stage = || OlderStage(fixture.counting_stage());
+    let older = fixture
+        .run_stage(env, stage, shared_settings(PeerSettings::default()), || Box::new(NoCrashMarker))
         .await
         .unwrap();
-    world.feed(&[line]).await;
+    fixture.feed(&[line]).await;
     let error = older.stopped().await;
-    // The newer one continues.
-    world.feed(&["event 1"]).await;
-    world.wait_until("it is counted", || newer.state().counts.contains_key("event 1")).await;
+    // The newer release keeps running.
+    fixture.feed(&["event 1"]).await;
+    fixture.wait_until("it is counted", || newer.state().counts.contains_key("event 1")).await;
     newer.stop().await;
     error
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_newer_release_wrote_parks_an_older_one() {
+async fn unknown_fact_from_newer_release_parks_older_process() {
     match stopped_by("boom 1").await {
         Error::Unreadable { seq, reason, .. } => {
             assert_eq!(seq, Seq(1));
@@ -127,7 +128,7 @@ async fn what_a_newer_release_wrote_parks_an_older_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn rules_that_fail_on_anothers_entry_park_the_process() {
+async fn rule_failure_on_peer_entry_parks_the_process() {
     match stopped_by("new 1").await {
         Error::RulesFailed { seq, reason, .. } => {
             assert_eq!((seq, reason.as_str()), (Seq(1), "new 1 is unknown"));
@@ -136,24 +137,26 @@ async fn rules_that_fail_on_anothers_entry_park_the_process() {
     }
 }
 
-/// Runs the job for snapshots of incidents once in this process.
+/// Runs one round of the incidents snapshot job in `process`.
 async fn run_snapshot_job(fleet: &Fleet, process: u32) -> Result<(), pacer::Error> {
-    let world = fleet.fixture.process_env(process).0;
-    let (clock, ids) = (Arc::clone(&world.clock), Arc::clone(&world.ids));
-    let (pacer, _) = Pacer::new(clock, ids, world.shutdown.clone(), pacer::Settings::default());
-    let parts = purge::Deps {
-        env: world,
+    let env = fleet.fixture.process_env(process).0;
+    let clock = Arc::clone(&env.clock);
+    let ids = Arc::clone(&env.ids);
+    let (pacer, _) = Pacer::new(clock, ids, env.shutdown.clone(), pacer::Settings::default());
+    let deps = purge::Deps {
+        env,
         archive: Arc::new(MemoryArchive::new()),
         incidents: fleet.processes[&process].incidents.clone(),
         notify: fleet.processes[&process].notify.clone(),
         settings: purge::Settings { snapshot_entries: 100, ..purge::Settings::default() },
     };
-    let mut jobs = purge::jobs(&parts);
+    let mut jobs = purge::jobs(&deps);
     let job = jobs.iter_mut().find(|job| job.name() == "incidents journal").unwrap();
     job.round(&mut pacer.pace(job.name())).await
 }
 
-/// Two processes whose replica histories hold the same position, which is returned; the one that works comes first.
+/// Starts two processes whose replica histories contain the same position. Returns the fleet, the active process,
+/// the other process, and that position.
 async fn two_processes() -> (Fleet, u32, u32, Seq) {
     let fleet = Fleet::new(Fixture::new(2, NoFaults), &[1, 2]).await;
     for n in 0..70 {
@@ -161,31 +164,31 @@ async fn two_processes() -> (Fleet, u32, u32, Seq) {
     }
     fleet.fixture.clock.sleep(TAKEOVER).await;
     let (incidents, _) = fleet.consumers();
-    let working = *incidents.first().unwrap();
-    let passed = |process| {
+    let active = *incidents.first().unwrap();
+    let first_landmark = |process| {
         let landmarks = fleet.processes[&process].incidents.history.borrow().clone();
         landmarks.beyond(Seq::FIRST).unwrap().next
     };
-    let at = passed(working);
-    assert_eq!((at, at.0 % 64), (passed(3 - working), 0));
-    (fleet, working, 3 - working, at)
+    let at = first_landmark(active);
+    assert_eq!((at, at.0 % 64), (first_landmark(3 - active), 0));
+    (fleet, active, 3 - active, at)
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_worker_takes_snapshots_and_the_others_agree() {
-    let (fleet, working, other, at) = two_processes().await;
+async fn active_process_takes_snapshots_and_others_verify_them() {
+    let (fleet, active, other, at) = two_processes().await;
     let snapshots = || async {
         let sealed = fleet.fixture.store.handle(PRODUCER).snapshots(&JournalName::incidents()).await.unwrap();
         sealed.into_iter().map(|snapshot| snapshot.at).collect::<Vec<_>>()
     };
     run_snapshot_job(&fleet, other).await.unwrap();
     assert_eq!(snapshots().await, [], "only the worker takes snapshots");
-    run_snapshot_job(&fleet, working).await.unwrap();
+    run_snapshot_job(&fleet, active).await.unwrap();
     assert_eq!(snapshots().await, [at]);
     run_snapshot_job(&fleet, other).await.unwrap();
-    run_snapshot_job(&fleet, working).await.unwrap();
+    run_snapshot_job(&fleet, active).await.unwrap();
     fleet.fixture.clock.sleep(Duration::from_secs(1)).await;
-    for process in [working, other] {
+    for process in [active, other] {
         assert!(!fleet.processes[&process].incidents.status.borrow().stopped);
     }
     assert_eq!(snapshots().await, [at]);
@@ -193,9 +196,10 @@ async fn the_worker_takes_snapshots_and_the_others_agree() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_process_whose_state_differs_stops_and_still_accepts() {
-    let (fleet, working, other, at) = two_processes().await;
-    let (journal, log) = (fleet.fixture.store.handle(PRODUCER), JournalName::incidents());
+async fn diverged_process_stops_its_stages_but_still_accepts_commands() {
+    let (fleet, active, other, at) = two_processes().await;
+    let journal = fleet.fixture.store.handle(PRODUCER);
+    let log = JournalName::incidents();
     let previous = fleet.processes[&other].incidents.history.borrow().at(at).unwrap().previous;
     let snapshot = Snapshot { at, previous, parts: 1, digest: [7; 32], taken_at: fleet.fixture.clock.now() };
     journal.put_snapshot_part(&log, at, 0, Bytes::from_static(b"{}\n")).await.unwrap();
@@ -212,13 +216,13 @@ async fn a_process_whose_state_differs_stops_and_still_accepts() {
                 && stopped(process.notify.status.borrow().clone())
         })
         .await;
-    // It accepts the command, and the other process decides it.
+    // The stopped process still accepts the command, and the active process decides it.
     match fleet.open(other, "accepted").await {
         Err(SubmitError::Pending { .. }) => {}
         result => panic!("{result:?}"),
     }
-    assert!(matches!(fleet.open(working, "answered").await, Ok(CommandResult::Done(_))));
-    let state = fleet.processes[&working].incidents.state.clone();
+    assert!(matches!(fleet.open(active, "answered").await, Ok(CommandResult::Done(_))));
+    let state = fleet.processes[&active].incidents.state.clone();
     let is_open = || state.borrow().incidents.values().any(|incident| &*incident.title == "accepted");
     fleet.fixture.wait_until("what it accepted is an incident", is_open).await;
     fleet.shutdown().await;

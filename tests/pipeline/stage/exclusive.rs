@@ -1,4 +1,4 @@
-//! Webhooks of a process that has the store to itself, as on SQLite.
+//! Webhook delivery when one process has exclusive access to the store, as on SQLite.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ fn sent_ids(fleet: &Fleet, channel: Channel) -> Vec<NotificationId> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_webhook_precedes_its_claim_and_it_keeps_its_id_after_a_crash() {
+async fn only_webhook_is_sent_before_claim_and_keeps_id_after_crash() {
     let mut fleet = start().await;
     fleet.fixture.set_faults(|op: &Op| {
         let records_claim = op.kind == OpKind::Append && op.journal == Some(JournalName::notify());
@@ -47,7 +47,7 @@ async fn only_a_webhook_precedes_its_claim_and_it_keeps_its_id_after_a_crash() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_restart_resends_a_webhook_in_flight_immediately() {
+async fn restart_immediately_resends_in_flight_webhook() {
     let mut fleet = start().await;
     for channel in [Channel::Webhook, Channel::Email] {
         fleet.transport_modes.lock().unwrap().insert((1, channel), TransportMode::Hangs);

@@ -1,4 +1,4 @@
-//! A store in memory, a virtual clock, senders that write to a door, and stages that run on all of it.
+//! The fixture for stage tests: an in-memory store, a virtual clock, and helpers to write inputs and run stages.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,17 +20,19 @@ use uuid::Uuid;
 
 use super::counting_stage::{CountingStage, Fact};
 
-/// Writes to the doors, and never has a fault, so that the input is known.
+/// The process that writes to the intakes. It is exempt from injected faults, so tests know exactly what the input
+/// is.
 pub(super) const PRODUCER: u32 = 100;
-/// How long a stage may take, by the virtual clock.
+/// Maximum time to wait for a stage, in virtual time.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The default settings, but without a pause between two entries: inputs that arrive separately are decided separately.
+/// Returns the default settings without the pause between appends, so that inputs that arrive separately are
+/// decided separately.
 pub(super) fn eager_settings() -> Settings {
     Settings { append_interval: Duration::ZERO, ..Settings::default() }
 }
 
-/// Random values from a seed.
+/// A deterministic source of random values.
 #[derive(Debug)]
 pub(super) struct SeededIds(AtomicU64);
 
@@ -51,20 +53,20 @@ impl Ids for SeededIds {
     }
 }
 
-/// A store, and the senders and stages that use it.
+/// An in-memory store, with the state shared by the input producer and the stages under test.
 pub(super) struct Fixture {
     pub(super) store: MemoryStore,
     pub(super) clock: SharedClock,
     pub(super) ids: SharedIds,
-    /// One for each running stage.
+    /// One wakeup for each running stage.
     wakeups: Mutex<Vec<Wakeup>>,
-    /// The door to which senders write.
+    /// The intake journal that inputs are written to.
     pub(super) intake: JournalName,
     next: Arc<Mutex<BTreeMap<JournalName, Seq>>>,
 }
 
 impl Fixture {
-    /// An empty store, with the faults of `plan` for all processes but the sender.
+    /// Creates an empty store that injects the faults of `plan` into every process except the input producer.
     pub(super) fn new(seed: u64, plan: impl FaultPlan) -> Self {
         let clock: SharedClock = Arc::new(VirtualClock::new(Timestamp::from_millis(1_767_225_600_000)));
         Self {
@@ -81,16 +83,16 @@ impl Fixture {
         self.store.set_faults(except_producer(plan));
     }
 
-    /// The counting stage that reads the door.
+    /// Returns a counting stage that reads the fixture's intake.
     pub(super) fn counting_stage(&self) -> CountingStage {
         CountingStage { log: JournalName::incidents(), sources: vec![self.intake.clone()] }
     }
 
-    /// The environment of a process, and what shuts it down.
+    /// Returns the environment for `process` and the token that shuts it down.
     pub(super) fn process_env(&self, process: u32) -> (stage::ProcessEnv, CancellationToken) {
         let journal = || Arc::new(self.store.handle(process)) as Arc<dyn pd_store::journal::JournalStore>;
         let shutdown = CancellationToken::new();
-        let world = stage::ProcessEnv {
+        let env = stage::ProcessEnv {
             clock: Arc::clone(&self.clock),
             ids: Arc::clone(&self.ids),
             process: Uuid::from_u128(process.into()),
@@ -99,7 +101,7 @@ impl Fixture {
             notify: journal(),
             shutdown: shutdown.clone(),
         };
-        (world, shutdown)
+        (env, shutdown)
     }
 
     pub(super) async fn run(&self, process: u32) -> Running<CountingStage> {
@@ -111,26 +113,26 @@ impl Fixture {
         &self,
         process: u32,
         settings: Settings,
-        mark: impl Fn() -> Box<dyn CrashMarker>,
+        crash_marker: impl Fn() -> Box<dyn CrashMarker>,
     ) -> Result<Running<CountingStage>, stage::Error> {
-        let (world, _) = self.process_env(process);
-        self.run_stage(world, || self.counting_stage(), settings, mark).await
+        let (env, _) = self.process_env(process);
+        self.run_stage(env, || self.counting_stage(), settings, crash_marker).await
     }
 
     /// Starts a stage, and retries while the store is unavailable.
     pub(super) async fn run_stage<S: Stage + Sync>(
         &self,
-        world: stage::ProcessEnv,
+        env: stage::ProcessEnv,
         stage: impl Fn() -> S,
         settings: Settings,
-        mark: impl Fn() -> Box<dyn CrashMarker>,
+        crash_marker: impl Fn() -> Box<dyn CrashMarker>,
     ) -> Result<Running<S>, stage::Error> {
-        let bell = Wakeup::default();
-        self.wakeups.lock().unwrap().push(bell.clone());
+        let wakeup = Wakeup::default();
+        self.wakeups.lock().unwrap().push(wakeup.clone());
         loop {
-            match Loop::load(stage(), world.clone(), settings.clone(), bell.clone(), mark()).await {
+            match Loop::load(stage(), env.clone(), settings.clone(), wakeup.clone(), crash_marker()).await {
                 Ok((stage, handle)) => {
-                    let shutdown = world.shutdown.clone();
+                    let shutdown = env.shutdown.clone();
                     return Ok(Running { handle, shutdown, task: tokio::spawn(stage.run()) });
                 }
                 Err(stage::Error::Store(_)) => self.clock.sleep(Duration::from_millis(10)).await,
@@ -139,7 +141,7 @@ impl Fixture {
         }
     }
 
-    /// Writes these lines to the door as one entry, and wakes the stages.
+    /// Appends `lines` to the intake as one entry and wakes the stages.
     pub(super) async fn feed(&self, lines: &[impl AsRef<str>]) {
         let intake = self.intake.clone();
         self.feed_into(&intake, lines).await;
@@ -153,8 +155,8 @@ impl Fixture {
 
     /// Wakes all stages.
     pub(super) fn wake(&self, signal: WakeReason) {
-        for bell in &*self.wakeups.lock().unwrap() {
-            bell.wake(signal);
+        for wakeup in &*self.wakeups.lock().unwrap() {
+            wakeup.wake(signal);
         }
     }
 
@@ -187,7 +189,7 @@ impl Fixture {
     pub(super) async fn facts(&self) -> Vec<Vec<Fact>> {
         let log = JournalName::incidents();
         let entries = self.entries(&log).await;
-        entries.iter().map(|it| Body::<Fact>::decode(&log, Seq(0), it).unwrap().facts).collect()
+        entries.iter().map(|entry| Body::<Fact>::decode(&log, Seq(0), entry).unwrap().facts).collect()
     }
 
     /// Replays the counting stage's journal, and checks that each of `names` was counted exactly once, and nothing
@@ -215,7 +217,7 @@ fn except_producer(mut plan: impl FaultPlan) -> impl FaultPlan {
     move |op: &Op| if op.process == PRODUCER { Fault::None } else { plan.next(op) }
 }
 
-/// Whether an operation is an append of the counting stage.
+/// Whether `op` is an append to the counting stage's journal.
 pub(super) fn is_own_append(op: &Op) -> bool {
     op.kind == OpKind::Append && op.journal == Some(JournalName::incidents())
 }
@@ -235,7 +237,7 @@ impl<S: Stage> Running<S> {
         self.handle.status.borrow().appends
     }
 
-    /// Kills the process, whatever it is waiting for.
+    /// Kills the process at its current await point.
     pub(super) async fn kill(self) {
         self.task.abort();
         assert!(self.task.await.is_err_and(|error| error.is_cancelled()), "it had ended before");
@@ -247,7 +249,7 @@ impl<S: Stage> Running<S> {
         assert_eq!(self.task.await.unwrap(), Ok(()));
     }
 
-    /// Waits until the stage stops by itself, and returns its error.
+    /// Waits for the stage to fail and returns its error.
     pub(super) async fn stopped(self) -> stage::Error {
         let limit = Duration::from_secs(120);
         let ended = tokio::time::timeout(limit, self.task).await;

@@ -1,4 +1,5 @@
-//! Complete processes on one store: doors, both stages, senders, and transports that a test controls.
+//! Complete processes that share one store. Each has an intake, both stages, a dispatcher, and transports that the
+//! test controls.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -33,28 +34,28 @@ use tokio_util::sync::CancellationToken;
 use super::fixture::Fixture;
 use super::incident_rules::bootstrap;
 
-/// How the transport of a process behaves.
+/// How a process's transport behaves.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) enum TransportMode {
     #[default]
     Works,
-    /// It fails for now; a retry may succeed.
+    /// Fails with a retryable error.
     Broken,
-    /// It accepts the message and never answers.
+    /// Accepts the message but never responds.
     Hangs,
 }
 
-/// What providers were handed, in order: by which process, through which channel, and which notification.
+/// The process, channel and notification ID of each message that was handed to a provider, in order.
 pub(super) type Sent = Arc<Mutex<Vec<(u32, Channel, NotificationId)>>>;
 
 pub(super) struct Fleet {
     pub(super) fixture: Fixture,
     pub(super) processes: BTreeMap<u32, Process>,
-    /// What working and hanging transports were handed.
+    /// The messages that were handed to working or hanging transports.
     pub(super) sent: Sent,
     pub(super) transport_modes: Arc<Mutex<BTreeMap<(u32, Channel), TransportMode>>>,
     keyring: Arc<Keyring>,
-    /// Only one process runs at a time, as on SQLite.
+    /// Whether only one process runs at a time, as on SQLite.
     is_exclusive: bool,
 }
 
@@ -80,13 +81,13 @@ impl Transport for FakeTransport {
 
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
-            let way =
+            let mode =
                 self.modes.lock().unwrap().get(&(self.process, self.channel)).copied().unwrap_or_default();
-            if way == TransportMode::Broken {
+            if mode == TransportMode::Broken {
                 return Outcome::Retry { after: None, reason: "no route".to_owned(), todo: None };
             }
             self.sent.lock().unwrap().push((self.process, self.channel, message.id.unwrap()));
-            if way == TransportMode::Hangs {
+            if mode == TransportMode::Hangs {
                 std::future::pending::<()>().await;
             }
             Outcome::sent("ok")
@@ -94,7 +95,7 @@ impl Transport for FakeTransport {
     }
 }
 
-/// The state as a handle shows it.
+/// Exposes a stage handle's read positions to the intake.
 struct HandleState(Handle<Incidents>);
 
 impl LatestState for HandleState {
@@ -113,18 +114,18 @@ impl LatestState for HandleState {
 
 impl Fleet {
     /// Starts processes with email, console and webhook providers on a new installation.
-    pub(super) async fn new(world: Fixture, processes: &[u32]) -> Self {
-        Self::create(world, processes, false).await
+    pub(super) async fn new(fixture: Fixture, processes: &[u32]) -> Self {
+        Self::create(fixture, processes, false).await
     }
 
-    /// The same with process 1 alone, as on SQLite.
-    pub(super) async fn exclusive(world: Fixture) -> Self {
-        Self::create(world, &[1], true).await
+    /// Starts a new installation in which process 1 has exclusive access to the store, as on SQLite.
+    pub(super) async fn exclusive(fixture: Fixture) -> Self {
+        Self::create(fixture, &[1], true).await
     }
 
-    async fn create(world: Fixture, processes: &[u32], is_exclusive: bool) -> Self {
+    async fn create(fixture: Fixture, processes: &[u32], is_exclusive: bool) -> Self {
         let mut fleet = Self {
-            fixture: world,
+            fixture,
             processes: BTreeMap::new(),
             sent: Sent::default(),
             transport_modes: Arc::default(),
@@ -137,9 +138,9 @@ impl Fleet {
         let Input::Command(command) = bootstrap(&fleet.fixture, RoutingKey::from_random([7; 16])) else {
             panic!("not a command")
         };
-        let Command { actor, operation: ask, .. } = *command;
+        let Command { actor, operation, .. } = *command;
         let first = &fleet.processes[&processes[0]];
-        assert!(matches!(first.commands.submit(actor, None, ask).await, Ok(CommandResult::Done(_))));
+        assert!(matches!(first.commands.submit(actor, None, operation).await, Ok(CommandResult::Done(_))));
         fleet.add_contact_method(processes[0], Channel::Email, "ann@example.com").await;
         fleet
     }
@@ -148,7 +149,11 @@ impl Fleet {
     pub(super) async fn add_contact_method(&self, process: u32, channel: Channel, address: &str) {
         let actor = self.actor();
         let user = actor.user.unwrap();
-        let ask = async |ask| match self.processes[&process].commands.submit(actor, None, ask).await.unwrap()
+        let submit = async |operation| match self.processes[&process]
+            .commands
+            .submit(actor, None, operation)
+            .await
+            .unwrap()
         {
             CommandResult::Done(CommandOutput::Object(id)) => id,
             other => panic!("{other:?}"),
@@ -162,72 +167,76 @@ impl Fleet {
             send_short_email: false,
             secret: None,
         };
-        let method = ask(Operation::CreateContactMethod { user, method: Box::new(method) }).await;
+        let method = submit(Operation::CreateContactMethod { user, method: Box::new(method) }).await;
         for urgency in [Urgency::High, Urgency::Low] {
             let contact_method = ContactMethodId::from(method);
             let rule =
                 NotificationRuleFields { urgency, delay: Duration::ZERO, contact_method, on: Occasion::Page };
-            ask(Operation::CreateNotificationRule { user, rule }).await;
+            submit(Operation::CreateNotificationRule { user, rule }).await;
         }
     }
 
     /// Starts a process with providers for these channels.
     pub(super) async fn start(&mut self, process: u32, channels: &[Channel]) {
-        let (given, _) = self.fixture.process_env(process);
-        let (of_incidents, of_notify) = (Wakeup::default(), Wakeup::default());
-        let many = PeerSettings::default();
-        let sharing = if self.is_exclusive { Sharing::Exclusive } else { Sharing::Shared(many.clone()) };
+        let (env, _) = self.fixture.process_env(process);
+        let incidents_wakeup = Wakeup::default();
+        let notify_wakeup = Wakeup::default();
+        let peers = PeerSettings::default();
+        let sharing = if self.is_exclusive { Sharing::Exclusive } else { Sharing::Shared(peers.clone()) };
         let settings = Settings { sharing, ..Settings::default() };
-        let stage = Incidents::new(of_notify.clone());
-        let mark = || Box::new(NoCrashMarker);
+        let stage = Incidents::new(notify_wakeup.clone());
+        let crash_marker = || Box::new(NoCrashMarker);
         let (incidents_loop, incidents) =
-            Loop::load(stage, given.clone(), settings.clone(), of_incidents.clone(), mark()).await.unwrap();
+            Loop::load(stage, env.clone(), settings.clone(), incidents_wakeup.clone(), crash_marker())
+                .await
+                .unwrap();
         let transport = |channel: &Channel| {
-            let (sent, ways) = (Arc::clone(&self.sent), Arc::clone(&self.transport_modes));
-            let fake = FakeTransport { process, channel: *channel, sent, modes: ways };
+            let sent = Arc::clone(&self.sent);
+            let modes = Arc::clone(&self.transport_modes);
+            let fake = FakeTransport { process, channel: *channel, sent, modes };
             (*channel, Arc::new(fake) as Arc<dyn Transport>)
         };
         let state = incidents.state.clone();
-        let (dispatcher, sends) = dispatcher(Deps {
-            process: given.process,
-            clock: Arc::clone(&given.clock),
-            ids: Arc::clone(&given.ids),
+        let (dispatcher, send_loop) = dispatcher(Deps {
+            process: env.process,
+            clock: Arc::clone(&env.clock),
+            ids: Arc::clone(&env.ids),
             keyring: Arc::clone(&self.keyring),
             links: Links::new("https://pd.example"),
             incidents: Arc::new(move || Arc::clone(&state.borrow())),
             transports: channels.iter().map(transport).collect(),
         });
-        let stage = Notify::new(dispatcher, of_incidents.clone(), 0);
+        let stage = Notify::new(dispatcher, incidents_wakeup.clone(), 0);
         let stage =
-            if self.is_exclusive { stage.sending_early() } else { stage.with_peers(many.stall_timeout * 2) };
+            if self.is_exclusive { stage.sending_early() } else { stage.with_peers(peers.stall_timeout * 2) };
         let (notify_loop, notify) =
-            Loop::load(stage, given.clone(), settings, of_notify, mark()).await.unwrap();
-        let parts = ingest::Deps {
-            store: Arc::clone(&given.intakes),
-            clock: Arc::clone(&given.clock),
-            ids: Arc::clone(&given.ids),
-            process: given.process,
+            Loop::load(stage, env.clone(), settings, notify_wakeup, crash_marker()).await.unwrap();
+        let intake_deps = ingest::Deps {
+            store: Arc::clone(&env.intakes),
+            clock: Arc::clone(&env.clock),
+            ids: Arc::clone(&env.ids),
+            process: env.process,
             node: format!("node {process}"),
-            wakeup: of_incidents,
+            wakeup: incidents_wakeup,
             state: incidents.state.clone(),
             latest: Arc::new(HandleState(incidents.clone())),
             buffer: None,
             closed: watch::channel(None).1,
         };
-        let intake = ingest::register(&parts).await.unwrap();
-        let admission = Admission::new(&Limits::default(), Arc::clone(&parts.clock));
-        let (writer, writes) = Writer::commands(parts.clone(), intake.into(), admission.clone());
-        let commands = CommandIntake::new(parts, writer, admission);
+        let intake = ingest::register(&intake_deps).await.unwrap();
+        let admission = Admission::new(&Limits::default(), Arc::clone(&intake_deps.clock));
+        let (writer, write_loop) = Writer::commands(intake_deps.clone(), intake.into(), admission.clone());
+        let commands = CommandIntake::new(intake_deps, writer, admission);
         let tasks = vec![
             tokio::spawn(async { drop(incidents_loop.run().await) }),
             tokio::spawn(async { drop(notify_loop.run().await) }),
-            tokio::spawn(sends.run(notify.local.clone(), CancellationToken::new())),
-            tokio::spawn(writes),
+            tokio::spawn(send_loop.run(notify.local.clone(), CancellationToken::new())),
+            tokio::spawn(write_loop),
         ];
         self.processes.insert(process, Process { incidents, notify, commands, tasks });
     }
 
-    /// Kills a process, whatever it is doing.
+    /// Kills a process without a graceful shutdown.
     pub(super) async fn kill(&mut self, process: u32) {
         for task in self.processes.remove(&process).unwrap().tasks {
             task.abort();
@@ -242,7 +251,7 @@ impl Fleet {
         }
     }
 
-    /// The operation that opens an incident with this title.
+    /// Returns the operation that creates an incident with this title.
     pub(super) fn incident(&self, title: &str) -> Operation {
         let state = self.state();
         let service = *state.services.keys().next().unwrap();
@@ -270,8 +279,8 @@ impl Fleet {
             ..IncidentChange::of(number)
         };
         let changes = self.state().incidents.keys().copied().map(change).collect();
-        let ask = Operation::UpdateIncidents(changes);
-        self.processes[&process].commands.submit(self.actor(), None, ask).await.unwrap();
+        let operation = Operation::UpdateIncidents(changes);
+        self.processes[&process].commands.submit(self.actor(), None, operation).await.unwrap();
     }
 
     pub(super) fn actor(&self) -> Actor {
@@ -279,31 +288,36 @@ impl Fleet {
         Actor { user: Some(user), token: None }
     }
 
-    /// The state as seen by a process that knows the account.
+    /// Returns the state of any process that has seen the account being created.
     fn state(&self) -> Arc<State> {
-        let states = self.processes.values().map(|it| it.incidents.state.borrow().clone());
+        let states = self.processes.values().map(|process| process.incidents.state.borrow().clone());
         states.into_iter().find(|state| state.account.is_some()).unwrap()
     }
 
-    /// The processes that consume the sources of the incidents stage, and of the notify stage.
+    /// Returns the processes that are consuming inputs for the incidents stage and for the notify stage,
+    /// respectively.
     pub(super) fn consumers(&self) -> (BTreeSet<u32>, BTreeSet<u32>) {
-        let does = |works_on: Option<Vec<WorkKind>>| works_on.unwrap().contains(&WorkKind::Consuming);
-        let of = |which: fn(&Process) -> Option<Vec<WorkKind>>| {
-            self.processes.iter().filter(|(_, it)| does(which(it))).map(|(process, _)| *process).collect()
+        let is_consuming = |works_on: Option<Vec<WorkKind>>| works_on.unwrap().contains(&WorkKind::Consuming);
+        let consumers_of = |work_of: fn(&Process) -> Option<Vec<WorkKind>>| {
+            self.processes
+                .iter()
+                .filter(|(_, running)| is_consuming(work_of(running)))
+                .map(|(process, _)| *process)
+                .collect()
         };
         (
-            of(|it| it.incidents.status.borrow().works_on.clone()),
-            of(|it| it.notify.status.borrow().works_on.clone()),
+            consumers_of(|process| process.incidents.status.borrow().works_on.clone()),
+            consumers_of(|process| process.notify.status.borrow().works_on.clone()),
         )
     }
 
-    /// The processes that sent something on this channel, in order.
+    /// Returns the process that sent each message on this channel, in order.
     pub(super) fn senders_on(&self, channel: Channel) -> Vec<u32> {
         let sent = self.sent.lock().unwrap();
         sent.iter().filter(|(_, on, _)| *on == channel).map(|(process, ..)| *process).collect()
     }
 
-    /// Checks that providers were handed no notification twice.
+    /// Asserts that no notification was handed to a provider twice.
     pub(super) fn assert_no_message_repeated(&self) {
         let sent = self.sent.lock().unwrap();
         let ids: BTreeSet<_> = sent.iter().map(|(_, _, id)| *id).collect();

@@ -1,4 +1,4 @@
-//! The real rules of incidents in the stage loop: doors, events and crashes.
+//! Runs the real incident rules in the stage loop, with intakes, events and crashes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,16 +28,17 @@ use super::takeover::shared_settings;
 const SEEDS: u64 = 12;
 const RESTARTS: u64 = 6;
 
-async fn run(world: &Fixture, process: u32) -> Running<Incidents> {
+async fn run(fixture: &Fixture, process: u32) -> Running<Incidents> {
     let stage = || Incidents::new(Wakeup::default());
-    let given = world.process_env(process).0;
-    world.run_stage(given, stage, eager_settings(), || Box::new(NoCrashMarker)).await.unwrap()
+    let env = fixture.process_env(process).0;
+    fixture.run_stage(env, stage, eager_settings(), || Box::new(NoCrashMarker)).await.unwrap()
 }
 
-pub(super) fn bootstrap(world: &Fixture, routing_key: RoutingKey) -> Input {
-    let (keyring, ids) = (Keyring::new([1; 32]), &*world.ids);
+pub(super) fn bootstrap(fixture: &Fixture, routing_key: RoutingKey) -> Input {
+    let keyring = Keyring::new([1; 32]);
+    let ids = &*fixture.ids;
     let user_key = keyring.new_user_key(ids);
-    let founding = Bootstrap {
+    let bootstrap = Bootstrap {
         id_key: IdKey::new([1, 2]),
         console: keyring.seal(&user_key, "console", ids).unwrap(),
         user: NewUser {
@@ -53,74 +54,76 @@ pub(super) fn bootstrap(world: &Fixture, routing_key: RoutingKey) -> Input {
         routing_key,
         token_sha256: "0".repeat(64).into(),
     };
-    let now = world.clock.now();
+    let now = fixture.clock.now();
     Input::Command(Box::new(Command {
         id: ids.uuid(now),
         actor: Actor { user: None, token: None },
         accepted_at: now,
         idempotency_key: None,
-        operation: Operation::Bootstrap(Box::new(founding)),
+        operation: Operation::Bootstrap(Box::new(bootstrap)),
     }))
 }
 
-/// Opens a door, as a process does at its start.
-async fn open_intake(world: &Fixture, intake: Uuid) {
+/// Registers an intake, as a process does at startup.
+async fn open_intake(fixture: &Fixture, intake: Uuid) {
     let registered = IntakeRegistration {
         intake,
         process: Uuid::from_u128(1),
-        at: world.clock.now(),
+        at: fixture.clock.now(),
         node: "one".to_owned(),
         is_replay: false,
     };
     let mut body = serde_json::to_vec(&registered).unwrap();
     body.push(b'\n');
-    world.append_entry(&JournalName::intake_index(), intake_journal::FORMAT, body.into()).await;
-    world.wake(WakeReason::Index);
+    fixture.append_entry(&JournalName::intake_index(), intake_journal::FORMAT, body.into()).await;
+    fixture.wake(WakeReason::Index);
 }
 
-/// Writes triggers with these keys to a door, as one entry.
-async fn trigger(world: &Fixture, intake: Uuid, routing_key: RoutingKey, keys: &[String]) {
+/// Writes a trigger for each of these dedup keys to an intake, as one entry.
+async fn trigger(fixture: &Fixture, intake: Uuid, routing_key: RoutingKey, keys: &[String]) {
     let mut batch = Vec::new();
     for key in keys {
         let body = pd_kit::rig::event(routing_key.as_str(), "trigger", key).to_string();
-        let (id, at) = (world.ids.uuid(world.clock.now()), world.clock.now());
+        let id = fixture.ids.uuid(fixture.clock.now());
+        let at = fixture.clock.now();
         let head = Head { id, at, len: body.len(), ..Head::default() };
         intake_journal::encode(&head, body.as_bytes(), &mut batch);
     }
-    world.append_entry(&JournalName::intake_events(intake), intake_journal::FORMAT, batch.into()).await;
-    world.wake(WakeReason::Intakes);
+    fixture.append_entry(&JournalName::intake_events(intake), intake_journal::FORMAT, batch.into()).await;
+    fixture.wake(WakeReason::Intakes);
 }
 
 async fn run_with_crashes(seed: u64) {
-    let world = Fixture::new(seed, NoFaults);
-    let (chance, routing_key) = (SeededIds::new(!seed), RoutingKey::from_random([7; 16]));
-    let first = run(&world, 1).await;
-    first.handle.local.send(bootstrap(&world, routing_key)).await.unwrap();
-    world.wait_until("it is founded", || first.state().account.is_some()).await;
+    let fixture = Fixture::new(seed, NoFaults);
+    let rng = SeededIds::new(!seed);
+    let routing_key = RoutingKey::from_random([7; 16]);
+    let first = run(&fixture, 1).await;
+    first.handle.local.send(bootstrap(&fixture, routing_key)).await.unwrap();
+    fixture.wait_until("it is founded", || first.state().account.is_some()).await;
     first.stop().await;
 
     let mut keys = Vec::new();
-    for life in 0..RESTARTS {
-        world.set_faults(SeededFaults::new(seed ^ life, 200, Duration::from_millis(30)));
-        let running = run(&world, 1).await;
-        let intake = world.ids.uuid(world.clock.now());
-        open_intake(&world, intake).await;
-        for burst in 0..chance.random() % 5 {
-            // Each key is sent twice, the second time in another entry.
+    for generation in 0..RESTARTS {
+        fixture.set_faults(SeededFaults::new(seed ^ generation, 200, Duration::from_millis(30)));
+        let running = run(&fixture, 1).await;
+        let intake = fixture.ids.uuid(fixture.clock.now());
+        open_intake(&fixture, intake).await;
+        for burst in 0..rng.random() % 5 {
+            // Each key is sent twice, in separate entries.
             let mut burst: Vec<_> =
-                (0..=chance.random() % 3).map(|n| format!("key {life}-{burst}-{n}")).collect();
-            trigger(&world, intake, routing_key, &burst).await;
-            world.clock.sleep(Duration::from_millis(chance.random() % 30)).await;
-            trigger(&world, intake, routing_key, &burst).await;
+                (0..=rng.random() % 3).map(|n| format!("key {generation}-{burst}-{n}")).collect();
+            trigger(&fixture, intake, routing_key, &burst).await;
+            fixture.clock.sleep(Duration::from_millis(rng.random() % 30)).await;
+            trigger(&fixture, intake, routing_key, &burst).await;
             keys.append(&mut burst);
         }
         running.kill().await;
     }
-    world.set_faults(NoFaults);
-    let last = run(&world, 2).await;
-    world.wait_until("all are incidents", || last.state().incidents.len() == keys.len()).await;
+    fixture.set_faults(NoFaults);
+    let last = run(&fixture, 2).await;
+    fixture.wait_until("all are incidents", || last.state().incidents.len() == keys.len()).await;
     // Inputs that are still unread add alerts to these incidents, but open no others.
-    world.clock.sleep(Duration::from_secs(5)).await;
+    fixture.clock.sleep(Duration::from_secs(5)).await;
     let state = last.state();
     let opened: BTreeSet<Arc<str>> =
         state.incidents.values().map(|incident| incident.alerts[0].dedup_key.clone().into()).collect();
@@ -132,17 +135,17 @@ async fn run_with_crashes(seed: u64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_event_counts_once_and_every_key_is_one_incident() {
+async fn crashes_neither_lose_nor_duplicate_events_or_incidents() {
     for seed in 0..SEEDS {
         let done = tokio::spawn(run_with_crashes(seed)).await;
         assert!(done.is_ok(), "seed {seed}");
     }
 }
 
-async fn send_command(world: &Fixture, running: &Running<Incidents>, operation: Operation) {
-    let now = world.clock.now();
+async fn send_command(fixture: &Fixture, running: &Running<Incidents>, operation: Operation) {
+    let now = fixture.clock.now();
     let command = Command {
-        id: world.ids.uuid(now),
+        id: fixture.ids.uuid(now),
         actor: Actor { user: running.state().users.keys().next().copied(), token: None },
         accepted_at: now,
         idempotency_key: None,
@@ -152,10 +155,10 @@ async fn send_command(world: &Fixture, running: &Running<Incidents>, operation: 
 }
 
 /// Creates an installation with one routing key for a flood, and one for a quiet alert source.
-async fn create_two_keys(world: &Fixture, noisy: RoutingKey, quiet: RoutingKey) {
-    let running = run(world, 1).await;
-    running.handle.local.send(bootstrap(world, noisy)).await.unwrap();
-    world.wait_until("the account exists", || running.state().account.is_some()).await;
+async fn create_two_keys(fixture: &Fixture, noisy: RoutingKey, quiet: RoutingKey) {
+    let running = run(fixture, 1).await;
+    running.handle.local.send(bootstrap(fixture, noisy)).await.unwrap();
+    fixture.wait_until("the account exists", || running.state().account.is_some()).await;
     let integration = NewIntegration {
         name: "quiet".into(),
         kind: "events_api_v2_inbound_integration".into(),
@@ -165,124 +168,139 @@ async fn create_two_keys(world: &Fixture, noisy: RoutingKey, quiet: RoutingKey) 
     };
     let service = *running.state().services.keys().next().unwrap();
     send_command(
-        world,
+        fixture,
         &running,
         Operation::CreateIntegration { service, integration: Box::new(integration) },
     )
     .await;
-    world.wait_until("the key exists", || running.state().routing_keys.contains_key(&quiet)).await;
+    fixture.wait_until("the key exists", || running.state().routing_keys.contains_key(&quiet)).await;
     running.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_quiet_trigger_overtakes_a_flood_and_counts_once_after_a_crash() {
+async fn quiet_trigger_overtakes_flood_and_counts_once_after_crash() {
     const BATCH: usize = 10;
     const FLOOD: usize = 300;
-    let world = Fixture::new(1, NoFaults);
-    let (noisy, quiet) = (RoutingKey::from_random([7; 16]), RoutingKey::from_random([8; 16]));
-    create_two_keys(&world, noisy, quiet).await;
-    let (flooded_intake, other_intake) = (Uuid::from_u128(1), Uuid::from_u128(2));
-    open_intake(&world, flooded_intake).await;
-    open_intake(&world, other_intake).await;
+    let fixture = Fixture::new(1, NoFaults);
+    let noisy = RoutingKey::from_random([7; 16]);
+    let quiet = RoutingKey::from_random([8; 16]);
+    create_two_keys(&fixture, noisy, quiet).await;
+    let flooded_intake = Uuid::from_u128(1);
+    let other_intake = Uuid::from_u128(2);
+    open_intake(&fixture, flooded_intake).await;
+    open_intake(&fixture, other_intake).await;
     let flood: Vec<_> = (0..FLOOD).map(|number| format!("flood {number}")).collect();
     for keys in flood.chunks(25) {
-        trigger(&world, flooded_intake, noisy, keys).await;
+        trigger(&fixture, flooded_intake, noisy, keys).await;
     }
-    world.clock.sleep(Duration::from_secs(1)).await;
-    trigger(&world, flooded_intake, quiet, &["quiet 1".to_owned()]).await;
-    trigger(&world, other_intake, quiet, &["quiet 2".to_owned()]).await;
+    fixture.clock.sleep(Duration::from_secs(1)).await;
+    trigger(&fixture, flooded_intake, quiet, &["quiet 1".to_owned()]).await;
+    trigger(&fixture, other_intake, quiet, &["quiet 2".to_owned()]).await;
 
-    world.set_faults(|op: &Op| match op.kind {
+    fixture.set_faults(|op: &Op| match op.kind {
         OpKind::Append => Fault::Stall(Duration::from_secs(1)),
         _ => Fault::None,
     });
     let settings = Settings { batch_max: BATCH, ..eager_settings() };
     let stage = || Incidents::new(Wakeup::default());
-    let first =
-        world.run_stage(world.process_env(1).0, stage, settings, || Box::new(NoCrashMarker)).await.unwrap();
-    world.wait_until("the first batch is decided", || !first.state().incidents.is_empty()).await;
+    let first = fixture
+        .run_stage(fixture.process_env(1).0, stage, settings, || Box::new(NoCrashMarker))
+        .await
+        .unwrap();
+    fixture.wait_until("the first batch is decided", || !first.state().incidents.is_empty()).await;
     let opened: Vec<_> =
         first.state().incidents.values().map(|incident| incident.alerts[0].dedup_key.to_string()).collect();
     assert_eq!(opened[..2], ["quiet 1", "quiet 2"]);
     assert_eq!(opened[2..], flood[..BATCH]);
     first.kill().await;
 
-    world.set_faults(NoFaults);
-    let second = run(&world, 2).await;
-    world.wait_until("the flood is decided", || second.state().incidents.len() == FLOOD + 2).await;
-    world.clock.sleep(Duration::from_secs(5)).await;
+    fixture.set_faults(NoFaults);
+    let second = run(&fixture, 2).await;
+    fixture.wait_until("the flood is decided", || second.state().incidents.len() == FLOOD + 2).await;
+    fixture.clock.sleep(Duration::from_secs(5)).await;
     assert!(second.state().incidents.values().all(|incident| incident.alerts[0].events == 1));
     assert!(second.handle.replica.borrow().cursors.values().all(|cursor| cursor.ahead.is_empty()));
     second.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_quiet_trigger_overtakes_the_largest_backlog_that_a_server_admits() {
+async fn quiet_trigger_overtakes_maximum_backlog() {
     const FLOOD: usize = 64 * 1024;
-    let world = Fixture::new(1, NoFaults);
-    let (noisy, quiet) = (RoutingKey::from_random([7; 16]), RoutingKey::from_random([8; 16]));
-    create_two_keys(&world, noisy, quiet).await;
+    let fixture = Fixture::new(1, NoFaults);
+    let noisy = RoutingKey::from_random([7; 16]);
+    let quiet = RoutingKey::from_random([8; 16]);
+    create_two_keys(&fixture, noisy, quiet).await;
     let intake = Uuid::from_u128(1);
-    open_intake(&world, intake).await;
+    open_intake(&fixture, intake).await;
     let entry = vec!["flood".to_owned(); 1024];
     for _ in 0..FLOOD / entry.len() {
-        trigger(&world, intake, noisy, &entry).await;
+        trigger(&fixture, intake, noisy, &entry).await;
     }
-    trigger(&world, intake, quiet, &["quiet".to_owned()]).await;
+    trigger(&fixture, intake, quiet, &["quiet".to_owned()]).await;
 
-    world.set_faults(|op: &Op| match op.kind {
+    fixture.set_faults(|op: &Op| match op.kind {
         OpKind::Append => Fault::Stall(Duration::from_secs(1)),
         _ => Fault::None,
     });
     let settings = Settings { batch_max: 10, ..eager_settings() };
     let stage = || Incidents::new(Wakeup::default());
-    let running =
-        world.run_stage(world.process_env(1).0, stage, settings, || Box::new(NoCrashMarker)).await.unwrap();
-    world.wait_until("both incidents are open", || running.state().incidents.len() == 2).await;
+    let running = fixture
+        .run_stage(fixture.process_env(1).0, stage, settings, || Box::new(NoCrashMarker))
+        .await
+        .unwrap();
+    fixture.wait_until("both incidents are open", || running.state().incidents.len() == 2).await;
     let flood_events = running.state().incidents.values().next().unwrap().alerts[0].events;
     assert!(flood_events < 1000, "the trigger waited for {flood_events} events");
     running.kill().await;
 }
 
 /// Creates a heartbeat and pings it once. Returns its deadline.
-async fn start_heartbeat(world: &Fixture, running: &Running<Incidents>, number: u8) -> Timestamp {
+async fn start_heartbeat(fixture: &Fixture, running: &Running<Incidents>, number: u8) -> Timestamp {
     let service = *running.state().services.keys().next().unwrap();
-    let (name, key) = (Some(format!("job {number}").into()), RoutingKey::from_random([number; 16]));
+    let name = Some(format!("job {number}").into());
+    let key = RoutingKey::from_random([number; 16]);
     let fields =
         HeartbeatChange { name, period: Some(Duration::from_secs(60)), ..HeartbeatChange::default() };
-    send_command(world, running, Operation::CreateHeartbeat(Box::new(NewHeartbeat { key, service, fields })))
-        .await;
+    send_command(
+        fixture,
+        running,
+        Operation::CreateHeartbeat(Box::new(NewHeartbeat { key, service, fields })),
+    )
+    .await;
     let address = EventAddress { intake: Uuid::nil(), seq: number.into(), index: 0 };
-    let ping = Ping { address, at: world.clock.now(), key, kind: PingKind::Success, detail: None };
+    let ping = Ping { address, at: fixture.clock.now(), key, kind: PingKind::Success, detail: None };
     running.handle.local.send(Input::Ping(ping)).await.unwrap();
     let due_at = || running.state().heartbeats.values().find(|heartbeat| heartbeat.key == key)?.beat.due_at;
-    world.wait_until("the ping is recorded", || due_at().is_some()).await;
+    fixture.wait_until("the ping is recorded", || due_at().is_some()).await;
     due_at().unwrap()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_heartbeat_check_waits_after_an_outage_that_interrupted_an_append() {
-    let world = Fixture::new(1, NoFaults);
-    let (stage, settings) = (|| Incidents::new(Wakeup::default()), shared_settings(PeerSettings::default()));
-    let running =
-        world.run_stage(world.process_env(1).0, stage, settings, || Box::new(NoCrashMarker)).await.unwrap();
-    running.handle.local.send(bootstrap(&world, RoutingKey::from_random([7; 16]))).await.unwrap();
-    world.wait_until("the account exists", || running.state().account.is_some()).await;
+async fn heartbeat_check_is_delayed_after_outage_during_append() {
+    let fixture = Fixture::new(1, NoFaults);
+    let stage = || Incidents::new(Wakeup::default());
+    let settings = shared_settings(PeerSettings::default());
+    let running = fixture
+        .run_stage(fixture.process_env(1).0, stage, settings, || Box::new(NoCrashMarker))
+        .await
+        .unwrap();
+    running.handle.local.send(bootstrap(&fixture, RoutingKey::from_random([7; 16]))).await.unwrap();
+    fixture.wait_until("the account exists", || running.state().account.is_some()).await;
     // The first timer makes this server the owner of the later ones.
-    start_heartbeat(&world, &running, 1).await;
-    world.wait_until("the first heartbeat is missing", || running.state().incidents.len() == 1).await;
-    let due_at = start_heartbeat(&world, &running, 2).await;
+    start_heartbeat(&fixture, &running, 1).await;
+    fixture.wait_until("the first heartbeat is missing", || running.state().incidents.len() == 1).await;
+    let due_at = start_heartbeat(&fixture, &running, 2).await;
 
-    world.clock.sleep(due_at.since(world.clock.now()) - Duration::from_secs(2)).await;
-    world.set_faults(|op: &Op| if op.kind == OpKind::Append { Fault::Unavailable } else { Fault::None });
+    fixture.clock.sleep(due_at.since(fixture.clock.now()) - Duration::from_secs(2)).await;
+    fixture.set_faults(|op: &Op| if op.kind == OpKind::Append { Fault::Unavailable } else { Fault::None });
     let recover = async {
-        world.clock.sleep(Duration::from_millis(2500)).await;
-        world.set_faults(NoFaults);
+        fixture.clock.sleep(Duration::from_millis(2500)).await;
+        fixture.set_faults(NoFaults);
     };
-    tokio::join!(start_heartbeat(&world, &running, 3), recover);
-    world.clock.sleep(Duration::from_secs(10)).await;
+    tokio::join!(start_heartbeat(&fixture, &running, 3), recover);
+    fixture.clock.sleep(Duration::from_secs(10)).await;
     assert_eq!(running.state().incidents.len(), 1, "the servers have time to report rejected pings");
 
-    world.wait_until("no ping was reported, so it pages", || running.state().incidents.len() == 2).await;
+    fixture.wait_until("no ping was reported, so it pages", || running.state().incidents.len() == 2).await;
     running.stop().await;
 }

@@ -1,4 +1,4 @@
-//! The stage loop on the store in memory, with a virtual clock that skips every wait.
+//! The stage loop on the in-memory store, with a virtual clock that skips every wait.
 
 mod bounds;
 mod counting_stage;

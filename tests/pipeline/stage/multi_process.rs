@@ -15,7 +15,7 @@ async fn wait_until_sent(fleet: &Fleet, channel: Channel, n: usize) {
     fleet.fixture.wait_until("it is sent", || fleet.senders_on(channel).len() >= n).await;
 }
 
-/// The process that does all the work.
+/// Returns the active process, and asserts that it runs both stages.
 fn worker(fleet: &Fleet) -> u32 {
     let (incidents, notify) = fleet.consumers();
     assert_eq!((incidents.len(), &incidents), (1, &notify), "one process does both");
@@ -23,27 +23,29 @@ fn worker(fleet: &Fleet) -> u32 {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_thousand_commands_through_two_processes_that_race() {
-    let world = Fixture::new(1, NoFaults);
-    let frozen = FrozenProcesses::new(&world);
-    let fleet = Fleet::new(world, &[1, 2]).await;
-    let mut asked = Vec::new();
+async fn racing_processes_decide_each_command_exactly_once() {
+    let fixture = Fixture::new(1, NoFaults);
+    let frozen = FrozenProcesses::new(&fixture);
+    let fleet = Fleet::new(fixture, &[1, 2]).await;
+    let mut submissions = Vec::new();
     for round in 0..50_u32 {
-        // The worker is frozen for longer than the other's stall timeout, and returns in the middle.
+        // The active process is frozen for longer than the stall timeout, then resumes while the other one is
+        // working.
         frozen.freeze(1 + round % 2, Duration::from_millis(8_500 + 31 * u64::from(round)));
         for n in 0..20_u32 {
             let commands = fleet.processes[&(1 + n % 2)].commands.clone();
-            let (actor, ask) = (fleet.actor(), fleet.incident(&format!("incident {round}-{n}")));
-            asked.push(tokio::spawn(async move { commands.submit(actor, None, ask).await }));
+            let actor = fleet.actor();
+            let operation = fleet.incident(&format!("incident {round}-{n}"));
+            submissions.push(tokio::spawn(async move { commands.submit(actor, None, operation).await }));
             fleet.fixture.clock.sleep(Duration::from_millis(487)).await;
         }
     }
     let mut completed = 0;
-    for ask in asked {
-        match ask.await.unwrap() {
+    for submission in submissions {
+        match submission.await.unwrap() {
             Ok(CommandResult::Done(_)) => completed += 1,
             Ok(CommandResult::Rejected(rejection)) => panic!("{rejection:?}"),
-            // Its process was frozen; the command is decided all the same.
+            // The process that received the command was frozen, but the command is still decided.
             Err(_) => {}
         }
     }
@@ -57,14 +59,14 @@ async fn a_thousand_commands_through_two_processes_that_race() {
         let titles: BTreeSet<_> = state.incidents.values().map(|incident| incident.title.clone()).collect();
         assert_eq!(titles.len(), 1000);
     }
-    let appends = fleet.processes.values().map(|it| it.incidents.status.borrow().appends);
+    let appends = fleet.processes.values().map(|process| process.incidents.status.borrow().appends);
     assert!(appends.clone().all(|n| n > 50), "{:?}", appends.collect::<Vec<_>>());
     fleet.assert_no_message_repeated();
     fleet.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_command_through_a_passive_process_is_answered_well_under_a_second() {
+async fn command_through_standby_completes_well_under_a_second() {
     let fleet = Fleet::new(Fixture::new(2, NoFaults), &[1, 2, 3]).await;
     fleet.open(1, "first").await.unwrap();
     fleet.fixture.clock.sleep(TAKEOVER).await;
@@ -81,12 +83,12 @@ async fn a_command_through_a_passive_process_is_answered_well_under_a_second() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_page_goes_out_in_time_although_the_worker_died() {
+async fn page_is_sent_in_time_after_active_process_dies() {
     for seed in 0..5 {
         let mut fleet = Fleet::new(Fixture::new(seed, NoFaults), &[1, 2, 3]).await;
         fleet.open(1, "first").await.unwrap();
         wait_until_sent(&fleet, Channel::Email, 1).await;
-        // Its page is over.
+        // Let the first incident's page finish.
         fleet.fixture.clock.sleep(Duration::from_secs(60)).await;
         let working = worker(&fleet);
         fleet.kill(working).await;
@@ -103,17 +105,17 @@ async fn a_page_goes_out_in_time_although_the_worker_died() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn work_that_came_to_nothing_is_no_sign_that_its_worker_is_gone() {
+async fn input_without_facts_does_not_cause_takeover() {
     let fleet = Fleet::new(Fixture::new(3, NoFaults), &[1, 2, 3]).await;
     fleet.open(1, "first").await.unwrap();
     fleet.fixture.clock.sleep(Duration::from_secs(60)).await;
     let working = worker(&fleet);
-    let passive = *fleet.processes.keys().find(|process| **process != working).unwrap();
+    let standby = *fleet.processes.keys().find(|process| **process != working).unwrap();
     for round in 0..12 {
-        // The notify stage has nothing to do for this, and records nothing: the others check, and find nothing to do.
-        fleet.resolve(passive).await;
+        // The notify stage records nothing for a resolve, so the standbys check for stalled work and find none.
+        fleet.resolve(standby).await;
         fleet.fixture.clock.sleep(Duration::from_millis(5_000 + 250 * round)).await;
-        fleet.open(passive, "another").await.unwrap();
+        fleet.open(standby, "another").await.unwrap();
         assert_eq!(worker(&fleet), working, "round {round}");
         fleet.fixture.clock.sleep(Duration::from_secs(60)).await;
     }
@@ -121,7 +123,7 @@ async fn work_that_came_to_nothing_is_no_sign_that_its_worker_is_gone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broken_way_out_blocks_nobody() {
+async fn peer_takes_over_only_the_broken_channel() {
     let fleet = Fleet::new(Fixture::new(3, NoFaults), &[1, 2]).await;
     fleet.open(1, "first").await.unwrap();
     wait_until_sent(&fleet, Channel::Email, 1).await;
@@ -134,7 +136,7 @@ async fn a_broken_way_out_blocks_nobody() {
     let took = fleet.fixture.clock.monotonic() - began;
     assert!(took < TAKEOVER, "{took:?}");
     assert_ne!(fleet.senders_on(Channel::Email)[1], working);
-    // The next message goes at once: the other process does only e-mail.
+    // The next email is sent without delay, because the other process has taken over email and nothing else.
     fleet.fixture.clock.sleep(Duration::from_secs(60)).await;
     let began = fleet.fixture.clock.monotonic();
     fleet.open(working, "third").await.unwrap();
@@ -148,9 +150,9 @@ async fn a_broken_way_out_blocks_nobody() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_channel_is_left_to_processes_that_have_it_and_given_up_if_none_has() {
+async fn message_goes_to_process_with_its_channel_or_fails() {
     let mut fleet = Fleet::new(Fixture::new(4, NoFaults), &[1]).await;
-    // Nobody has a console from here on.
+    // None of the following processes has a console provider.
     fleet.kill(1).await;
     fleet.start(2, &[Channel::Email]).await;
     fleet.start(3, &[Channel::Email]).await;
@@ -162,7 +164,7 @@ async fn a_channel_is_left_to_processes_that_have_it_and_given_up_if_none_has() 
     let took = fleet.fixture.clock.monotonic() - began;
     assert!(took < Duration::from_secs(60), "{took:?}");
     assert_eq!(fleet.senders_on(Channel::Email).len(), 1);
-    // A process with a console does that work first, although it does nothing else.
+    // A process that has a console provider picks up console messages, even though it is otherwise a standby.
     fleet.start(4, &[Channel::Email, Channel::Console]).await;
     fleet.open(2, "second").await.unwrap();
     wait_until_sent(&fleet, Channel::Console, 1).await;
@@ -174,7 +176,7 @@ async fn a_channel_is_left_to_processes_that_have_it_and_given_up_if_none_has() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_dead_process_was_sending_is_settled_and_not_sent_again() {
+async fn dead_process_in_flight_email_is_settled_without_resending() {
     let mut fleet = Fleet::new(Fixture::new(5, NoFaults), &[1, 2]).await;
     fleet.open(1, "first").await.unwrap();
     wait_until_sent(&fleet, Channel::Email, 1).await;
@@ -184,13 +186,13 @@ async fn what_a_dead_process_was_sending_is_settled_and_not_sent_again() {
     fleet.open(1, "second").await.unwrap();
     wait_until_sent(&fleet, Channel::Email, 2).await;
     wait_until_sent(&fleet, Channel::Console, 2).await;
-    // The outcome of the console message is recorded by then.
+    // Wait for the outcome of the console message to be recorded.
     fleet.fixture.clock.sleep(Duration::from_secs(1)).await;
     fleet.kill(working).await;
     let began = fleet.fixture.clock.monotonic();
-    let left = fleet.processes.values().next().unwrap().notify.clone();
-    assert_eq!(left.state.borrow().claims.len(), 1);
-    fleet.fixture.wait_until("it is settled", || left.state.borrow().counts.unknown == 1).await;
+    let survivor = fleet.processes.values().next().unwrap().notify.clone();
+    assert_eq!(survivor.state.borrow().claims.len(), 1);
+    fleet.fixture.wait_until("it is settled", || survivor.state.borrow().counts.unknown == 1).await;
     let took = fleet.fixture.clock.monotonic() - began;
     let range = Duration::from_secs(49)..Duration::from_secs(70);
     assert!(
@@ -202,7 +204,7 @@ async fn what_a_dead_process_was_sending_is_settled_and_not_sent_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn failover_resends_a_webhook_in_flight_without_waiting_for_its_claim() {
+async fn failover_resends_in_flight_webhook_before_claim_expires() {
     for seed in 0..10 {
         let mut fleet = Fleet::new(Fixture::new(seed, NoFaults), &[1, 2, 3]).await;
         fleet.add_contact_method(1, Channel::Webhook, "https://hooks.example/ann").await;

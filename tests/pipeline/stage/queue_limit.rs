@@ -1,4 +1,4 @@
-//! The queue behind a door: it accepts only what can be processed in time.
+//! The backlog limit: an intake accepts only as much as the stages can process in time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,13 +17,14 @@ use super::fixture::Fixture;
 use super::intake::deps;
 
 const APPEND_LATENCY: Duration = Duration::from_millis(10);
-/// How long the stages take for one entry: three times as long as the store.
+/// How long the stages take to process one entry, which is three times the append latency.
 const ENTRY_TIME: Duration = Duration::from_millis(30);
-/// Number of senders. Each waits for its answer, and for `PAUSE` after a refusal.
+/// Number of alert sources. Each waits for a response before it sends again, and backs off for `PAUSE` after a
+/// rejection.
 const SOURCES: u8 = 40;
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Stages that are slower than the door.
+/// Stages that are slower than the intake.
 struct SlowStages {
     clock: SharedClock,
     began: Duration,
@@ -54,19 +55,19 @@ impl LatestState for SlowStages {
 struct QueueResult {
     accepted: usize,
     rejected: usize,
-    /// How long the stages would need for all that was accepted.
+    /// How long the stages would need to process the remaining backlog.
     queue_time: Duration,
     pressure: Pressure,
-    /// `Retry-After` for the next refusal, in seconds.
+    /// The `Retry-After` value for the next rejection, in seconds.
     retry_after: u64,
 }
 
 async fn load_for(duration: Duration) -> QueueResult {
     let slow = |op: &Op| if op.kind == OpKind::Append { Fault::Stall(APPEND_LATENCY) } else { Fault::None };
-    let world = Fixture::new(1, slow);
-    let clock = Arc::clone(&world.clock);
+    let fixture = Fixture::new(1, slow);
+    let clock = Arc::clone(&fixture.clock);
     let stages = Arc::new(SlowStages { clock: Arc::clone(&clock), began: clock.monotonic() });
-    let parts = deps(&world, Arc::clone(&stages) as Arc<dyn LatestState>);
+    let parts = deps(&fixture, Arc::clone(&stages) as Arc<dyn LatestState>);
     let intake = ingest::register(&parts).await.unwrap();
     let limits = Limits::default();
     let admission = Admission::new(&limits, Arc::clone(&clock))
@@ -76,47 +77,56 @@ async fn load_for(duration: Duration) -> QueueResult {
     let until = clock.monotonic() + duration;
     let sources: Vec<_> = (0..SOURCES)
         .map(|n| {
-            let (writer, admission, clock) = (writer.clone(), admission.clone(), Arc::clone(&clock));
+            let writer = writer.clone();
+            let admission = admission.clone();
+            let clock = Arc::clone(&clock);
             tokio::spawn(async move {
                 let source = Some(SourceId::Known(RoutingKey::from_random([n; 16])));
-                let (mut accepted, mut rejected, mut last) = (0, 0, Seq::FIRST);
+                let mut accepted = 0;
+                let mut rejected = 0;
+                let mut last = Seq::FIRST;
                 while clock.monotonic() < until {
-                    let Some(place) = admission.enter(source, 10) else {
+                    let Some(permit) = admission.enter(source, 10) else {
                         rejected += 1;
                         clock.sleep(PAUSE).await;
                         continue;
                     };
                     last = writer.write(source, vec![b'x'; 10], Duration::from_secs(60)).await.unwrap().seq;
                     accepted += 1;
-                    drop(place);
+                    drop(permit);
                 }
                 (accepted, rejected, last)
             })
         })
         .collect();
     drop(writer);
-    let (mut accepted, mut rejected, mut last) = (0, 0, Seq::FIRST);
+    let mut accepted = 0;
+    let mut rejected = 0;
+    let mut last = Seq::FIRST;
     for source in sources {
-        let (its, not, at) = source.await.unwrap();
-        (accepted, rejected, last) = (accepted + its, rejected + not, last.max(at));
+        let (source_accepted, source_rejected, source_last) = source.await.unwrap();
+        accepted += source_accepted;
+        rejected += source_rejected;
+        last = last.max(source_last);
     }
-    let left = u32::try_from(last.0.saturating_sub(stages.processed())).unwrap();
-    let (pressure, again) = (admission.pressure(Duration::ZERO), admission.retry_after(0));
+    let backlog = u32::try_from(last.0.saturating_sub(stages.processed())).unwrap();
+    let pressure = admission.pressure(Duration::ZERO);
+    let retry_after = admission.retry_after(0);
     task.await.unwrap();
-    QueueResult { accepted, rejected, queue_time: ENTRY_TIME * left, pressure, retry_after: again }
+    QueueResult { accepted, rejected, queue_time: ENTRY_TIME * backlog, pressure, retry_after }
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_accepted_waits_no_longer_than_it_may() {
-    let seen = load_for(Duration::from_secs(120)).await;
-    assert!(seen.queue_time < Duration::from_secs(23) && seen.rejected > 0, "{seen:?}");
-    // Entries hold forty events each, and this many are processed in that time.
-    assert!(seen.accepted > 40 * 4_000 * 9 / 10, "{seen:?}");
-    assert_ne!(seen.pressure, Pressure::None, "{seen:?}");
-    assert!((4..=20).contains(&seen.retry_after), "{seen:?}");
+async fn admission_bounds_queue_time_of_accepted_events() {
+    let result = load_for(Duration::from_secs(120)).await;
+    assert!(result.queue_time < Duration::from_secs(23) && result.rejected > 0, "{result:?}");
+    // Each entry holds 40 events, and the stages process 4,000 entries in two minutes.
+    assert!(result.accepted > 40 * 4_000 * 9 / 10, "{result:?}");
+    assert_ne!(result.pressure, Pressure::None, "{result:?}");
+    assert!((4..=20).contains(&result.retry_after), "{result:?}");
 
     mutants::set(Some(Mutant::BacklogWithoutBound));
-    let without = load_for(Duration::from_secs(40)).await;
+    let unbounded = load_for(Duration::from_secs(40)).await;
     mutants::set(None);
-    assert!(without.queue_time > Duration::from_secs(60) && without.rejected == 0, "{without:?}");
+    assert!(unbounded.queue_time > Duration::from_secs(60) && unbounded.rejected == 0, "{unbounded:?}");
 }

@@ -15,39 +15,41 @@ use super::fixture::{Fixture, is_own_append};
 use super::intake::deps;
 
 const APPEND_LATENCY: Duration = Duration::from_millis(10);
-/// The interval of the senders, and how often they write.
+/// The time between bursts of events.
 const SEND_INTERVAL: Duration = Duration::from_millis(2);
+/// Number of bursts.
 const ROUNDS: u32 = 1_000;
 
-/// The number of appends while `burst` events arrive every two milliseconds, for two seconds.
+/// Returns the number of stage appends when `burst` events arrive every two milliseconds for two seconds.
 async fn count_appends(burst: u32) -> u64 {
     let slow = |op: &Op| if is_own_append(op) { Fault::Stall(APPEND_LATENCY) } else { Fault::None };
-    let world = Fixture::new(1, slow);
-    let running = world.run(1).await;
+    let fixture = Fixture::new(1, slow);
+    let running = fixture.run(1).await;
     for round in 0..ROUNDS {
         let lines: Vec<_> = (0..burst).map(|n| format!("event {round}-{n}")).collect();
-        world.feed(&lines).await;
-        world.clock.sleep(SEND_INTERVAL).await;
+        fixture.feed(&lines).await;
+        fixture.clock.sleep(SEND_INTERVAL).await;
     }
     let appends = running.appends();
-    let all = usize::try_from(burst * ROUNDS).unwrap();
-    world.wait_until("all are counted", || running.counted() == all).await;
+    let total = usize::try_from(burst * ROUNDS).unwrap();
+    fixture.wait_until("all are counted", || running.counted() == total).await;
     running.stop().await;
     appends
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_stage_appends_no_faster_for_ten_times_the_events() {
-    let (some, tenfold) = (count_appends(1).await, count_appends(10).await);
+async fn stage_append_rate_is_independent_of_event_rate() {
+    let baseline = count_appends(1).await;
+    let tenfold = count_appends(10).await;
     // Two seconds of appends that take 10 ms each.
-    assert!((150..=205).contains(&some), "{some}");
+    assert!((150..=205).contains(&baseline), "{baseline}");
     assert!(
-        tenfold.abs_diff(some) <= some / 10,
-        "{some} appends for 500 events a second, {tenfold} for 5000"
+        tenfold.abs_diff(baseline) <= baseline / 10,
+        "{baseline} appends for 500 events a second, {tenfold} for 5000"
     );
 }
 
-/// Never consulted here.
+/// A stub that these tests never consult.
 struct UnusedState;
 
 impl LatestState for UnusedState {
@@ -64,19 +66,21 @@ impl LatestState for UnusedState {
     }
 }
 
-/// The same for a door: each of `senders` sends again as soon as it has its answer.
+/// Returns the number of intake appends and accepted events after two seconds in which each of `senders` alert
+/// sources sends again as soon as it gets a response.
 async fn count_intake_appends(senders: u32) -> (u64, u32) {
     let slow = |op: &Op| if op.kind == OpKind::Append { Fault::Stall(APPEND_LATENCY) } else { Fault::None };
-    let world = Fixture::new(2, slow);
-    let parts = deps(&world, Arc::new(UnusedState));
+    let fixture = Fixture::new(2, slow);
+    let parts = deps(&fixture, Arc::new(UnusedState));
     let intake = ingest::register(&parts).await.unwrap();
     let admission = Admission::new(&Limits::default(), Arc::clone(&parts.clock));
     let (writer, task) = Writer::events(parts, intake.into(), admission);
     let task = tokio::spawn(task);
-    let until = world.clock.monotonic() + Duration::from_secs(2);
+    let until = fixture.clock.monotonic() + Duration::from_secs(2);
     let source_tasks: Vec<_> = (0..senders)
         .map(|source| {
-            let (writer, clock) = (writer.clone(), Arc::clone(&world.clock));
+            let writer = writer.clone();
+            let clock = Arc::clone(&fixture.clock);
             tokio::spawn(async move {
                 let mut accepted = 0_u32;
                 while clock.monotonic() < until {
@@ -94,7 +98,7 @@ async fn count_intake_appends(senders: u32) -> (u64, u32) {
         accepted += task.await.unwrap();
     }
     task.await.unwrap();
-    let extent = world
+    let extent = fixture
         .store
         .handle(super::fixture::PRODUCER)
         .extent(&JournalName::intake_events(intake))
@@ -104,7 +108,7 @@ async fn count_intake_appends(senders: u32) -> (u64, u32) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_door_appends_no_faster_for_ten_times_the_senders() {
+async fn intake_append_rate_is_independent_of_source_count() {
     let (few, few_accepted) = count_intake_appends(10).await;
     let (many, many_accepted) = count_intake_appends(100).await;
     assert!((150..=205).contains(&few), "{few}");
@@ -113,23 +117,23 @@ async fn a_door_appends_no_faster_for_ten_times_the_senders() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_busy_stage_rests_between_two_entries_and_an_idle_one_does_not() {
-    let world = Fixture::new(1, NoFaults);
-    let running = world.run_with(1, Settings::default(), || Box::new(NoCrashMarker)).await.unwrap();
+async fn only_busy_stage_pauses_between_appends() {
+    let fixture = Fixture::new(1, NoFaults);
+    let running = fixture.run_with(1, Settings::default(), || Box::new(NoCrashMarker)).await.unwrap();
     let names: Vec<String> = (0..40).map(|n| format!("event {n}")).collect();
     for name in &names {
-        world.feed(&[name.as_str()]).await;
-        world.clock.sleep(Duration::from_millis(1)).await;
+        fixture.feed(&[name.as_str()]).await;
+        fixture.clock.sleep(Duration::from_millis(1)).await;
     }
-    // The last appends may still be waiting.
-    world.clock.sleep(Duration::from_millis(20)).await;
-    world.assert_each_once(names).await;
+    // The last appends may still be pending.
+    fixture.clock.sleep(Duration::from_millis(20)).await;
+    fixture.assert_each_once(names).await;
     let appends = running.handle.status.borrow().appends;
     assert!((2..=20).contains(&appends), "{appends} entries for 40 events a millisecond apart");
 
-    world.clock.sleep(Duration::from_secs(10)).await;
-    world.feed(&["alone"]).await;
-    world.clock.sleep(Duration::from_millis(2)).await;
+    fixture.clock.sleep(Duration::from_secs(10)).await;
+    fixture.feed(&["alone"]).await;
+    fixture.clock.sleep(Duration::from_millis(2)).await;
     assert_eq!(running.handle.status.borrow().appends, appends + 1);
     running.stop().await;
 }

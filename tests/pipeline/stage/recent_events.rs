@@ -1,4 +1,4 @@
-//! The pages of a storm read each entry of events once.
+//! During an alert storm, the pages share a single read of each intake entry.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -15,10 +15,10 @@ use pd_pipeline::notify::recent_events::RecentEvents;
 use super::fixture::Fixture;
 
 #[tokio::test(start_paused = true)]
-async fn an_entry_is_read_once_and_a_failure_is_not_kept() {
+async fn entry_is_read_once_and_errors_are_not_cached() {
     let reads = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&reads);
-    let world = Fixture::new(1, move |_: &Op| match counted.fetch_add(1, Relaxed) {
+    let fixture = Fixture::new(1, move |_: &Op| match counted.fetch_add(1, Relaxed) {
         0 => Fault::Unavailable,
         _ => Fault::Stall(Duration::from_millis(5)),
     });
@@ -26,9 +26,10 @@ async fn an_entry_is_read_once_and_a_failure_is_not_kept() {
     for body in (0..50).map(|number| number.to_string()) {
         intake_journal::encode(&Head { len: body.len(), ..Head::default() }, body.as_bytes(), &mut batch);
     }
-    world.append_entry(&world.intake, intake_journal::FORMAT, batch.into()).await;
-    let stored = RawEvents::new(world.process_env(1).0.intakes, Arc::new(MemoryArchive::new()));
-    let (events, intake) = (RecentEvents::new(stored), world.intake.intake().unwrap().0);
+    fixture.append_entry(&fixture.intake, intake_journal::FORMAT, batch.into()).await;
+    let stored = RawEvents::new(fixture.process_env(1).0.intakes, Arc::new(MemoryArchive::new()));
+    let events = RecentEvents::new(stored);
+    let intake = fixture.intake.intake().unwrap().0;
     let event = |index| events.event(EventAddress { intake, seq: 0, index });
 
     assert!(event(0).await.is_err());

@@ -1,4 +1,4 @@
-//! Checks of the test kit itself.
+//! Tests for the test kit itself.
 
 mod replay_benchmark;
 mod waiting;

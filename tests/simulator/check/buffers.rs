@@ -1,4 +1,4 @@
-//! The invariants of the outage buffer, checked from the machines' disks and from what providers saw.
+//! Checks the invariants of the outage buffer against the machines' disks and the messages that providers received.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,18 +21,19 @@ use crate::providers::id_of;
 use crate::simulation_run::machine_name;
 use crate::trace::Trace;
 
-/// The pause between two messages to a contact method, less what a healthy clock may be corrected by.
+/// Minimum pause between two messages to one contact method, less an allowance for corrections to a healthy clock.
 const PAUSE_MIN: Duration = Duration::from_secs(28);
-/// The longest pause between two messages to a contact method.
+/// Maximum pause between two messages to one contact method.
 const PAUSE_MAX: Duration = Duration::from_secs(300);
-/// The canaries' policy pages the same contact method again in its second round, after 105 s.
+/// The window in which a canary must not be paged twice. Its escalation policy pages the same contact method again
+/// in the second round, after 105 s.
 const FIRST_ROUND: Duration = Duration::from_secs(100);
 
 #[derive(Clone)]
 pub(super) struct BufferChecks {
     disks: Vec<MemoryStoreHandle>,
     bytes_max: u64,
-    /// Failing providers make escalation skip ahead.
+    /// Whether providers never fail in this run. A failing provider makes escalation skip ahead.
     are_providers_reliable: bool,
     /// When each buffered event was sent.
     buffered: BTreeMap<String, Duration>,
@@ -72,7 +73,7 @@ impl BufferChecks {
         }
     }
 
-    /// The entries of each log on a machine's disk.
+    /// Returns the entries of each buffer journal on a machine's disk.
     fn logs(&self, machine: usize) -> Vec<Vec<Entry>> {
         let disk = &self.disks[machine];
         let names = ready_result(disk.journals()).unwrap_or_default();
@@ -86,7 +87,7 @@ impl BufferChecks {
     /// Checks that the event is on the disk, and that no routing key has more than half of the buffer.
     pub(super) fn check_buffered(&mut self, machine: usize, marker: &str, sent_at: Duration) -> Vec<String> {
         self.buffered.insert(marker.to_owned(), sent_at);
-        let mut found = Vec::new();
+        let mut violations = Vec::new();
         let mut is_durable = false;
         for log in self.logs(machine) {
             let mut bytes_by_key = BTreeMap::new();
@@ -101,16 +102,17 @@ impl BufferChecks {
             }
             let largest = bytes_by_key.into_values().max().unwrap_or(0);
             if largest > self.bytes_max / 2 {
-                found.push(format!("one routing key has {largest} of the buffer's {} bytes", self.bytes_max));
+                violations
+                    .push(format!("one routing key has {largest} of the buffer's {} bytes", self.bytes_max));
             }
         }
         if !is_durable {
-            found.push(format!(
+            violations.push(format!(
                 "event {marker} was accepted, but is not on the disk of {}",
                 machine_name(machine)
             ));
         }
-        found
+        violations
     }
 
     pub(super) fn leftovers(&self) -> Vec<String> {
@@ -126,14 +128,14 @@ impl BufferChecks {
             .any(|entry| String::from_utf8_lossy(&entry.body).contains(&number))
     }
 
-    /// Compares a page with the earlier ones from the same machine to the same contact method.
+    /// Checks a page against earlier pages from the same machine to the same contact method.
     fn check_repeats(&self, page: &SentPage) -> Vec<String> {
-        let mut found = Vec::new();
+        let mut violations = Vec::new();
         let earlier =
             self.pages.iter().filter(|other| (other.machine, &other.to) == (page.machine, &page.to));
         for other in earlier {
             if other.process == page.process && page.at < other.at + PAUSE_MIN {
-                found.push(format!(
+                violations.push(format!(
                     "outage pages {} and {} went to {:?} without a pause",
                     other.id, page.id, page.to
                 ));
@@ -147,15 +149,15 @@ impl BufferChecks {
             if let Some((key, _)) =
                 self.buffered.iter().find(is_repeated).filter(|_| self.are_providers_reliable)
             {
-                found.push(format!("{:?} was paged twice about {key}", page.to));
+                violations.push(format!("{:?} was paged twice about {key}", page.to));
             }
         }
-        found
+        violations
     }
 }
 
 impl Checker {
-    /// A process hands an outage page or an all-clear to a provider.
+    /// Checks an outage page or an all-clear that a process hands to a provider.
     pub(crate) fn check_outage_send(
         &mut self,
         trace: &Trace,
@@ -168,7 +170,7 @@ impl Checker {
             format!("sends {:?} to {} by {channel:?}", message.kind, message.to.name)
         });
         let MessageKind::OutagePage(text) = &message.kind else { return };
-        // A provider that has refused a message gets it again.
+        // A message that the provider rejected is sent again, and has already been checked.
         if self.buffers.pages.iter().any(|page| page.id == id) {
             return;
         }
@@ -178,8 +180,8 @@ impl Checker {
         let to = (channel, message.to.address.clone());
         let page = SentPage { id, machine, process, at: self.now, to, lines: text.lines.clone() };
         if self.clocks_in_bounds {
-            let found = self.buffers.check_repeats(&page);
-            self.fail_all(trace, found);
+            let violations = self.buffers.check_repeats(&page);
+            self.fail_all(trace, violations);
         }
         self.buffers.pages.push(page);
     }
@@ -191,7 +193,8 @@ impl Checker {
         }
     }
 
-    /// The machine has been running and cut off since it accepted the canary.
+    /// Checks that a machine has sent an outage page about a canary event. The machine must have been running, and
+    /// cut off from the store, ever since it accepted the canary.
     pub(crate) fn check_canary_paged(
         &mut self,
         trace: &Trace,
@@ -214,7 +217,8 @@ impl Checker {
         }
     }
 
-    /// Replayed events must carry the time at which they were sent, give or take their server's clock and the request.
+    /// Reports replayed events that lost their original arrival time. The tolerance covers the server's clock error
+    /// and the request latency.
     pub(super) fn restamped_events(&self) -> Vec<String> {
         let tolerance = crate::monitoring::RESPONSE_TIMEOUT;
         let is_restamped = |(marker, sent_at): &(&String, &Duration)| {

@@ -1,5 +1,5 @@
-//! Every open incident reaches a person. This knows only which incidents are open, which providers work, and which messages
-//! really arrived. It uses nothing of the engine's escalation state.
+//! Checks that every open incident reaches a person. The check knows only which incidents are open, which providers
+//! work, and which messages were actually delivered. It does not use the engine's escalation state.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,16 +12,17 @@ use pd_pipeline::notify::transport::Message;
 
 use crate::provider_outages::SERVICES;
 
-/// The time to a delivery once all providers work.
+/// Maximum time to a delivery once all providers are working.
 const AFTER_RECOVERY_MAX: Duration = Duration::from_secs(90);
-/// The same while only some level's provider works. Each level before it has to fail first.
+/// Maximum time to a delivery when only one level's provider is working. Every earlier level has to fail first.
 const PAST_FAILING_LEVELS_MAX: Duration = Duration::from_secs(180);
 
 #[derive(Clone, Default)]
 pub(crate) struct DeliveryChecks {
-    /// Open incidents about which nothing has arrived: when each opened, and the channels of its responders.
+    /// Open incidents for which no message has been delivered, with the time each one opened and its responders'
+    /// channels.
     undelivered: BTreeMap<IncidentNumber, (Duration, &'static [Channel])>,
-    /// Since when each provider that has failed works again; `None` while it fails.
+    /// When each failed provider recovered, or `None` if it is still failing.
     recovered_at: BTreeMap<Channel, Option<Duration>>,
     servers_up_at: Duration,
 }
@@ -45,7 +46,7 @@ impl DeliveryChecks {
         }
     }
 
-    /// Nobody acknowledges or resolves in this mode.
+    /// Tracks newly opened incidents. Incidents are never acknowledged or resolved in this mode.
     pub(super) fn record_fact(&mut self, state: &State, fact: &Fact, now: Duration) {
         let Fact::IncidentOpened(opened) = fact else { return };
         let service = &state.services[&opened.service];
@@ -55,20 +56,21 @@ impl DeliveryChecks {
     }
 
     pub(super) fn overdue(&self, now: Duration, heals_at: Duration) -> Vec<String> {
-        let mut found = Vec::new();
+        let mut violations = Vec::new();
         for (number, (opened_at, channels)) in &self.undelivered {
             let works_since =
                 |channel| self.recovered_at.get(channel).copied().unwrap_or(Some(Duration::ZERO));
             let reachable_since = channels.iter().filter_map(works_since).min();
             let owed_since = reachable_since.map(|since| since.max(*opened_at).max(self.servers_up_at));
             if now > heals_at.max(*opened_at) + AFTER_RECOVERY_MAX {
-                found.push(format!(
+                violations.push(format!(
                     "#{number} has reached nobody {AFTER_RECOVERY_MAX:?} after all faults ended"
                 ));
             } else if owed_since.is_some_and(|since| now > since + PAST_FAILING_LEVELS_MAX) {
-                found.push(format!("#{number} has reached nobody, although a responder's provider works"));
+                violations
+                    .push(format!("#{number} has reached nobody, although a responder's provider works"));
             }
         }
-        found
+        violations
     }
 }

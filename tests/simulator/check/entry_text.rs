@@ -1,4 +1,4 @@
-//! Entries as short sentences, for the trace.
+//! Formats journal entries as short sentences for the trace.
 
 use std::fmt::Write as _;
 
@@ -10,16 +10,16 @@ use pd_domain::notify::Fact as Notify;
 use pd_pipeline::stage::{Body, Cursor};
 use pd_store::journal::{JournalName, Seq};
 
-/// How many characters are shown of a fact without a sentence of its own.
+/// Maximum number of characters shown for a fact that has no dedicated format.
 const SHOWN_MAX: usize = 200;
 
-/// An entry of the incidents journal.
+/// Describes an entry of the incidents journal.
 pub(super) fn incidents(seq: Seq, body: &Body<Incidents>) -> String {
     let facts: Vec<_> = body.facts.iter().map(incident_fact).collect();
     format!("writes incidents {seq}: {}{}", facts.join("; "), cursors(&body.cursors, &body.dropped))
 }
 
-/// An entry of the notify journal.
+/// Describes an entry of the notify journal.
 pub(super) fn notify(seq: Seq, body: &Body<Notify>) -> String {
     let facts: Vec<_> = body.facts.iter().map(notify_fact).collect();
     format!("writes notify {seq}: {}{}", facts.join("; "), cursors(&body.cursors, &body.dropped))
@@ -27,8 +27,8 @@ pub(super) fn notify(seq: Seq, body: &Body<Notify>) -> String {
 
 fn cursors(cursors: &[(JournalName, Cursor)], dropped: &[JournalName]) -> String {
     let mut text = String::new();
-    for (log, cursor) in cursors {
-        let _ = write!(text, " [{} to {}", journal_name(log), cursor.next);
+    for (journal, cursor) in cursors {
+        let _ = write!(text, " [{} to {}", journal_name(journal), cursor.next);
         if cursor.skip > 0 {
             let _ = write!(text, "+{}", cursor.skip);
         }
@@ -37,17 +37,17 @@ fn cursors(cursors: &[(JournalName, Cursor)], dropped: &[JournalName]) -> String
         }
         text.push(']');
     }
-    for log in dropped {
-        let _ = write!(text, " [{} dropped]", journal_name(log));
+    for journal in dropped {
+        let _ = write!(text, " [{} dropped]", journal_name(journal));
     }
     text
 }
 
-/// A journal's name with a shorter id.
-fn journal_name(log: &JournalName) -> String {
-    match log.as_str().strip_prefix("door/").and_then(|rest| rest.split_once('/')) {
+/// Returns the journal's name with its ID abbreviated.
+fn journal_name(journal: &JournalName) -> String {
+    match journal.as_str().strip_prefix("door/").and_then(|rest| rest.split_once('/')) {
         Some((intake, kind)) => format!("door {}… {kind}", &intake[intake.len().saturating_sub(6)..]),
-        None => log.to_string(),
+        None => journal.to_string(),
     }
 }
 
@@ -89,8 +89,8 @@ fn incident_fact(fact: &Incidents) -> String {
         Incidents::MessageNoted(note) => message_note(note),
         Incidents::CommandJudged { verdict, .. } => format!("command decided: {verdict:?}"),
         Incidents::CloseRemembered(close) => {
-            let what = if close.resolves { "resolve" } else { "acknowledge" };
-            format!("{what} of {} remembered", close.dedup_key)
+            let action = if close.resolves { "resolve" } else { "acknowledge" };
+            format!("{action} of {} remembered", close.dedup_key)
         }
         other => shorten(&format!("{other:?}")),
     }

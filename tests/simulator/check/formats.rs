@@ -1,4 +1,5 @@
-//! Nothing is decided in a legacy storage format, the stages migrate in order, and an upgrade reaches both of them.
+//! Checks that nothing is decided in a legacy storage format, that the stages migrate in order, and that an upgrade
+//! reaches both stages.
 
 use pd_domain::fact::Fact;
 use pd_domain::format::{NEWEST, is_legacy};

@@ -1,4 +1,5 @@
-//! The receiver of a forward gets all that happens to each alert, in order. Only the latest event may come again.
+//! Checks that a forwarding destination receives every change to each alert, in order. Only the most recent event
+//! may be delivered again.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +20,7 @@ pub(super) struct ForwardChecks {
 #[derive(Clone, Default)]
 struct History {
     events: Vec<Expected>,
-    /// How many of them the receiver is past.
+    /// Number of leading `events` that have been received or skipped.
     received: usize,
 }
 
@@ -29,17 +30,19 @@ struct Expected {
     at: Timestamp,
     /// `None` for an incident without alerts.
     trigger: Option<EventAddress>,
-    /// Only some repeats are forwarded.
+    /// Whether this is a repeated trigger. Only some repeats are forwarded.
     is_repeat: bool,
 }
 
 impl ForwardChecks {
-    /// Records what a fact means for the receiver; `state` is that before it.
+    /// Records the event that the destination should receive because of a fact. `state` is the state before the
+    /// fact.
     pub(super) fn record_fact(&mut self, state: &State, fact: &Fact) -> Option<()> {
         let service = state.forwards.values().next()?.service;
-        let incident =
-            |number: &IncidentNumber| state.incidents.get(number).filter(|it| it.service == service);
-        // No service groups alerts, so an incident has one.
+        let incident = |number: &IncidentNumber| {
+            state.incidents.get(number).filter(|incident| incident.service == service)
+        };
+        // No service groups alerts, so an incident has at most one.
         let alert = |number: &IncidentNumber| incident(number)?.alerts.iter().find(|alert| alert.is_open());
         let without_alert = |number: &IncidentNumber| (DedupKey::new(format!("pd/incident/{number}")), None);
         let subject = |number: &IncidentNumber| {
@@ -74,29 +77,33 @@ impl ForwardChecks {
         Some(())
     }
 
-    /// The receiver takes an event. With wrong clocks, two nodes may hold the queue's claim at once, and repeat older ones.
+    /// Checks an event that the destination received. With inaccurate clocks, two nodes may hold the queue's claim
+    /// at the same time and resend older events.
     pub(super) fn check_received(&mut self, event: &QueuedEvent, clocks_are_true: bool) -> Option<String> {
         let history = self.keys.entry(event.dedup_key.clone()).or_default();
-        let is_it = |it: &Expected| (it.action, it.at, it.trigger) == (event.action, event.at, event.trigger);
+        let is_match = |expected: &Expected| {
+            (expected.action, expected.at, expected.trigger) == (event.action, event.at, event.trigger)
+        };
         let (earlier, waiting) = history.events.split_at(history.received);
-        let next = waiting.iter().position(|it| is_it(it) || !it.is_repeat);
-        if let Some(next) = next.filter(|next| is_it(&waiting[*next])) {
+        let next = waiting.iter().position(|expected| is_match(expected) || !expected.is_repeat);
+        if let Some(next) = next.filter(|next| is_match(&waiting[*next])) {
             history.received += next + 1;
             return None;
         }
-        let why = match earlier.iter().rposition(is_it) {
+        let reason = match earlier.iter().rposition(is_match) {
             Some(at) if at + 1 == earlier.len() || !clocks_are_true => return None,
             Some(_) => "after a later event",
             None => "before an earlier event",
         };
-        Some(format!("{:?} of {} at {} is forwarded {why}", event.action, event.dedup_key, event.at))
+        Some(format!("{:?} of {} at {} is forwarded {reason}", event.action, event.dedup_key, event.at))
     }
 
-    /// What has happened before this time, and has not arrived.
+    /// Reports events that happened before the given time and were never received.
     pub(super) fn missing(&self, before: Timestamp) -> Vec<String> {
         let missing = |(key, history): (&DedupKey, &History)| {
-            let event =
-                history.events[history.received..].iter().find(|it| !it.is_repeat && it.at < before)?;
+            let event = history.events[history.received..]
+                .iter()
+                .find(|expected| !expected.is_repeat && expected.at < before)?;
             Some(format!("{:?} of {key} at {} was never forwarded", event.action, event.at))
         };
         self.keys.iter().filter_map(missing).collect()

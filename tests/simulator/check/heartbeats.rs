@@ -1,4 +1,5 @@
-//! A dead job alerts on time however often servers restart, unless an outage overlaps the time of its ping.
+//! Checks that a missed heartbeat alerts on time no matter how often servers restart, unless an outage overlaps the
+//! time when its ping was due.
 
 use std::time::Duration;
 
@@ -28,7 +29,7 @@ pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
     }
 }
 
-/// Among the outages that overlap the `window` before the heartbeat's deadline.
+/// Returns the latest end of any outage that overlaps the `window` before the heartbeat's deadline.
 fn last_outage_end(state: &State, heartbeat: &Heartbeat, window: Duration) -> Option<Timestamp> {
     let due_at = heartbeat.beat.due_at?;
     let outages = state

@@ -1,5 +1,5 @@
-//! What may happen to incidents: one open incident per key, no page for an acknowledged incident, and nothing done
-//! twice.
+//! Checks the incident invariants: there is one open incident per key, an acknowledged incident pages no one, and
+//! nothing is done twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,8 @@ pub(super) struct IncidentChecks {
     decided_commands: BTreeSet<Uuid>,
     paged: BTreeSet<PageId>,
     chosen_last_resort: Option<UserId>,
-    /// Only commands change schedules, so the next one is compared with this.
+    /// The state after the previous command. Only commands change schedules, so the state after the next command is
+    /// compared with this one.
     after_last_command: Option<State>,
     /// How many times each note was written.
     pub(super) notes: BTreeMap<String, u32>,
@@ -28,7 +29,7 @@ pub(super) struct IncidentChecks {
 }
 
 impl IncidentChecks {
-    /// Checks a fact against the state before it.
+    /// Checks a fact against the state before it is applied.
     pub(super) fn check_fact(&mut self, state: &State, fact: &Fact) -> Option<String> {
         match fact {
             // The heartbeat checks cover these.
@@ -44,7 +45,7 @@ impl IncidentChecks {
                     Some(format!("#{number} repeats before it is due"))
                 }
                 Ok(_) => (*attempt > 3).then(|| format!("#{number} repeats instead of escalating")),
-                Err(what) => Some(what),
+                Err(error) => Some(error),
             },
             Fact::IncidentOpened(opened) => {
                 let Cause::Event { integration, dedup_key, .. } = &opened.cause else {
@@ -69,7 +70,7 @@ impl IncidentChecks {
             Fact::LevelEntered { number, level, .. } => match require_open(state, *number) {
                 Ok(incident) if incident.status == Status::Triggered => None,
                 Ok(_) => Some(format!("#{number} enters level {level} although it is acknowledged")),
-                Err(what) => Some(what),
+                Err(error) => Some(error),
             },
             Fact::UserPaged(page) if page.purpose.asks() => match page
                 .number
@@ -82,7 +83,7 @@ impl IncidentChecks {
                     Some(format!("page {:?} was created twice", page.page))
                 }
                 Ok(_) => None,
-                Err(what) => Some(what),
+                Err(error) => Some(error),
             },
             Fact::LastResortChosen { user } => {
                 self.chosen_last_resort = Some(*user);

@@ -1,4 +1,4 @@
-//! Intake: every accepted event is in a door, and every entry of a door is decided exactly once.
+//! Checks that every accepted event is in an intake journal, and that every intake entry is decided exactly once.
 
 use std::collections::BTreeMap;
 
@@ -19,11 +19,11 @@ use uuid::Uuid;
 use super::journal_observer::ready_result;
 use crate::monitoring::event_marker;
 
-/// The content of a door's journal.
+/// The contents of an intake journal.
 #[derive(Clone, Default)]
 struct IntakeJournal {
     entries: Vec<Vec<Event>>,
-    /// The ids of its entries.
+    /// The ID of each entry.
     entry_ids: Vec<Uuid>,
 }
 
@@ -40,9 +40,9 @@ struct Event {
 pub(super) struct IntakeChecks {
     store: MemoryStoreHandle,
     journals: BTreeMap<JournalName, IntakeJournal>,
-    /// The markers of all events in any door, with their arrival times.
+    /// The markers of all events in the intake journals, with their arrival times.
     written: BTreeMap<String, Timestamp>,
-    /// Triggers that the cursors of the present entry have passed, to be compared with `decided`.
+    /// Number of triggers that the current entry's cursors have passed, for comparison with `decided`.
     passed: BTreeMap<(RoutingKey, DedupKey), u64>,
     decided: BTreeMap<(IntegrationId, DedupKey), u64>,
     /// Events that the stage has consumed.
@@ -61,29 +61,31 @@ impl IntakeChecks {
         }
     }
 
-    fn read(&mut self, log: &JournalName) -> Option<String> {
-        let book = self.journals.entry(log.clone()).or_default();
+    fn read(&mut self, journal: &JournalName) -> Option<String> {
+        let contents = self.journals.entry(journal.clone()).or_default();
         loop {
-            let next = Seq(book.entries.len() as u64);
-            match ready_result(self.store.read(log, next, 1 << 20)) {
+            let next = Seq(contents.entries.len() as u64);
+            match ready_result(self.store.read(journal, next, 1 << 20)) {
                 Ok(ReadResult::Run { entries, .. }) if entries.is_empty() => return None,
                 Ok(ReadResult::Run { entries, .. }) => {
                     for entry in &entries {
-                        let events = decode_events(log, entry);
+                        let events = decode_events(journal, entry);
                         for event in &events {
                             let Some(marker) = &event.marker else { continue };
                             if self.written.insert(marker.clone(), event.arrived_at).is_some() {
                                 return Some(format!("event {marker} was sent once, but is in doors twice"));
                             }
                         }
-                        book.entries.push(events);
-                        book.entry_ids.push(entry.id);
+                        contents.entries.push(events);
+                        contents.entry_ids.push(entry.id);
                     }
                 }
                 Ok(ReadResult::Truncated { first }) => {
-                    return Some(format!("{log} was truncated up to {first}, but {next} was not consumed"));
+                    return Some(format!(
+                        "{journal} was truncated up to {first}, but {next} was not consumed"
+                    ));
                 }
-                Err(what) => return Some(what),
+                Err(error) => return Some(error),
             }
         }
     }
@@ -97,34 +99,34 @@ impl IntakeChecks {
         if self.written.contains_key(marker) {
             return Vec::new();
         }
-        let logs = ready_result(self.store.journals()).unwrap_or_default();
-        let mut found: Vec<String> = logs.iter().filter_map(|log| self.read(log)).collect();
+        let journals = ready_result(self.store.journals()).unwrap_or_default();
+        let mut violations: Vec<String> = journals.iter().filter_map(|journal| self.read(journal)).collect();
         if !self.written.contains_key(marker) {
-            found.push(format!("event {marker} was accepted, but is in no door"));
+            violations.push(format!("event {marker} was accepted, but is in no door"));
         }
-        found
+        violations
     }
 
     /// Checks that a cursor only moves forward, to an existing entry, and collects the events that it passes.
-    pub(super) fn check_cursor(&mut self, log: &JournalName, from: &Cursor, to: &Cursor) -> Vec<String> {
-        let mut found: Vec<String> = self.read(log).into_iter().collect();
+    pub(super) fn check_cursor(&mut self, journal: &JournalName, from: &Cursor, to: &Cursor) -> Vec<String> {
+        let mut violations: Vec<String> = self.read(journal).into_iter().collect();
         if (to.next, to.skip) < (from.next, from.skip) {
-            found.push(format!("the cursor into {log} moves back from {from:?} to {to:?}"));
-            return found;
+            violations.push(format!("the cursor into {journal} moves back from {from:?} to {to:?}"));
+            return violations;
         }
-        let Some(book) = self.journals.get(log) else { return found };
+        let Some(contents) = self.journals.get(journal) else { return violations };
         let index = |seq: Seq| usize::try_from(seq.0).unwrap_or(usize::MAX);
-        if to.next > Seq::FIRST && book.entry_ids.get(index(to.next) - 1) != Some(&to.previous) {
-            found.push(format!("the cursor {to:?} into {log} does not name the entry before it"));
-            return found;
+        if to.next > Seq::FIRST && contents.entry_ids.get(index(to.next) - 1) != Some(&to.previous) {
+            violations.push(format!("the cursor {to:?} into {journal} does not name the entry before it"));
+            return violations;
         }
-        let intake = intake_id(log);
+        let intake = intake_id(journal);
         if let Some(forgotten) = from.ahead.iter().find(|(seq, index)| !to.has_consumed(*seq, *index)) {
-            found.push(format!("the cursor into {log} forgets that {forgotten:?} was consumed"));
+            violations.push(format!("the cursor into {journal} forgets that {forgotten:?} was consumed"));
         }
         let last = to.ahead.last().map_or(to.next, |(seq, _)| *seq);
         for seq in from.next.0..=last.0 {
-            let Some(events) = book.entries.get(index(Seq(seq))) else { continue };
+            let Some(events) = contents.entries.get(index(Seq(seq))) else { continue };
             for (at, event) in (0u32..).zip(events) {
                 if from.has_consumed(Seq(seq), at) || !to.has_consumed(Seq(seq), at) {
                     continue;
@@ -138,19 +140,19 @@ impl IntakeChecks {
                 }
             }
         }
-        found
+        violations
     }
 
-    /// Whether the cursor has passed everything that was read of this journal.
-    pub(super) fn is_drained(&self, log: &JournalName, cursor: &Cursor) -> bool {
-        self.journals.get(log).is_none_or(|book| book.entries.len() as u64 <= cursor.next.0)
+    /// Whether the cursor has passed every entry that the checker has read from this journal.
+    pub(super) fn is_drained(&self, journal: &JournalName, cursor: &Cursor) -> bool {
+        self.journals.get(journal).is_none_or(|contents| contents.entries.len() as u64 <= cursor.next.0)
     }
 
-    /// Checks that a journal is closed and read to its end when the stage stops consuming it.
-    pub(super) fn check_dropped(&mut self, log: &JournalName, cursor: &Cursor) -> Option<String> {
-        let extent = ready_result(self.store.extent(log)).ok()?;
+    /// Checks that a journal is closed and fully consumed when the stage drops it.
+    pub(super) fn check_dropped(&mut self, journal: &JournalName, cursor: &Cursor) -> Option<String> {
+        let extent = ready_result(self.store.extent(journal)).ok()?;
         (!extent.closed || cursor.next != extent.next)
-            .then(|| format!("{log} is dropped at {}, but reaches to {extent:?}", cursor.next))
+            .then(|| format!("{journal} is dropped at {}, but reaches to {extent:?}", cursor.next))
     }
 
     /// Counts the triggers that a fact decides.
@@ -169,7 +171,7 @@ impl IntakeChecks {
                 }
             }
             Fact::EventsUnapplied(events) => {
-                for event in events.iter().filter(|it| it.action == EventAction::Trigger) {
+                for event in events.iter().filter(|event| event.action == EventAction::Trigger) {
                     *self.decided.entry((event.integration, event.dedup_key.clone())).or_default() += 1;
                 }
             }
@@ -181,60 +183,66 @@ impl IntakeChecks {
     pub(super) fn check_triggers(&mut self, state: &State) -> Vec<String> {
         let passed = std::mem::take(&mut self.passed);
         let mut decided = std::mem::take(&mut self.decided);
-        let mut found = Vec::new();
+        let mut violations = Vec::new();
         for ((routing_key, dedup_key), count) in passed {
             let Some((_, integration)) = state.routing_keys.get(&routing_key) else {
-                found.push(format!("{dedup_key} was accepted with an unknown routing key"));
+                violations.push(format!("{dedup_key} was accepted with an unknown routing key"));
                 continue;
             };
-            let there = decided.remove(&(*integration, dedup_key.clone())).unwrap_or(0);
-            if there != count {
-                found.push(format!("{count} triggers of {dedup_key} were passed, but {there} were decided"));
+            let decided_count = decided.remove(&(*integration, dedup_key.clone())).unwrap_or(0);
+            if decided_count != count {
+                violations.push(format!(
+                    "{count} triggers of {dedup_key} were passed, but {decided_count} were decided"
+                ));
             }
         }
-        found.extend(
+        violations.extend(
             decided.into_iter().map(|((_, key), count)| {
                 format!("{count} triggers of {key} were decided, but none was passed")
             }),
         );
-        found
+        violations
     }
 
-    /// The events that were passed since the last call, with their addresses.
+    /// Returns the markers and addresses of the events that were consumed since the last call.
     pub(super) fn take_passed_events(&mut self) -> Vec<(String, EventAddress)> {
         std::mem::take(&mut self.passed_events)
     }
 
-    /// When an entry was written; `None` if it does not exist.
-    pub(super) fn written_at(&self, log: &JournalName, at: Seq) -> Option<Timestamp> {
-        match ready_result(self.store.read(log, at, 1)) {
+    /// Returns the time at which an entry was written, or `None` if it does not exist.
+    pub(super) fn written_at(&self, journal: &JournalName, at: Seq) -> Option<Timestamp> {
+        match ready_result(self.store.read(journal, at, 1)) {
             Ok(ReadResult::Run { entries, .. }) => entries.first().map(|entry| entry.at),
             Ok(ReadResult::Truncated { .. }) | Err(_) => None,
         }
     }
 
-    /// The journals of all doors, with their extents.
+    /// Returns all intake journals with their extents.
     pub(super) fn extents(&self) -> Result<Vec<(JournalName, pd_store::journal::Extent)>, String> {
-        let logs = ready_result(self.store.journals())?;
-        logs.into_iter().map(|log| Ok((log.clone(), ready_result(self.store.extent(&log))?))).collect()
+        let journals = ready_result(self.store.journals())?;
+        journals
+            .into_iter()
+            .map(|journal| Ok((journal.clone(), ready_result(self.store.extent(&journal))?)))
+            .collect()
     }
 }
 
-fn intake_id(log: &JournalName) -> Option<Uuid> {
-    log.as_str().strip_prefix("door/")?.split_once('/')?.0.parse().ok()
+fn intake_id(journal: &JournalName) -> Option<Uuid> {
+    journal.as_str().strip_prefix("door/")?.split_once('/')?.0.parse().ok()
 }
 
-/// The events of an entry; commands and registrations only keep their positions.
-fn decode_events(log: &JournalName, entry: &Entry) -> Vec<Event> {
-    if !log.as_str().ends_with("/events") {
-        let nothing = || Event {
+/// Decodes the events in an entry. Commands and registrations become placeholders that only preserve their
+/// positions.
+fn decode_events(journal: &JournalName, entry: &Entry) -> Vec<Event> {
+    if !journal.as_str().ends_with("/events") {
+        let placeholder = || Event {
             routing_key: None,
             dedup_key: DedupKey::new(""),
             action: None,
             marker: None,
             arrived_at: entry.at,
         };
-        return intake_journal::lines(&entry.body).map(|_| nothing()).collect();
+        return intake_journal::lines(&entry.body).map(|_| placeholder()).collect();
     }
     intake_journal::records(&entry.body)
         .map(|record| {

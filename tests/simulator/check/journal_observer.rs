@@ -1,4 +1,4 @@
-//! A stage's journal as it is, read independently of all processes.
+//! Reads and replays a stage's journal independently of the simulated processes.
 
 use futures_util::FutureExt as _;
 use pd_base::time::Timestamp;
@@ -6,12 +6,12 @@ use pd_kit::memory::journal::MemoryStoreHandle;
 use pd_pipeline::stage::{Body, Cursor, Replica, Stage};
 use pd_store::journal::{Entry, JournalName, JournalStore as _, ReadResult, Seq};
 
-/// The result of an operation without faults, which is ready at once.
+/// Returns the result of a fault-free store operation, which completes without waiting.
 pub(crate) fn ready_result<T, E: std::fmt::Display>(
     operation: impl Future<Output = Result<T, E>>,
 ) -> Result<T, String> {
     match operation.now_or_never() {
-        Some(Ok(done)) => Ok(done),
+        Some(Ok(value)) => Ok(value),
         Some(Err(error)) => Err(format!("the checks cannot use the store: {error}")),
         None => Err("the checks had to wait for the store".to_owned()),
     }
@@ -22,7 +22,7 @@ pub(super) struct JournalObserver<S: Stage> {
     name: JournalName,
     store: MemoryStoreHandle,
     replica: Replica<S>,
-    /// The replica after each number of entries.
+    /// The replica at each position: index `n` holds it after `n` entries.
     history: Vec<Replica<S>>,
     written: Vec<Timestamp>,
     unread: std::collections::VecDeque<Entry>,
@@ -48,19 +48,20 @@ impl<S: Stage> JournalObserver<S>
 where
     S::State: PartialEq,
 {
-    pub(super) fn new(log: JournalName, store: MemoryStoreHandle) -> Self {
-        let now = Replica::default();
+    pub(super) fn new(name: JournalName, store: MemoryStoreHandle) -> Self {
+        let initial = Replica::default();
         Self {
-            name: log,
+            name,
             store,
-            history: vec![now.clone()],
+            history: vec![initial.clone()],
             written: Vec::new(),
-            replica: now,
+            replica: initial,
             unread: std::collections::VecDeque::new(),
         }
     }
 
-    /// The next entry; to be applied with [`JournalObserver::evolve`] and [`JournalObserver::advance`].
+    /// Reads the next entry, which the caller applies with [`JournalObserver::evolve`] and
+    /// [`JournalObserver::advance`].
     pub(super) fn read(&mut self) -> Result<Option<DecodedEntry<S>>, String> {
         if self.unread.is_empty() {
             match ready_result(self.store.read(&self.name, self.replica.next, 1 << 20))? {
@@ -83,8 +84,8 @@ where
         &self.replica.state
     }
 
-    pub(super) fn cursor(&self, log: &JournalName) -> Cursor {
-        self.replica.cursors.get(log).cloned().unwrap_or_default()
+    pub(super) fn cursor(&self, journal: &JournalName) -> Cursor {
+        self.replica.cursors.get(journal).cloned().unwrap_or_default()
     }
 
     pub(super) fn cursors(&self) -> impl Iterator<Item = (&JournalName, &Cursor)> {
@@ -102,8 +103,8 @@ where
         dropped: &[JournalName],
     ) {
         self.replica.cursors.extend(cursors);
-        for log in dropped {
-            self.replica.cursors.remove(log);
+        for journal in dropped {
+            self.replica.cursors.remove(journal);
         }
         self.replica.next = self.replica.next.next();
         self.replica.previous = entry.id;
@@ -121,8 +122,8 @@ where
 
     /// Checks a cursor into this journal.
     pub(super) fn check_cursor(&self, cursor: &Cursor) -> Option<String> {
-        // This journal may not be read that far yet: then the store is asked.
-        let Some(there) = self.replica_at(cursor.next) else {
+        // If the observer has not replayed that far yet, look the entry up in the read buffer or the store.
+        let Some(replica) = self.replica_at(cursor.next) else {
             let before = Seq(cursor.next.0.saturating_sub(1));
             let ahead =
                 self.unread.get(usize::try_from(before.0 - self.replica.next.0).unwrap_or(usize::MAX));
@@ -134,13 +135,14 @@ where
             return (id != Some(cursor.previous))
                 .then(|| format!("the cursor {cursor:?} into {} points to a missing entry", self.name));
         };
-        (there.previous != cursor.previous)
+        (replica.previous != cursor.previous)
             .then(|| format!("the cursor {cursor:?} into {} names a different entry", self.name))
     }
 
-    /// Compares a process's replica; `full` includes its state.
+    /// Compares a process's replica with the journal. If `full` is set, also compares its state and cursors.
     pub(super) fn compare_replica(&self, theirs: &Replica<S>, full: bool) -> Option<String> {
-        let (log, next) = (&self.name, theirs.next);
+        let log = &self.name;
+        let next = theirs.next;
         let Some(ours) = self.replica_at(next) else {
             return Some(format!("its {log} is at {next}, but the journal ends at {}", self.replica.next));
         };

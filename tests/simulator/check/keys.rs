@@ -1,5 +1,5 @@
-//! What senders mean, compared with the result: after a trigger that was certainly sent last, the key has an open
-//! alert; after a resolve that was certainly sent last, it has none.
+//! Checks the final state of each dedup key against what its alert source intended. If the last event was certainly
+//! a trigger, the key must have an open alert. If it was certainly a resolve, the key must have none.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,10 +16,12 @@ use pd_store::journal::Seq;
 
 use crate::monitoring::Attempt;
 
-/// Events that two doors accepted within this time have no order: the clock bound, and as much again for the answers.
+/// Events that two intakes accept within this interval have no defined order. It covers the maximum clock skew,
+/// plus the same again for the responses.
 const UNORDERED_WITHIN: Duration = Duration::from_secs(4);
 
-/// Resolves that arrive before their trigger are remembered for some minutes; this is well within.
+/// A conservative lower bound on how long a resolve that arrives before its trigger is remembered, which is several
+/// minutes.
 const REMEMBERED_FOR: Duration = Duration::from_secs(200);
 
 /// An alert that an event has resolved.
@@ -28,11 +30,11 @@ struct ResolvedAlert {
     at: Seq,
     /// The first and the latest trigger of the alert.
     closed: [EventAddress; 2],
-    /// The resolve was read before them, and was remembered.
+    /// Whether the resolve was read before those triggers and was remembered.
     remembered: bool,
-    /// At the end of the entry, the key had an open alert again.
+    /// Whether the key had an open alert again at the end of the entry.
     open_after: bool,
-    /// The entry that opened the alert.
+    /// The slot of the entry that opened the alert.
     opened_in: Seq,
     /// The resolve, if it came from an outage buffer.
     replayed_resolve: Option<EventAddress>,
@@ -55,7 +57,7 @@ impl KeyChecks {
         self.attempts.entry(key).or_default().push(attempt);
     }
 
-    /// Everything since `then` was lost: what was sent since may or may not be in the stores.
+    /// Rolls back to the `then` checkpoint after a restore. Events sent since then may or may not be in the stores.
     pub(super) fn lost_since(&mut self, then: &Self) {
         for (key, attempts) in &mut self.attempts {
             let known = then.attempts.get(key).map_or(0, Vec::len);
@@ -65,7 +67,7 @@ impl KeyChecks {
         *self = Self { attempts, ..then.clone() };
     }
 
-    /// The stage has consumed an event in this entry.
+    /// Records that the stage consumed an event in the entry at `seq`.
     pub(super) fn record_consumed(&mut self, marker: &str, address: EventAddress, seq: Seq) {
         self.decided.insert(marker.to_owned(), (address, seq));
     }
@@ -100,7 +102,7 @@ impl KeyChecks {
         }
     }
 
-    /// Records what is open at the end of an entry.
+    /// Records whether each key that was resolved in this entry has an open alert at the end of it.
     pub(super) fn record_open_alerts(&mut self, state: &State, seq: Seq) {
         for (key, resolved) in &mut self.resolved {
             for resolved in resolved.iter_mut().rev().take_while(|resolved| resolved.at == seq) {
@@ -115,7 +117,8 @@ impl KeyChecks {
         lost.map(|attempt| format!("event {} was accepted, but never decided", attempt.marker)).collect()
     }
 
-    /// Results that contradict what senders meant. Only valid where clocks were within their bound.
+    /// Reports results that contradict what the alert sources intended. Only valid if clock skew stayed within its
+    /// limit.
     pub(super) fn unexpected_results(&self, state: &State) -> Vec<String> {
         self.attempts
             .iter()
@@ -130,46 +133,58 @@ impl KeyChecks {
             .collect()
     }
 
-    /// The last accepted trigger was resolved by an event that was certainly sent before it.
+    /// Reports if the last accepted trigger was resolved by an event that was certainly sent before it.
     fn resolved_trigger(&self, key: &(IntegrationId, DedupKey), attempts: &[Attempt]) -> Option<String> {
-        let last = attempts.iter().rev().find(|it| it.accepted && it.action == EventAction::Trigger)?;
-        let closes = || attempts.iter().filter(|it| it.action == EventAction::Resolve);
-        // An event without an answer may arrive at any time.
-        let unsure = closes().any(|it| !it.accepted || it.ended_at > last.started_at);
+        let last = attempts
+            .iter()
+            .rev()
+            .find(|attempt| attempt.accepted && attempt.action == EventAction::Trigger)?;
+        let resolves = || attempts.iter().filter(|attempt| attempt.action == EventAction::Resolve);
+        // An event that got no response may arrive at any time.
+        let unsure = resolves().any(|attempt| !attempt.accepted || attempt.ended_at > last.started_at);
         let (address, decided) = self.decided.get(&last.marker).filter(|_| !unsure)?;
-        // Events that two doors accepted within the bound of their clocks have no order. A remembered resolve does not
-        // apply then; one that is read after its trigger does, unless the clocks say that it is older. Older triggers
-        // that are read after this one open and resolve another alert.
-        let near = closes().any(|it| it.ended_at + CLOCK_SKEW_MAX > last.started_at);
-        let after = |it: &&ResolvedAlert| it.at > *decided || (it.at == *decided && !it.open_after);
-        let wrong =
-            |it: &&ResolvedAlert| it.closed.contains(address) && after(it) && (it.remembered || !near);
-        let at = self.resolved.get(key)?.iter().find(wrong)?.at;
+        // Events that two intakes accepted within the maximum clock skew have no defined order. In that case a
+        // remembered resolve must not apply, but a resolve that is read after its trigger does, unless the
+        // timestamps show that it is older. Older triggers that are read after this one open and resolve a
+        // different alert.
+        let is_within_skew = resolves().any(|attempt| attempt.ended_at + CLOCK_SKEW_MAX > last.started_at);
+        let is_after =
+            |alert: &&ResolvedAlert| alert.at > *decided || (alert.at == *decided && !alert.open_after);
+        let is_wrong = |alert: &&ResolvedAlert| {
+            alert.closed.contains(address) && is_after(alert) && (alert.remembered || !is_within_skew)
+        };
+        let at = self.resolved.get(key)?.iter().find(is_wrong)?.at;
         Some(format!(
             "trigger {} of {} was sent after every resolve, but was resolved by one in incidents {at}",
             last.marker, key.1
         ))
     }
 
-    /// An alert was resolved by an event that another door certainly accepted before the latest trigger.
+    /// Reports if an alert was resolved by an event that another intake certainly accepted before the latest
+    /// trigger.
     fn stale_resolve(&self, key: &(IntegrationId, DedupKey), attempts: &[Attempt]) -> Option<String> {
-        let decided = |it: &Attempt| self.decided.get(&it.marker).copied();
-        let of = |action| attempts.iter().filter(move |it| it.action == action);
-        self.resolved.get(key)?.iter().filter(|it| !it.remembered).find_map(|resolved| {
-            let at = |it: &Attempt, seq| decided(it).is_some_and(|(_, there)| there == seq);
-            let seqs = of(EventAction::Trigger).filter_map(|it| Some(decided(it)?.1));
+        let decided = |attempt: &Attempt| self.decided.get(&attempt.marker).copied();
+        let with_action = |action| attempts.iter().filter(move |attempt| attempt.action == action);
+        self.resolved.get(key)?.iter().filter(|alert| !alert.remembered).find_map(|resolved| {
+            let is_decided_in =
+                |attempt: &Attempt, seq| decided(attempt).is_some_and(|(_, entry)| entry == seq);
+            let seqs = with_action(EventAction::Trigger).filter_map(|attempt| Some(decided(attempt)?.1));
             let latest = seqs.filter(|seq| *seq <= resolved.at).max().filter(|seq| *seq < resolved.at)?;
-            let triggers: Vec<_> = of(EventAction::Trigger).filter(|it| at(it, latest)).collect();
-            let mut closes = of(EventAction::Resolve).filter(|it| at(it, resolved.at)).peekable();
-            let one = *closes.peek()?;
-            let intake = |it: &Attempt| decided(it).map(|(address, _)| address.intake);
+            let triggers: Vec<_> =
+                with_action(EventAction::Trigger).filter(|attempt| is_decided_in(attempt, latest)).collect();
+            let mut resolves = with_action(EventAction::Resolve)
+                .filter(|attempt| is_decided_in(attempt, resolved.at))
+                .peekable();
+            let first_resolve = *resolves.peek()?;
+            let intake = |attempt: &Attempt| decided(attempt).map(|(address, _)| address.intake);
             let is_older = |close: &Attempt, trigger: &Attempt| {
                 close.accepted
                     && close.ended_at + CLOCK_SKEW_MAX < trigger.started_at
                     && intake(close) != intake(trigger)
             };
-            closes.all(|close| triggers.iter().all(|trigger| is_older(close, trigger))).then(|| {
-                let (marker, trigger) = (&one.marker, &triggers[0].marker);
+            resolves.all(|close| triggers.iter().all(|trigger| is_older(close, trigger))).then(|| {
+                let marker = &first_resolve.marker;
+                let trigger = &triggers[0].marker;
                 format!(
                     "{} was resolved in incidents {} by {marker}, which is older than {trigger}",
                     key.1, resolved.at
@@ -178,7 +193,8 @@ impl KeyChecks {
         })
     }
 
-    /// A replayed resolve closed an alert that was triggered after it was accepted, however shortly.
+    /// Reports if a replayed resolve closed an alert that was triggered after the resolve was accepted, however
+    /// small the gap.
     fn early_replayed_resolve(
         &self,
         key: &(IntegrationId, DedupKey),
@@ -201,20 +217,25 @@ impl KeyChecks {
         })
     }
 
-    /// The last event that was certainly sent is a resolve, but the key has an open alert.
+    /// Reports if the last event sent was certainly a resolve, but the key still has an open alert.
     fn ignored_resolve(
         &self,
         state: &State,
         key: &(IntegrationId, DedupKey),
         attempts: &[Attempt],
     ) -> Option<String> {
-        let last = attempts.iter().rev().find(|it| it.accepted && it.action == EventAction::Resolve)?;
-        // The event may still wait in its door.
+        let last = attempts
+            .iter()
+            .rev()
+            .find(|attempt| attempt.accepted && attempt.action == EventAction::Resolve)?;
+        // The event may still be waiting in its intake journal.
         self.decided.get(&last.marker)?;
-        let triggers = || attempts.iter().filter(|it| it.action == EventAction::Trigger);
-        let latest = triggers().map(|it| it.ended_at).max()?;
-        let unsure = triggers().any(|it| !it.accepted) || latest + UNORDERED_WITHIN > last.started_at;
-        // A trigger that is decided long after its resolve opens an incident: the resolve is forgotten by then.
+        let triggers = || attempts.iter().filter(|attempt| attempt.action == EventAction::Trigger);
+        let latest = triggers().map(|attempt| attempt.ended_at).max()?;
+        let unsure =
+            triggers().any(|attempt| !attempt.accepted) || latest + UNORDERED_WITHIN > last.started_at;
+        // A trigger that is decided long after its resolve opens an incident, because the resolve has been
+        // forgotten by then.
         let forgotten = latest + REMEMBERED_FOR < last.ended_at;
         let number = state.open_alerts.get(key).filter(|_| !unsure && !forgotten)?;
         Some(format!("#{number} of {} is open, although it was resolved by {}", key.1, last.marker))

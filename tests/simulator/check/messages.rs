@@ -1,5 +1,5 @@
-//! What may happen to messages: sent only by the process that claimed them, in time, and only once where the receiver
-//! cannot detect repeats.
+//! Checks that a message is sent only by the process that claimed it, before the claim expires, and only once if
+//! the receiver cannot deduplicate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,13 +27,13 @@ pub(super) struct MessageChecks {
     planned: BTreeSet<PageId>,
     /// The last claim of each notification by each process.
     claims: BTreeMap<(NotificationId, Uuid), Arc<Claim>>,
-    /// How often providers accepted each notification.
+    /// Number of times that providers accepted each notification.
     accepted: BTreeMap<NotificationId, u32>,
-    /// How often each notification was handed to a provider.
+    /// Number of times that each notification was handed to a provider.
     handed: BTreeMap<NotificationId, u32>,
-    /// Notifications that were handed over in a period that a restore has lost.
+    /// Notifications that were handed to a provider during the period that a restore rolled back.
     lost: BTreeSet<NotificationId>,
-    /// The processes of that period.
+    /// The processes that were running during the rolled-back period.
     ended: BTreeSet<Uuid>,
 }
 
@@ -44,7 +44,8 @@ struct Claim {
 }
 
 impl MessageChecks {
-    /// Everything since `then` was lost, and these processes have ended; but messages that were sent stay sent.
+    /// Rolls back to the `then` checkpoint after a restore that terminated the `ended` processes. Messages that
+    /// were already sent stay sent.
     pub(super) fn lost_since(&mut self, then: &Self, ended: impl Iterator<Item = Uuid>) {
         let before = |id| then.handed.get(id).copied().unwrap_or(0);
         let lost: Vec<_> = self.handed.iter().filter(|(id, n)| **n > before(id)).map(|(id, _)| *id).collect();
@@ -54,7 +55,7 @@ impl MessageChecks {
         self.planned.clone_from(&then.planned);
     }
 
-    /// A process hands over a message, whose claim may have been lost.
+    /// Records that a process handed a message to a provider. The message's claim may have been lost.
     pub(super) fn record_handover(&mut self, process: Uuid, message: &Message) {
         let claim = self.claims.get(&(id_of(message), process)).map(|claim| claim.ids.clone());
         for id in claim.unwrap_or_else(|| vec![id_of(message)]) {
@@ -62,32 +63,32 @@ impl MessageChecks {
         }
     }
 
-    /// The incidents stage pages a user.
+    /// Records that the incidents stage paged a user.
     pub(super) fn record_page(&mut self, page: &UserPaged) {
         self.paged.insert(page.page, (page.number, page.at));
     }
 
-    /// The incidents stage publishes events to so many subscribers.
+    /// Records that the incidents stage published `events` to the given number of subscribers.
     pub(super) fn record_published(
         &mut self,
-        to: usize,
+        subscriber_count: usize,
         events: &[PublishedEvent],
         first: PageId,
         at: Timestamp,
     ) {
-        let numbers = events.iter().flat_map(|event| std::iter::repeat_n(event.0, to));
+        let numbers = events.iter().flat_map(|event| std::iter::repeat_n(event.0, subscriber_count));
         for (n, number) in (first.n()..).zip(numbers) {
             self.paged.insert(PageId::new(first.epoch(), n), (number, at));
         }
     }
 
-    /// The pages made before `since` that the notify stage has not planned.
-    pub(super) fn unplanned(&self, since: Timestamp) -> Vec<PageId> {
-        let before = self.paged.iter().filter(|(_, (_, at))| *at < since);
+    /// Returns the pages created before `cutoff` that the notify stage has not planned.
+    pub(super) fn unplanned(&self, cutoff: Timestamp) -> Vec<PageId> {
+        let before = self.paged.iter().filter(|(_, (_, at))| *at < cutoff);
         before.map(|(page, _)| *page).filter(|page| !self.planned.contains(page)).collect()
     }
 
-    /// Checks a fact against the state before it.
+    /// Checks a fact against the state before it is applied.
     pub(super) fn check_fact(&mut self, state: &State, fact: &Fact, seq: Seq) -> Option<String> {
         match fact {
             Fact::PagePlanned(page) => {
@@ -120,9 +121,9 @@ impl MessageChecks {
             }
             Fact::NotificationPostponed { ids, .. } => {
                 let wrong = ids.iter().find(|id| {
-                    let tells =
+                    let deduplicates =
                         state.notifications.get(*id).is_some_and(|m| m.contact.channel.spec().deduplicates);
-                    !tells && self.accepted.contains_key(id)
+                    !deduplicates && self.accepted.contains_key(id)
                 });
                 wrong.map(|id| format!("notification {id} is to be sent again, but was accepted"))
             }
@@ -130,7 +131,8 @@ impl MessageChecks {
         }
     }
 
-    /// Checks a message that is handed over now, by the process's own clock and knowledge.
+    /// Checks a message that is being handed to a provider. `now` and `known` are the sending process's own clock
+    /// and incident state.
     pub(super) fn check_send(
         &self,
         process: Uuid,
@@ -157,19 +159,19 @@ impl MessageChecks {
                 "notification {id} is sent again: it was sent in the period that the restore lost"
             )];
         }
-        let over = |about: &&AboutIncident| {
+        let is_stale = |about: &&AboutIncident| {
             let known = known.and_then(|state| state.incidents.get(&about.incident.number));
             about.purpose.escalates() && known.is_some_and(|incident| incident.status != Status::Triggered)
         };
-        let over = message.about().iter().find(over);
-        let says = |about: &AboutIncident| {
+        let stale = message.about().iter().find(is_stale);
+        let describe = |about: &AboutIncident| {
             let number = about.incident.number;
             format!("message {} is sent about #{number}, which the process knows to be over", id_of(message))
         };
-        over.map(says).into_iter().collect()
+        stale.map(describe).into_iter().collect()
     }
 
-    /// Checks a message that a provider accepts.
+    /// Checks a message that a provider has just accepted.
     pub(super) fn check_accepted(
         &mut self,
         process: Uuid,
@@ -177,25 +179,26 @@ impl MessageChecks {
         message: &Message,
     ) -> Vec<String> {
         let Some(claim) = self.claims.get(&(id_of(message), process)) else { return Vec::new() };
-        // What was on its way when the restore lost that period is only counted: its sender could not know.
+        // A message that was in flight during a restore is counted but not reported, because the process that sent
+        // it could not have known.
         let ended = self.ended.contains(&process);
         let ids = if ended { claim.ids.clone() } else { self.contained_notifications(claim, message) };
-        let mut found = Vec::new();
+        let mut violations = Vec::new();
         for id in ids {
             let times = self.accepted.entry(id).or_default();
             *times += 1;
             if *times > 1 && !ended && !channel.spec().deduplicates {
-                found.push(format!("notification {id} was sent {times} times by {channel:?}"));
+                violations.push(format!("notification {id} was sent {times} times by {channel:?}"));
             }
         }
-        found
+        violations
     }
 
-    /// The claimed notifications that this message contains.
+    /// Returns the claimed notifications that this message contains.
     fn contained_notifications(&self, claim: &Claim, message: &Message) -> Vec<NotificationId> {
         let about = |id: &&NotificationId| {
             let number = self.paged.get(&id.page()).and_then(|(number, _)| number.as_ref());
-            // A notice is a message of its own.
+            // A notice is always sent as a separate message.
             (number.is_none() && **id == id_of(message))
                 || message.about().iter().any(|about| Some(&about.incident.number) == number)
         };

@@ -1,5 +1,5 @@
-//! What must hold, checked throughout the run by an independent reader: it reads the journals themselves, and concludes
-//! from entries and from what the outside world saw, not from what processes report.
+//! Checks invariants throughout a run. The checker reads the journals independently, and relies on their entries
+//! and on what the outside world observed, not on what the processes report.
 
 mod buffers;
 mod deliveries;
@@ -66,10 +66,10 @@ use crate::providers::id_of;
 
 pub(super) use self::journal_observer::ready_result;
 
-/// Number of checks between two full comparisons of replicas, and between two loads of snapshots.
+/// Number of checks between the expensive ones: comparing replicas in full and loading snapshots.
 const FULL_EVERY: u64 = 64;
 
-/// How long all work may take once all faults have ended.
+/// Maximum time to finish all outstanding work after the last fault has ended.
 const RECOVERY_MAX: Duration = Duration::from_secs(200);
 
 #[derive(Clone)]
@@ -97,9 +97,9 @@ pub(super) struct Checker {
     subscriptions: SubscriptionChecks,
     outside: Outside,
     tally: Tally,
-    /// Set while processes run on stores that were restored under them.
+    /// Set while processes keep running on stores that were restored underneath them.
     live_restore: Option<LiveRestore>,
-    /// The last restore: commands submitted before it are lost.
+    /// The time of the last restore. Commands that were submitted before it are lost.
     lost_until: Duration,
 }
 
@@ -139,12 +139,12 @@ impl Checker {
         }
     }
 
-    /// Writes the installation into the incidents journal.
+    /// Writes the initial configuration as the first entry of the incidents journal.
     pub(super) fn write_installation(&mut self) {
-        let log = JournalName::incidents();
-        let founding = installation(self.mode).entry.clone();
+        let journal = JournalName::incidents();
+        let first_entry = installation(self.mode).entry.clone();
         let handle = self.stages_store.handle(CHECKER);
-        journal_observer::ready_result(handle.append(&log, Seq::FIRST, founding))
+        journal_observer::ready_result(handle.append(&journal, Seq::FIRST, first_entry))
             .expect("an empty store takes its first entry");
     }
 
@@ -160,16 +160,16 @@ impl Checker {
         Tally { entries: self.incidents.next().0 + self.notify.next().0, ..self.tally }
     }
 
-    fn fail(&mut self, trace: &Trace, what: String) {
-        trace.log("FAILURE", &what, || what.clone());
+    fn fail(&mut self, trace: &Trace, message: String) {
+        trace.log("FAILURE", &message, || message.clone());
         if self.failures.len() < 5 {
-            self.failures.push(what);
+            self.failures.push(message);
         }
     }
 
-    pub(super) fn fail_all(&mut self, trace: &Trace, all: Vec<String>) {
-        for what in all {
-            self.fail(trace, what);
+    pub(super) fn fail_all(&mut self, trace: &Trace, messages: Vec<String>) {
+        for message in messages {
+            self.fail(trace, message);
         }
     }
 
@@ -182,14 +182,14 @@ impl Checker {
             match self.incidents.read() {
                 Ok(Some((entry, body))) => self.check_incidents_entry(trace, &entry, body),
                 Ok(None) => break,
-                Err(what) => return self.fail(trace, what),
+                Err(message) => return self.fail(trace, message),
             }
         }
         loop {
             match self.notify.read() {
                 Ok(Some((entry, body))) => self.check_notify_entry(trace, &entry, body),
                 Ok(None) => break,
-                Err(what) => return self.fail(trace, what),
+                Err(message) => return self.fail(trace, message),
             }
         }
         self.check_both_journals(trace);
@@ -203,42 +203,42 @@ impl Checker {
     ) {
         let seq = self.incidents.next();
         trace.log(&short_id(entry.writer), (seq.0, entry.id), || entry_text::incidents(seq, &body));
-        let mut found = Vec::new();
-        for (log, cursor) in &body.cursors {
-            if *log == JournalName::notify() {
-                found.extend(self.notify.check_cursor(cursor));
+        let mut violations = Vec::new();
+        for (journal, cursor) in &body.cursors {
+            if *journal == JournalName::notify() {
+                violations.extend(self.notify.check_cursor(cursor));
                 continue;
             }
             if !cursor.ahead.is_empty() && !self.incidents.state().has_format_7() {
-                found.push(format!("events of {log} overtake others before format 7"));
+                violations.push(format!("events of {journal} overtake others before format 7"));
             }
-            let before = self.incidents.cursor(log);
-            let written = self.intakes.written_at(log, before.next);
-            found.extend(self.intakes.check_cursor(log, &before, cursor));
-            // An event that overtakes changes the cursor, but the oldest event keeps waiting.
+            let before = self.incidents.cursor(journal);
+            let written = self.intakes.written_at(journal, before.next);
+            violations.extend(self.intakes.check_cursor(journal, &before, cursor));
+            // An overtaking event changes the cursor even though the oldest event is still waiting.
             let has_advanced = (cursor.next, cursor.skip) > (before.next, before.skip);
-            if let Some(written) = written.filter(|_| has_advanced && log.as_str().ends_with("/events")) {
-                found.extend(self.check_event_wait(log, written, cursor));
+            if let Some(written) = written.filter(|_| has_advanced && journal.as_str().ends_with("/events")) {
+                violations.extend(self.check_event_wait(journal, written, cursor));
             }
         }
-        for log in &body.dropped {
-            found.extend(self.intakes.check_dropped(log, &self.incidents.cursor(log)));
+        for journal in &body.dropped {
+            violations.extend(self.intakes.check_dropped(journal, &self.incidents.cursor(journal)));
         }
         let position =
             Position { entry: seq, notify_read: self.incidents.cursor(&JournalName::notify()).next };
         for fact in &body.facts {
-            found.extend(self.check_position(fact));
+            violations.extend(self.check_position(fact));
             let state = self.incidents.state();
-            found.extend(self.replies.check_fact(state, fact, position));
+            violations.extend(self.replies.check_fact(state, fact, position));
             self.reports.record_fact(fact, seq);
             self.forwards.record_fact(state, fact);
             self.subscriptions.record_fact(state, fact);
-            found.extend(self.rules.check_fact(state, fact));
-            found.extend(shifts::check_fact(state, fact));
-            found.extend(heartbeats::check_fact(state, fact));
+            violations.extend(self.rules.check_fact(state, fact));
+            violations.extend(shifts::check_fact(state, fact));
+            violations.extend(heartbeats::check_fact(state, fact));
             // The first entry is the fixture.
             if seq > Seq::FIRST {
-                found.extend(formats::check_incidents_fact(state, fact));
+                violations.extend(formats::check_incidents_fact(state, fact));
             }
             self.intakes.record_fact(state, fact);
             self.keys.record_fact(state, fact, seq);
@@ -260,9 +260,9 @@ impl Checker {
             }
             self.incidents.evolve(fact);
         }
-        found.extend(self.intakes.check_triggers(self.incidents.state()));
+        violations.extend(self.intakes.check_triggers(self.incidents.state()));
         if !body.cursors.is_empty() {
-            found.extend(self.check_stage_work("incidents", entry.writer));
+            violations.extend(self.check_stage_work("incidents", entry.writer));
         }
         self.keys.record_open_alerts(self.incidents.state(), seq);
         for (marker, address) in self.intakes.take_passed_events() {
@@ -270,10 +270,13 @@ impl Checker {
             self.order.record_consumed(&marker);
         }
         if self.clocks_in_bounds {
-            found.extend(self.order.contradictions(self.incidents.state()));
+            violations.extend(self.order.contradictions(self.incidents.state()));
         }
         self.incidents.advance(entry, body.cursors, &body.dropped);
-        self.fail_all(trace, found.into_iter().map(|what| format!("incidents {seq}: {what}")).collect());
+        self.fail_all(
+            trace,
+            violations.into_iter().map(|message| format!("incidents {seq}: {message}")).collect(),
+        );
     }
 
     fn check_notify_entry(
@@ -284,16 +287,16 @@ impl Checker {
     ) {
         let seq = self.notify.next();
         trace.log(&short_id(entry.writer), (seq.0, entry.id), || entry_text::notify(seq, &body));
-        let mut found = Vec::new();
+        let mut violations = Vec::new();
         for (_, cursor) in &body.cursors {
-            found.extend(self.incidents.check_cursor(cursor));
+            violations.extend(self.incidents.check_cursor(cursor));
         }
         if !body.cursors.is_empty() {
-            found.extend(self.check_stage_work("notify", entry.writer));
+            violations.extend(self.check_stage_work("notify", entry.writer));
         }
         for fact in &body.facts {
-            found.extend(self.messages.check_fact(self.notify.state(), fact, seq));
-            found.extend(formats::check_notify_fact(self.incidents.state(), self.notify.state(), fact));
+            violations.extend(self.messages.check_fact(self.notify.state(), fact, seq));
+            violations.extend(formats::check_notify_fact(self.incidents.state(), self.notify.state(), fact));
             self.replies.record_notify_fact(fact, seq, self.true_now());
             self.overload.record_notify_fact(fact, self.now);
             self.reports.record_notify_fact(fact, seq, entry.at);
@@ -301,12 +304,17 @@ impl Checker {
             self.notify.evolve(fact);
         }
         self.notify.advance(entry, body.cursors, &body.dropped);
-        self.fail_all(trace, found.into_iter().map(|what| format!("notify {seq}: {what}")).collect());
+        self.fail_all(
+            trace,
+            violations.into_iter().map(|message| format!("notify {seq}: {message}")).collect(),
+        );
     }
 
-    /// A stage has stopped, which it never may without a restore. Where stores were restored under running processes, a
-    /// stage may find that its position is gone, that others have written something else, or that they have truncated
-    /// what it needs; all it can do is stop, and the stores are restored once more.
+    /// Reports a stopped stage as a failure, unless the stores were restored underneath running processes.
+    ///
+    /// After such a restore, a stage may find that its position no longer exists, that other processes have written
+    /// different entries, or that they have truncated entries it needs. It can only stop, and the stores are then
+    /// restored again.
     pub(super) fn stage_stopped(&mut self, trace: &Trace, machine: usize, error: &stage::Error) {
         if self.live_restore.is_some() {
             return trace.log(machine_name(machine), "stopped", || format!("has a stage stopped: {error}"));
@@ -314,23 +322,23 @@ impl Checker {
         self.fail(trace, format!("a stage has stopped on {}: {error}", machine_name(machine)));
     }
 
-    /// A sender begins an attempt to report this change.
+    /// Records that an alert source is starting an attempt to report `change`.
     pub(super) fn record_change(&mut self, marker: &str, change: StateChange) {
         self.order.sent.insert(marker.to_owned(), change);
     }
 
-    /// A sender has finished an attempt to send an event.
+    /// Checks an alert source's completed attempt to send an event.
     pub(super) fn check_attempt(&mut self, trace: &Trace, mut attempt: Attempt) {
-        // What a process accepted that has ended, or should have ended, may be lost.
+        // An event may be lost if it was accepted by a process that a restore has stopped, or should have stopped.
         attempt.accepted &= self.live_restore.is_none() && attempt.started_at >= self.lost_until;
         if attempt.accepted {
             self.tally.events += 1;
             self.tally.buffered += u64::from(attempt.buffered_on.is_some());
-            let found = match attempt.buffered_on {
+            let violations = match attempt.buffered_on {
                 Some(machine) => self.buffers.check_buffered(machine, &attempt.marker, attempt.started_at),
                 None => self.intakes.check_accepted(&attempt.marker),
             };
-            self.fail_all(trace, found);
+            self.fail_all(trace, violations);
         }
         self.keys.record_attempt(attempt);
     }
@@ -348,51 +356,58 @@ impl Checker {
         });
         self.messages.record_handover(process, message);
         if self.mode == Mode::Overload {
-            let found = self.overload.check_send(process, channel, id_of(message), self.now);
-            self.fail_all(trace, found.into_iter().collect());
+            let violations = self.overload.check_send(process, channel, id_of(message), self.now);
+            self.fail_all(trace, violations.into_iter().collect());
         }
         if self.live_restore.is_none() {
-            let found = self.messages.check_send(process, message, now, known);
-            self.fail_all(trace, found);
+            let violations = self.messages.check_send(process, message, now, known);
+            self.fail_all(trace, violations);
         }
     }
 
-    /// A process knows the outcome of a message, or has given it up.
-    pub(super) fn record_outcome(&mut self, process: Uuid, channel: Channel, worked: bool) {
-        self.overload.record_outcome(process, channel, worked, self.now);
+    /// Records that a process has learned the outcome of a message or has given up on it.
+    pub(super) fn record_outcome(&mut self, process: Uuid, channel: Channel, succeeded: bool) {
+        self.overload.record_outcome(process, channel, succeeded, self.now);
     }
 
     pub(super) fn check_round_start(&mut self, trace: &Trace, process: Uuid, job: &'static str) {
-        let found = self.overload.check_round_start(process, job, self.now);
-        self.fail_all(trace, found.into_iter().collect());
+        let violations = self.overload.check_round_start(process, job, self.now);
+        self.fail_all(trace, violations.into_iter().collect());
     }
 
-    /// A round of a job has ended; the next may start after this interval.
-    pub(super) fn record_round_end(&mut self, process: Uuid, job: &'static str, every: Duration) {
-        self.overload.record_round_end(process, job, every, self.now);
+    /// Records that a round of a job has ended, and the interval before the next round may start.
+    pub(super) fn record_round_end(&mut self, process: Uuid, job: &'static str, interval: Duration) {
+        self.overload.record_round_end(process, job, interval, self.now);
     }
 
-    /// A process has consumed the sources of a stage.
-    fn check_stage_work(&mut self, stage: &'static str, by: Uuid) -> Option<String> {
-        // Where processes die or cannot reach a store, it is unknown from outside which one should work.
-        if self.mode == Mode::Overload { self.overload.check_stage_work(stage, by, self.now) } else { None }
+    /// Checks that the process that consumed a stage's sources was allowed to do the work.
+    fn check_stage_work(&mut self, stage: &'static str, process: Uuid) -> Option<String> {
+        // In other modes, processes crash or lose access to a store, so the checker cannot tell which one should be
+        // active.
+        if self.mode == Mode::Overload {
+            self.overload.check_stage_work(stage, process, self.now)
+        } else {
+            None
+        }
     }
 
-    /// The stage has consumed a door's journal up to this cursor; the oldest event was written at this time.
+    /// Checks the queue delay after the stage has consumed an intake journal up to `cursor`. `written` is when the
+    /// oldest consumed event was written.
     fn check_event_wait(
         &mut self,
-        log: &JournalName,
+        journal: &JournalName,
         written: Timestamp,
         cursor: &stage::Cursor,
     ) -> Option<String> {
         if self.mode != Mode::Overload {
             return None;
         }
-        let (waited, drained) = (self.true_now().since(written), self.intakes.is_drained(log, cursor));
-        self.overload.check_event_wait(log, waited, drained, self.now)
+        let waited = self.true_now().since(written);
+        let drained = self.intakes.is_drained(journal, cursor);
+        self.overload.check_event_wait(journal, waited, drained, self.now)
     }
 
-    /// A provider accepts a message.
+    /// Checks a message that a provider has just accepted.
     pub(super) fn check_accepted(
         &mut self,
         trace: &Trace,
@@ -405,71 +420,77 @@ impl Checker {
             let about: Vec<_> = message.about().iter().map(|about| about.incident.number.get()).collect();
             format!("accepts message {} to {} about {about:?}", id_of(message), message.to.name)
         });
-        let mut found = self.messages.check_accepted(process, channel, message);
+        let mut violations = self.messages.check_accepted(process, channel, message);
         if self.live_restore.is_none() {
-            found.extend(self.subscriptions.check_received(message));
-            self.fail_all(trace, found);
+            violations.extend(self.subscriptions.check_received(message));
+            self.fail_all(trace, violations);
         }
     }
 
-    /// A responder learns that the command submitted at this time is done, and should have written this content.
+    /// Checks that a command that was confirmed to a responder has written the expected note, `content`.
     pub(super) fn check_confirmation(
         &mut self,
         trace: &Trace,
-        asked_at: Duration,
-        (number, what): (IncidentNumber, &str),
+        submitted_at: Duration,
+        (number, action): (IncidentNumber, &str),
         content: Option<&str>,
     ) {
         if self.live_restore.is_none()
-            && asked_at >= self.lost_until
+            && submitted_at >= self.lost_until
             && let Some(content) = content
             && !self.rules.notes.contains_key(content)
         {
-            self.fail(trace, format!("{what} #{number} was confirmed, but `{content}` is missing"));
+            self.fail(trace, format!("{action} #{number} was confirmed, but `{content}` is missing"));
         }
     }
 
-    /// The event journals of these processes.
-    pub(super) fn event_journals(&self, lives: &[(usize, Process)]) -> Vec<JournalName> {
+    /// Returns the event journals of the given processes.
+    pub(super) fn event_journals(&self, processes: &[(usize, Process)]) -> Vec<JournalName> {
         let intakes = self.incidents.state().intakes.iter();
-        let used = intakes.filter(|(_, intake)| lives.iter().any(|(_, life)| life.id == intake.process));
+        let used =
+            intakes.filter(|(_, intake)| processes.iter().any(|(_, process)| process.id == intake.process));
         used.map(|(intake, _)| JournalName::intake_events(*intake)).collect()
     }
 
-    /// The end of the incidents journal.
+    /// Returns the next free slot of the incidents journal.
     pub(super) fn incidents_next(&self) -> Seq {
         self.incidents.next()
     }
 
-    /// Checks replicas and stores: everything but the entries themselves.
-    pub(super) fn check_processes(&mut self, trace: &Trace, lives: &[(usize, Process)], looks: u64) {
+    /// Checks the replicas and the stores, which covers everything except the journal entries themselves.
+    pub(super) fn check_processes(
+        &mut self,
+        trace: &Trace,
+        processes: &[(usize, Process)],
+        check_count: u64,
+    ) {
         if self.live_restore.is_some() {
             return;
         }
-        let full = looks.is_multiple_of(FULL_EVERY);
-        let mut found = self.check_replicas(lives, full);
-        found.extend(self.deliveries.overdue(self.now, self.heals_at));
-        self.fail_all(trace, found);
-        if looks.is_multiple_of(8) {
-            let found = self.check_stores(full);
-            self.fail_all(trace, found);
+        let full = check_count.is_multiple_of(FULL_EVERY);
+        let mut violations = self.check_replicas(processes, full);
+        violations.extend(self.deliveries.overdue(self.now, self.heals_at));
+        self.fail_all(trace, violations);
+        if check_count.is_multiple_of(8) {
+            let violations = self.check_stores(full);
+            self.fail_all(trace, violations);
         }
     }
 
     /// Compares the replicas with the journals.
-    fn check_replicas(&self, lives: &[(usize, Process)], full: bool) -> Vec<String> {
-        let mut found = Vec::new();
-        for (machine, life) in lives {
-            let Some(view) = &life.stages else { continue };
-            let incidents = self.incidents.compare_replica(&view.incidents.replica.borrow(), full);
-            let notify = self.notify.compare_replica(&view.notify.replica.borrow(), full);
-            let poisoned = view.incidents.status.borrow().poisoned + view.notify.status.borrow().poisoned;
+    fn check_replicas(&self, processes: &[(usize, Process)], full: bool) -> Vec<String> {
+        let mut violations = Vec::new();
+        for (machine, process) in processes {
+            let Some(stages) = &process.stages else { continue };
+            let incidents = self.incidents.compare_replica(&stages.incidents.replica.borrow(), full);
+            let notify = self.notify.compare_replica(&stages.notify.replica.borrow(), full);
+            let poisoned = stages.incidents.status.borrow().poisoned + stages.notify.status.borrow().poisoned;
             let poisoned = (poisoned > 0).then(|| "the rules failed on an input".to_owned());
             let stuck =
-                [&view.incidents.status, &view.notify.status].map(|status| status.borrow().stuck.clone());
+                [&stages.incidents.status, &stages.notify.status].map(|status| status.borrow().stuck.clone());
             let all = incidents.into_iter().chain(notify).chain(poisoned).chain(stuck.into_iter().flatten());
-            found.extend(all.map(|what| format!("on {}: {what}", machine_name(*machine))));
+            violations.extend(all.map(|message| format!("on {}: {message}", machine_name(*machine))));
         }
-        found
+        violations
     }
 }

@@ -1,4 +1,5 @@
-//! What people, providers and receivers have done, compared with the journals. A restore takes none of it back.
+//! Checks the journals against what people, providers and receivers actually did. A restore does not undo any of
+//! those actions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,20 +16,21 @@ use crate::people::WrittenReply;
 use crate::simulation_run::machine_name;
 use crate::trace::Trace;
 
-/// How long answers, reports and events may be on their way when all works: takeovers and back-off take time.
+/// Maximum time that replies, delivery reports and events may be in transit when everything is working. It allows
+/// for failovers and backoff.
 const TRANSIT_MAX: Duration = Duration::from_secs(90);
 
 #[derive(Clone, Default)]
 pub(super) struct Outside {
-    /// By their stored ids.
+    /// The replies that people wrote, keyed by stored ID.
     written: BTreeMap<Arc<str>, WrittenReply>,
-    /// The ids of the answers that each polled provider lists, and since when.
+    /// The IDs of the replies that each polled provider lists, with the time each was first listed.
     listed: BTreeMap<&'static str, Vec<(String, Timestamp)>>,
-    /// The receipts of the messages that did not arrive, and since when their provider says so.
+    /// The receipts of undelivered messages, with the time the provider first reported each failure.
     undelivered: Vec<(Arc<str>, Timestamp)>,
 }
 
-/// As journals have it.
+/// Returns a reply's ID in the form that the journals store.
 fn stored_id(id: &str) -> Arc<str> {
     sha256_hex(&format!("answer:0:{id}")).into()
 }
@@ -48,29 +50,30 @@ impl Checker {
         self.outside.undelivered.push((receipt.into(), now));
     }
 
-    /// A writer is told the result of an answer that was passed on at this time.
-    pub(crate) fn check_reply_confirmed(&mut self, trace: &Trace, asked_at: Duration, id: &str) {
+    /// Checks that a reply has been decided by the time its author gets a confirmation. `submitted_at` is when the
+    /// reply was submitted.
+    pub(crate) fn check_reply_confirmed(&mut self, trace: &Trace, submitted_at: Duration, id: &str) {
         if self.live_restore.is_none()
-            && asked_at > self.lost_until
+            && submitted_at > self.lost_until
             && !self.replies.is_decided(&stored_id(id))
         {
             self.fail(trace, format!("answer {id} was confirmed, but is not decided"));
         }
     }
 
-    /// The receiver of the forward takes an event.
+    /// Checks an event that the forwarding destination received.
     pub(crate) fn check_forwarded(&mut self, trace: &Trace, machine: usize, event: &QueuedEvent) {
         trace.log(machine_name(machine), event.at.as_millis(), || {
             format!("forwards {:?} of {} at {}", event.action, event.dedup_key, event.at)
         });
         if self.live_restore.is_none() {
             self.tally.forwarded += 1;
-            let found = self.forwards.check_received(event, self.clocks_in_bounds);
-            self.fail_all(trace, Vec::from_iter(found));
+            let violations = self.forwards.check_received(event, self.clocks_in_bounds);
+            self.fail_all(trace, Vec::from_iter(violations));
         }
     }
 
-    /// Checks that the position of polling passes only answers that are decided.
+    /// Checks that the polling position only advances past replies that have been decided.
     pub(super) fn check_position(&self, fact: &Fact) -> Option<String> {
         let Fact::PollChanged { provider, poll } = fact else { return None };
         let position = poll.position.as_ref()?.parse().ok()?;
@@ -79,16 +82,16 @@ impl Checker {
         Some(format!("the position of {provider} moves to {position}, but answer {id} is not decided"))
     }
 
-    /// The checks that need both journals up to their ends.
+    /// Runs the checks that need both journals to be fully read.
     pub(super) fn check_both_journals(&mut self, trace: &Trace) {
-        let mut found = self.replies.check_decisions(&self.outside.written);
+        let mut violations = self.replies.check_decisions(&self.outside.written);
         let incidents_read = self.notify.cursor(&JournalName::incidents()).next;
         let notify_read = self.incidents.cursor(&JournalName::notify()).next;
-        found.extend(self.reports.dead_ends(self.notify.state(), incidents_read, notify_read));
-        self.fail_all(trace, found);
+        violations.extend(self.reports.dead_ends(self.notify.state(), incidents_read, notify_read));
+        self.fail_all(trace, violations);
     }
 
-    /// What has not arrived, in either direction, after a long time without faults.
+    /// Reports anything, inbound or outbound, that has still not arrived after a long period without faults.
     pub(super) fn lost_in_transit(&self) -> Vec<String> {
         let before = self.true_now().minus(TRANSIT_MAX);
         let listed = self.outside.listed.values().flatten();

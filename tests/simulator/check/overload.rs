@@ -1,5 +1,9 @@
-//! What overload protection promises, checked from outside: few retries where many attempts fail, no catching up on
-//! missed rounds of jobs, no takeover from a process that works, and doors that accept no more than is processed.
+//! Checks the guarantees of overload protection from the outside:
+//!
+//! - Retries are limited when many attempts fail.
+//! - Jobs do not catch up on missed rounds.
+//! - No process takes over from one that is making progress.
+//! - Intakes accept no more events than can be processed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,40 +18,42 @@ use crate::CHECK_INTERVAL;
 use crate::overload::OVERLOAD_PERIOD;
 use crate::process::short_id;
 
-/// The retry budget of the server, minus what its sender may not have learnt yet.
+/// A model of the server's retry budget, with a margin for outcomes that the dispatcher may not have seen yet.
 const TOKENS_MAX: f64 = 10.0;
 const TOKENS_NEEDED: f64 = 3.0;
 const PER_SUCCESS: f64 = 0.1;
 const REFILL_EVERY: Duration = Duration::from_secs(10);
 
-/// No process takes work over sooner than this while the store is slow, and only then does one freeze. An entry is seen
-/// here up to one check after it was written.
+/// Minimum stall before a takeover while the store is slow, which is the only time a process freezes. One check
+/// interval is subtracted because the checker may see an entry that long after it was written.
 const STALL_TIMEOUT_MIN: Duration = Duration::from_secs(3).saturating_sub(CHECK_INTERVAL);
-/// How long an event may wait for a stage that never stalled: what doors allow, and what they do not know yet.
+/// Maximum time that an event may wait for a stage that has not stalled. It covers the backlog that intakes allow,
+/// plus the backlog that they do not know about yet.
 const EVENT_WAIT_MAX: Duration = Duration::from_secs(90);
-/// A door may take a stage that has stalled for this long for one that nobody runs.
+/// After a stall this long, an intake may assume that no process is running the stage.
 const STALLED_AFTER: Duration = Duration::from_secs(9);
-/// For this long after a stall, several processes may take the work over.
+/// How long after a stall several processes may compete to take over the work.
 const SETTLE_TIME: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Default)]
 pub(super) struct OverloadChecks {
     handed: BTreeSet<NotificationId>,
-    /// When each message was claimed last. That is when its sender asks the budget; then it may wait behind others.
+    /// When each message was last claimed. The dispatcher consults the retry budget at that point, and the message
+    /// may then queue behind others.
     claimed_at: BTreeMap<NotificationId, Duration>,
     buckets: BTreeMap<(Uuid, Channel), RetryBudget>,
-    /// When the last round of each process's jobs ended, and the interval to the next.
+    /// For each process and job, when the last round ended and the interval until the next one.
     rounds: BTreeMap<(Uuid, &'static str), (Duration, Duration)>,
     work: BTreeMap<&'static str, StageWork>,
-    /// The event journals of doors.
+    /// The backlog of each intake's event journal.
     backlogs: BTreeMap<JournalName, JournalBacklog>,
 }
 
-/// Whether the events of a journal are processed.
+/// Tracks progress through a journal's events.
 #[derive(Clone, Copy)]
 struct JournalBacklog {
     progress_at: Duration,
-    /// The stages stalled while events waited, and what arrived since is not fully processed.
+    /// Whether the stages stalled while events were waiting, and the resulting backlog has not been drained yet.
     stalled: bool,
 }
 
@@ -55,11 +61,11 @@ struct JournalBacklog {
 struct RetryBudget {
     tokens: f64,
     at: Duration,
-    /// The last moment at which it allowed a retry.
+    /// The last time the budget had enough tokens for a retry.
     allowed_at: Duration,
 }
 
-/// Which process does the work of a stage.
+/// Tracks which process is running a stage.
 #[derive(Clone, Copy)]
 struct StageWork {
     process: Uuid,
@@ -74,7 +80,7 @@ impl OverloadChecks {
         }
     }
 
-    /// A process starts sending a message.
+    /// Checks that a message is resent only if the retry budget allowed it.
     pub(super) fn check_send(
         &mut self,
         process: Uuid,
@@ -83,10 +89,11 @@ impl OverloadChecks {
         now: Duration,
     ) -> Option<String> {
         let bucket = self.bucket(process, channel, now);
-        let (left, allowed_at) = (bucket.tokens, bucket.allowed_at);
+        let left = bucket.tokens;
+        let allowed_at = bucket.allowed_at;
         let was_allowed = allowed_at >= self.claimed_at.get(&message).copied().unwrap_or(now);
-        let again = !self.handed.insert(message);
-        (again && !was_allowed).then(|| {
+        let is_retry = !self.handed.insert(message);
+        (is_retry && !was_allowed).then(|| {
             format!(
                 "{} sends message {message} again, although its budget for {channel:?} has been spent since the claim: {left:.1}",
                 short_id(process)
@@ -94,25 +101,27 @@ impl OverloadChecks {
         })
     }
 
-    /// A process knows the outcome of a message.
-    pub(super) fn record_outcome(&mut self, process: Uuid, channel: Channel, worked: bool, now: Duration) {
+    /// Updates the retry budget when a process learns the outcome of a message.
+    pub(super) fn record_outcome(&mut self, process: Uuid, channel: Channel, succeeded: bool, now: Duration) {
         let bucket = self.bucket(process, channel, now);
-        let change = if worked { PER_SUCCESS } else { -1.0 };
+        let change = if succeeded { PER_SUCCESS } else { -1.0 };
         bucket.tokens = (bucket.tokens + change).clamp(0.0, TOKENS_MAX);
     }
 
-    /// A process starts a round of a job.
+    /// Checks that a process does not start the next round of a job before its interval has passed.
     pub(super) fn check_round_start(
         &mut self,
         process: Uuid,
         job: &'static str,
         now: Duration,
     ) -> Option<String> {
-        let (ended, every) = *self.rounds.get(&(process, job))?;
+        let (ended, interval) = *self.rounds.get(&(process, job))?;
         let pause = now.saturating_sub(ended);
-        (pause < every.mul_f64(0.99)).then(|| {
-            let (process, pause, every) = (short_id(process), pause.as_millis(), every.as_millis());
-            format!("{process} starts `{job}` again after {pause} ms instead of {every}")
+        (pause < interval.mul_f64(0.99)).then(|| {
+            let process = short_id(process);
+            let pause = pause.as_millis();
+            let interval = interval.as_millis();
+            format!("{process} starts `{job}` again after {pause} ms instead of {interval}")
         })
     }
 
@@ -120,57 +129,56 @@ impl OverloadChecks {
         &mut self,
         process: Uuid,
         job: &'static str,
-        every: Duration,
+        interval: Duration,
         now: Duration,
     ) {
-        self.rounds.insert((process, job), (now, every));
+        self.rounds.insert((process, job), (now, interval));
     }
 
-    /// A process has consumed the sources of a stage.
+    /// Records that a process consumed a stage's sources, and checks that it did not take over from one that was
+    /// making progress.
     pub(super) fn check_stage_work(
         &mut self,
         stage: &'static str,
-        by: Uuid,
+        process: Uuid,
         now: Duration,
     ) -> Option<String> {
-        let before = self.work.get(stage).copied().unwrap_or(StageWork {
-            process: by,
-            progress_at: now,
-            stalled_at: now,
-        });
-        let stands_still = now.saturating_sub(before.progress_at) >= STALL_TIMEOUT_MIN;
-        let stood_still_at = if stands_still { now } else { before.stalled_at };
-        self.work.insert(stage, StageWork { process: by, progress_at: now, stalled_at: stood_still_at });
-        // The stall timeout follows recent latencies.
+        let before =
+            self.work.get(stage).copied().unwrap_or(StageWork { process, progress_at: now, stalled_at: now });
+        let is_stalled = now.saturating_sub(before.progress_at) >= STALL_TIMEOUT_MIN;
+        let stalled_at = if is_stalled { now } else { before.stalled_at };
+        self.work.insert(stage, StageWork { process, progress_at: now, stalled_at });
+        // The stall timeout adapts to recent latencies, so it lags when the store first becomes slow.
         let became_slow = (OVERLOAD_PERIOD.start..OVERLOAD_PERIOD.start + SETTLE_TIME).contains(&now);
-        let settled = !became_slow && now.saturating_sub(stood_still_at) > SETTLE_TIME;
-        (by != before.process && settled).then(|| {
-            let (by, before) = (short_id(by), short_id(before.process));
-            format!("{by} works on {stage}, although {before} does and has not stalled")
+        let settled = !became_slow && now.saturating_sub(stalled_at) > SETTLE_TIME;
+        (process != before.process && settled).then(|| {
+            let process = short_id(process);
+            let before = short_id(before.process);
+            format!("{process} works on {stage}, although {before} does and has not stalled")
         })
     }
 
-    /// The incidents stage has consumed events of a door's journal, the oldest of which had waited for this long;
-    /// `drained`: no more are waiting.
+    /// Checks the queue delay after the incidents stage has consumed events from an intake journal. `waited` is how
+    /// long the oldest one waited, and `drained` is whether the journal has no more events waiting.
     pub(super) fn check_event_wait(
         &mut self,
-        log: &JournalName,
+        journal: &JournalName,
         waited: Duration,
         drained: bool,
         now: Duration,
     ) -> Option<String> {
-        let still =
+        let notify_stalled =
             self.work.get("notify").is_some_and(|work| now.saturating_sub(work.progress_at) >= STALLED_AFTER);
         // A new journal has made no progress since its first event was written.
         let unread = JournalBacklog { progress_at: now.saturating_sub(waited), stalled: false };
-        let line = self.backlogs.entry(log.clone()).or_insert(unread);
-        let stood = now.saturating_sub(line.progress_at).min(waited) >= STALLED_AFTER;
-        line.stalled |= still || stood;
-        let late = waited > EVENT_WAIT_MAX && !line.stalled;
-        line.progress_at = now;
-        line.stalled &= !drained;
+        let backlog = self.backlogs.entry(journal.clone()).or_insert(unread);
+        let journal_stalled = now.saturating_sub(backlog.progress_at).min(waited) >= STALLED_AFTER;
+        backlog.stalled |= notify_stalled || journal_stalled;
+        let late = waited > EVENT_WAIT_MAX && !backlog.stalled;
+        backlog.progress_at = now;
+        backlog.stalled &= !drained;
         late.then(|| {
-            format!("an event in {log} has waited for {} s: too many were accepted", waited.as_secs())
+            format!("an event in {journal} has waited for {} s: too many were accepted", waited.as_secs())
         })
     }
 
@@ -180,8 +188,8 @@ impl OverloadChecks {
             at: now,
             allowed_at: now,
         });
-        let passed = now.saturating_sub(bucket.at).as_secs_f64() / REFILL_EVERY.as_secs_f64();
-        bucket.tokens = (bucket.tokens + passed).min(TOKENS_MAX);
+        let refill = now.saturating_sub(bucket.at).as_secs_f64() / REFILL_EVERY.as_secs_f64();
+        bucket.tokens = (bucket.tokens + refill).min(TOKENS_MAX);
         bucket.at = now;
         if bucket.tokens >= TOKENS_NEEDED {
             bucket.allowed_at = now;

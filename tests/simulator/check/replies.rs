@@ -1,6 +1,8 @@
-//! What an answer may change: only incidents of messages that its writer had got, only with the right, and only once.
+//! Checks that a reply changes only incidents that its author was notified about, only with permission, and only
+//! once.
 //!
-//! What was sent is taken from pages and claims, and what was meant from the writer; nothing from the state's conversations.
+//! The checks derive what was sent from pages and claims, and what was intended from the simulated author. They do
+//! not use the conversations in the state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,21 +24,21 @@ use crate::people::{IncidentIdentity, ReplySubject, WrittenReply};
 
 #[derive(Clone, Default)]
 pub(super) struct ReplyChecks {
-    /// Whom each page asks, and about what.
+    /// The recipient and incident of each page that asks for a reply.
     pages: BTreeMap<PageId, (RecipientId, IncidentNumber)>,
     claims: BTreeMap<(RecipientId, IncidentNumber), Vec<Claim>>,
-    /// The entry that records the report of each message that did not arrive, by its receipt.
+    /// The slot that records the delivery report of each undelivered message, keyed by receipt.
     reported: BTreeMap<Arc<str>, Seq>,
-    /// What users have changed by the present command.
+    /// The changes that users have made in the current command.
     changes: Vec<Change>,
-    /// They wait until the notify journal is read, too.
+    /// Decisions that cannot be checked until the notify journal has also been read.
     unchecked: Vec<Decision>,
-    /// The stored ids of the answers.
+    /// The stored IDs of the replies that have been decided.
     decided: BTreeSet<Arc<str>>,
     epoch: u32,
 }
 
-/// An entry of the incidents journal, and how far the notify journal was read before it.
+/// A slot in the incidents journal, and how far the stage had read the notify journal before that slot.
 #[derive(Clone, Copy)]
 pub(super) struct Position {
     pub(super) entry: Seq,
@@ -54,7 +56,7 @@ struct Claim {
 enum ClaimOutcome {
     Unknown,
     Accepted(Arc<str>),
-    /// As this entry of the notify journal says.
+    /// The message was not sent, according to the notify journal entry in this slot.
     NotSent(Seq),
 }
 
@@ -78,7 +80,7 @@ impl ReplyChecks {
         self.decided.contains(id)
     }
 
-    /// Checks a fact against the state before it.
+    /// Checks a fact against the state before it is applied.
     pub(super) fn check_fact(&mut self, state: &State, fact: &Fact, position: Position) -> Option<String> {
         match fact {
             Fact::UserPaged(page) if page.purpose.asks() => {
@@ -99,10 +101,11 @@ impl ReplyChecks {
                 self.changes.push(change(state, *number, by.user()?)?);
             }
             Fact::AnswerDecided(reply) => {
-                let (id, changes) = (reply.id.clone()?, std::mem::take(&mut self.changes));
-                let says_done =
+                let id = reply.id.clone()?;
+                let changes = std::mem::take(&mut self.changes);
+                let reports_change =
                     matches!(&reply.result.effect, Effect::Applied { done, .. } if !done.is_empty());
-                if says_done == changes.is_empty() {
+                if reports_change == changes.is_empty() {
                     return Some(format!(
                         "an answer changes {} incidents, but says {:?}",
                         changes.len(),
@@ -120,7 +123,8 @@ impl ReplyChecks {
                 return is_reply.then(|| format!("an answer changes #{number}, but is not recorded"));
             }
             Fact::EpochStarted { epoch, .. } => {
-                // What the incidents stage has not read of the earlier epoch stays unknown to it.
+                // The incidents stage never sees the notify entries from the previous epoch that it has not read
+                // yet.
                 self.epoch = *epoch;
                 for claim in self.claims.values_mut().flatten() {
                     if matches!(claim.outcome, ClaimOutcome::NotSent(seq) if seq >= position.notify_read) {
@@ -169,24 +173,24 @@ impl ReplyChecks {
         }
     }
 
-    /// Compares what the latest answers have changed with what their writers did.
+    /// Checks the changes made by newly decided replies against what their authors wrote.
     pub(super) fn check_decisions(&mut self, written: &BTreeMap<Arc<str>, WrittenReply>) -> Vec<String> {
-        let mut found = Vec::new();
+        let mut violations = Vec::new();
         for decision in std::mem::take(&mut self.unchecked) {
             let entry = decision.position.entry;
             let Some(reply) = written.get(&decision.id) else {
-                found.push(format!("incidents {entry}: nobody wrote answer {}", decision.id));
+                violations.push(format!("incidents {entry}: nobody wrote answer {}", decision.id));
                 continue;
             };
-            found.extend(decision.changes.iter().filter_map(|change| {
-                let why = self.violation(reply, &decision, change)?;
+            violations.extend(decision.changes.iter().filter_map(|change| {
+                let reason = self.violation(reply, &decision, change)?;
                 Some(format!(
-                    "incidents {entry}: answer {} changes #{}, but {why}",
+                    "incidents {entry}: answer {} changes #{}, but {reason}",
                     reply.id, change.incident.0
                 ))
             }));
         }
-        found
+        violations
     }
 
     fn violation(&self, reply: &WrittenReply, decision: &Decision, change: &Change) -> Option<&'static str> {
@@ -209,8 +213,9 @@ impl ReplyChecks {
         }
     }
 
-    /// Whether a message was claimed by the second in which the answer was written, of which the deciding stage could not
-    /// know that it has not arrived.
+    /// Whether the author may have received a message about the incident. The message must have been claimed no
+    /// later than the second in which the reply was written, and the deciding stage must not have been able to know
+    /// that it was undelivered.
     fn may_have_received(&self, reply: &WrittenReply, number: IncidentNumber, position: Position) -> bool {
         let claims = self.claims.get(&(reply.user.into(), number)).into_iter().flatten();
         claims.filter(|claim| claim.at.whole_second() <= reply.at).any(|claim| match &claim.outcome {
@@ -223,11 +228,12 @@ impl ReplyChecks {
     }
 }
 
-/// An observer may change only what is assigned to them, or what they have changed last.
+/// Describes a change that a user made to an incident. An observer may change only incidents that are assigned to
+/// them or whose status they changed last.
 fn change(state: &State, number: IncidentNumber, by: UserId) -> Option<Change> {
     let incident = state.incidents.get(&number)?;
-    let has_right = state.users.get(&by).is_some_and(|user| user.role != Role::Observer)
+    let has_permission = state.users.get(&by).is_some_and(|user| user.role != Role::Observer)
         || incident.assignments.iter().any(|assignment| assignment.user == by)
         || incident.status_changed_by == Agent::User(by);
-    Some(Change { incident: (number, incident.created_at), by, has_permission: has_right })
+    Some(Change { incident: (number, incident.created_at), by, has_permission })
 }

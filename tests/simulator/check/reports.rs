@@ -1,4 +1,5 @@
-//! A report that a message did not arrive leads on: to the next contact method, the next level or the last resort.
+//! Checks that when a message is reported as undelivered, escalation moves on to the next contact method, the next
+//! level or the last resort.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,13 +13,13 @@ use pd_store::journal::Seq;
 
 #[derive(Clone, Default)]
 pub(super) struct ReportChecks {
-    /// Of the incidents that wait for somebody.
+    /// The current level of each incident that is waiting for a responder.
     levels: BTreeMap<IncidentNumber, Level>,
     /// The pages of all escalations.
     pages: BTreeMap<PageId, Page>,
-    /// The receipts of the messages whose report is recorded.
+    /// The receipts of the messages whose delivery report has been recorded.
     reported: BTreeSet<Arc<str>>,
-    /// The latest time in the notify journal, by any clock.
+    /// The latest timestamp in the notify journal, from any process's clock.
     notify_now: Timestamp,
 }
 
@@ -26,15 +27,16 @@ pub(super) struct ReportChecks {
 struct Level {
     pages: Vec<PageId>,
     has_report: bool,
-    /// The latest entry of the incidents journal with one of its pages or reports.
+    /// The slot of the latest incidents entry that contains a page or delivery report for this level.
     changed_in: Seq,
 }
 
 #[derive(Clone, Default)]
 struct Page {
-    /// Of its messages that are recorded as sent.
+    /// The receipts of the page's messages that are recorded as sent.
     receipts: Vec<Arc<str>>,
-    /// The latest entry of the notify journal in which something of it has ended.
+    /// The slot of the latest notify entry that settled this page, or that ended or canceled one of its
+    /// notifications.
     changed_in: Option<Seq>,
 }
 
@@ -56,10 +58,11 @@ impl ReportChecks {
             } => {
                 self.reported.insert(Arc::clone(receipt));
                 if let Some(level) = self.levels.get_mut(number) {
-                    (level.has_report, level.changed_in) = (true, seq);
+                    level.has_report = true;
+                    level.changed_in = seq;
                 }
             }
-            // Its incidents may be in the archive.
+            // Record the receipt here as well, because the message's incidents may already be archived.
             Fact::MessageUndelivered { receipt, .. } => {
                 self.reported.insert(Arc::clone(receipt));
             }
@@ -87,8 +90,8 @@ impl ReportChecks {
         }
     }
 
-    /// The incidents that wait for nobody who may be reached, although each stage has read all that the other says about
-    /// them.
+    /// Reports incidents whose current level can no longer reach anyone, even though each stage has read all of the
+    /// other's entries about them.
     pub(super) fn dead_ends(
         &self,
         notify: &notify::state::State,
@@ -100,10 +103,13 @@ impl ReportChecks {
             let mut open = notify.notifications.iter().filter(|(open, _)| open.page() == *id);
             page.changed_in.is_some_and(|seq| seq >= notify_read)
                 || page.receipts.iter().any(|receipt| !self.reported.contains(receipt))
-                || open.any(|(_, it)| it.first_tried.is_some() || it.due <= self.notify_now)
+                || open.any(|(_, notification)| {
+                    notification.first_tried.is_some() || notification.due <= self.notify_now
+                })
         };
         let is_dead_end = |level: &Level| {
-            // A report on a message of an earlier level says nothing of this one's pages, which may not be due yet.
+            // A report about a message from an earlier level says nothing about this level's pages, which may not
+            // be due yet.
             let mut receipts = level.pages.iter().flat_map(|id| &self.pages[id].receipts);
             level.has_report
                 && receipts.any(|receipt| self.reported.contains(receipt))
@@ -116,7 +122,7 @@ impl ReportChecks {
             .collect()
     }
 
-    /// Whether a page of this epoch counts on this message.
+    /// Whether a page in this epoch still treats the message as sent.
     pub(super) fn counts_as_sent(&self, receipt: &Arc<str>, epoch: u32) -> bool {
         !self.reported.contains(receipt)
             && self.pages.iter().any(|(id, page)| id.epoch() == epoch && page.receipts.contains(receipt))

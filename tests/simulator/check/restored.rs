@@ -1,5 +1,5 @@
-//! What must hold after a restore: a process that has seen more than the restored stores hold does not continue on
-//! them, and what was sent in the lost period is not sent again.
+//! Checks the invariants after a restore. A process that is ahead of the restored stores must not keep writing to
+//! them, and messages that were sent during the lost period must not be sent again.
 
 use pd_store::journal::{Entry, JournalName, JournalStore as _, ReadResult, Seq};
 use uuid::Uuid;
@@ -12,12 +12,14 @@ use crate::simulation_run::{Process, machine_name};
 use crate::store_faults::CHECKER;
 use crate::trace::Trace;
 
-/// Stores that were restored under running processes. A process that had seen no more than the restored journals hold
-/// may write; what it writes is not checked, because the stores are restored once more when all processes have ended.
+/// Tracks a restore that happened while processes were running.
+///
+/// A process that was not ahead of the restored journals may keep writing. Its entries are not checked, because the
+/// stores are restored again after all processes have exited.
 #[derive(Clone)]
 pub(super) struct LiveRestore {
     ends: Vec<(JournalName, Seq)>,
-    /// The processes that had seen more, and of which journal.
+    /// The processes that were ahead of a restored journal.
     ahead: Vec<AheadProcess>,
 }
 
@@ -29,58 +31,67 @@ struct AheadProcess {
 }
 
 impl Checker {
-    /// The stores were restored to the content of `then`, while these processes run.
-    pub(crate) fn begin_live_restore(&mut self, trace: &Trace, then: &Self, lives: &[(usize, Process)]) {
-        let (incidents, notify) = (JournalName::incidents(), JournalName::notify());
+    /// Records that the stores were restored to the `then` checkpoint while the given processes were running.
+    pub(crate) fn begin_live_restore(&mut self, trace: &Trace, then: &Self, processes: &[(usize, Process)]) {
+        let incidents = JournalName::incidents();
+        let notify = JournalName::notify();
         let ends = vec![(incidents.clone(), then.incidents.next()), (notify.clone(), then.notify.next())];
-        let mut beyond = Vec::new();
-        for (machine, life) in lives {
-            let Some(view) = &life.stages else { continue };
-            let known = [view.incidents.replica.borrow().next, view.notify.replica.borrow().next];
-            for ((log, end), known) in ends.iter().zip(known) {
+        let mut ahead = Vec::new();
+        for (machine, running) in processes {
+            let Some(stages) = &running.stages else { continue };
+            let known = [stages.incidents.replica.borrow().next, stages.notify.replica.borrow().next];
+            for ((journal, end), known) in ends.iter().zip(known) {
                 if known > *end {
-                    let (machine, process) = (*machine, life.id);
+                    let machine = *machine;
+                    let process = running.id;
                     trace.log(machine_name(machine), known.0, || {
-                        format!("knows {log} up to {known}, which ends at {end}")
+                        format!("knows {journal} up to {known}, which ends at {end}")
                     });
-                    beyond.push(AheadProcess { journal: log.clone(), machine, process });
+                    ahead.push(AheadProcess { journal: journal.clone(), machine, process });
                 }
             }
         }
-        self.live_restore = Some(LiveRestore { ends, ahead: beyond });
+        self.live_restore = Some(LiveRestore { ends, ahead });
     }
 
-    /// Checks that no process that has seen more writes to the restored journals.
+    /// Checks that no process that was ahead writes to the restored journals.
     pub(super) fn check_live_restore(&mut self, trace: &Trace) {
-        let Some(mut torn) = self.live_restore.take() else { return };
-        let mut found = Vec::new();
+        let Some(mut restore) = self.live_restore.take() else { return };
+        let mut violations = Vec::new();
         let store = self.stages_store.handle(CHECKER);
-        for (log, next) in &mut torn.ends {
-            for entry in read_new(&store, log, next) {
+        for (journal, next) in &mut restore.ends {
+            for entry in read_new(&store, journal, next) {
                 trace.log(&short_id(entry.writer), (next.0, entry.id), || {
-                    format!("writes {log} after the restore")
+                    format!("writes {journal} after the restore")
                 });
-                let beyond = torn.ahead.iter().find(|it| it.journal == *log && it.process == entry.writer);
-                found.extend(beyond.map(|it| {
-                    let name = machine_name(it.machine);
-                    format!("{name} continues with {log} at {next} as if it had not been restored")
+                let offender = restore
+                    .ahead
+                    .iter()
+                    .find(|ahead| ahead.journal == *journal && ahead.process == entry.writer);
+                violations.extend(offender.map(|ahead| {
+                    let name = machine_name(ahead.machine);
+                    format!("{name} continues with {journal} at {next} as if it had not been restored")
                 }));
             }
         }
-        self.live_restore = Some(torn);
-        self.fail_all(trace, found);
+        self.live_restore = Some(restore);
+        self.fail_all(trace, violations);
     }
 
-    /// All processes have ended, and the stores hold what they held at `then`.
+    /// Rolls the checker back to the `then` checkpoint, after all processes have exited and the stores have been
+    /// restored to it.
     pub(crate) fn record_restore(&mut self, then: &Self, ended: impl Iterator<Item = Uuid>) {
         self.keys.lost_since(&then.keys);
         self.messages.lost_since(&then.messages, ended);
-        let (keys, messages) = (std::mem::take(&mut self.keys), std::mem::take(&mut self.messages));
-        let (now, failures, tally) = (self.now, std::mem::take(&mut self.failures), self.tally);
+        let keys = std::mem::take(&mut self.keys);
+        let messages = std::mem::take(&mut self.messages);
+        let now = self.now;
+        let failures = std::mem::take(&mut self.failures);
+        let tally = self.tally;
         *self = Self {
             keys,
             messages,
-            // What was on its way may still arrive, with events that the restored stores never had.
+            // In-flight messages may still arrive, carrying events that the restored stores never contained.
             subscriptions: SubscriptionChecks::default(),
             outside: std::mem::take(&mut self.outside),
             now,
@@ -92,19 +103,19 @@ impl Checker {
         };
     }
 
-    /// The epoch in the incidents journal.
+    /// Returns the current epoch according to the incidents journal.
     pub(crate) fn epoch(&self) -> u32 {
         self.incidents.state().account.as_ref().map_or(0, |account| account.epoch)
     }
 }
 
-/// The new entries of a journal; moves `next` behind them.
+/// Reads a journal's new entries and advances `next` past them.
 fn read_new(
     store: &pd_kit::memory::journal::MemoryStoreHandle,
-    log: &JournalName,
+    journal: &JournalName,
     next: &mut Seq,
 ) -> Vec<Entry> {
-    match ready_result(store.read(log, *next, 1 << 20)) {
+    match ready_result(store.read(journal, *next, 1 << 20)) {
         Ok(ReadResult::Run { entries, .. }) => {
             next.0 += entries.len() as u64;
             entries

@@ -1,5 +1,9 @@
-//! Who is away is paged only after the colleagues who are there; who has left is never paged, and keeps no incident; shifts
-//! that are offered are taken once; edits skip no level and leave past shifts alone.
+//! Checks the on-call rules:
+//!
+//! - A user on time off is paged only after the colleagues who are available.
+//! - A deleted user is never paged and keeps no incidents.
+//! - An offered shift is accepted only once.
+//! - Edits never skip a level or change past shifts.
 
 use std::time::Duration;
 
@@ -13,22 +17,21 @@ use pd_domain::on_call::schedule::OnCallSource;
 use pd_domain::span::Span;
 use pd_domain::state::State;
 
-/// `state` is that before the fact.
+/// `state` is the state before the fact.
 pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
     match fact {
         Fact::LevelEntered { number, users, on_call, at, .. } => {
-            let (incident, is_absent) =
-                (state.incidents.get(number)?, |user| state.absences.is_absent(user, *at));
+            let incident = state.incidents.get(number)?;
+            let is_absent = |user| state.absences.is_absent(user, *at);
             let has_override = |user| {
-                on_call
-                    .found
-                    .iter()
-                    .any(|it| it.on_call.user == user && matches!(it.on_call.by, OnCallSource::Override(_)))
+                on_call.found.iter().any(|found| {
+                    found.on_call.user == user && matches!(found.on_call.by, OnCallSource::Override(_))
+                })
             };
             let absent = users.iter().find(|user| is_absent(**user) && !has_override(**user))?;
             let was_paged = |user: &UserId| {
                 incident.timeline.iter().any(
-                    |it| matches!(&it.what, LogEntryKind::Escalated { users, .. } if users.contains(user)),
+                    |entry| matches!(&entry.what, LogEntryKind::Escalated { users, .. } if users.contains(user)),
                 )
             };
             let targets = state.policies.get(&incident.policy)?.rules.iter().flat_map(|rule| &rule.targets);
@@ -36,17 +39,17 @@ pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
                 Target::User(user) => state.users.get(user),
                 Target::Schedule(_) | Target::Team(_) => None,
             });
-            let there = named.find(|user| {
+            let available = named.find(|user| {
                 !is_absent(user.id) && !user.notification_rules.is_empty() && !was_paged(&user.id)
             })?;
-            Some(format!("{number:?} pages {absent}, who is away, before {}", there.name))
+            Some(format!("{number:?} pages {absent}, who is away, before {}", available.name))
         }
         Fact::EscalationExhausted { number, .. } => {
             let incident = state.incidents.get(number)?;
             let mut considered = Vec::<&UserId>::new();
             for entry in &incident.timeline {
                 match &entry.what {
-                    // Whoever escalates by hand may skip levels on purpose.
+                    // A manual escalation may skip levels on purpose.
                     LogEntryKind::Escalated { reason: EscalateReason::Requested, .. } => return None,
                     LogEntryKind::Escalated { users, on_call, .. } => {
                         considered.extend(users.iter().chain(&on_call.absent))
@@ -66,12 +69,15 @@ pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
         }
         Fact::UserDeleted { id, .. } => {
             let mut open = state.incidents.values().filter(|incident| incident.is_open());
-            let kept = open.find(|incident| incident.assignments.iter().any(|it| it.user == *id))?;
+            let kept =
+                open.find(|incident| incident.assignments.iter().any(|assignment| assignment.user == *id))?;
             Some(format!("{:?} stays with {id}, who leaves", kept.number))
         }
         Fact::CoverRequestSet(request) => {
-            let known =
-                state.cover_requests.get(&request.number).filter(|it| it.status != CoverStatus::Open)?;
+            let known = state
+                .cover_requests
+                .get(&request.number)
+                .filter(|existing| existing.status != CoverStatus::Open)?;
             Some(format!("request {} was {:?}, and is {:?}", known.number, known.status, request.status))
         }
         _ => None,

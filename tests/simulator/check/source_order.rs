@@ -1,4 +1,5 @@
-//! In whatever order events come, an alert is as the latest of them says, by its sender's own count.
+//! Checks that an alert's state matches its latest event by the source's own sequence numbers, regardless of the
+//! order in which events arrive.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,15 +13,17 @@ use crate::late_sources::StateChange;
 
 #[derive(Clone, Default)]
 pub(super) struct OrderChecks {
-    /// By marker.
+    /// The changes that sources have sent, keyed by marker.
     pub(super) sent: BTreeMap<String, StateChange>,
-    /// Of those that are decided.
+    /// The latest decided change for each key.
     latest: BTreeMap<DedupKey, StateChange>,
-    /// Keys that have opened an incident, and whose sender has not resolved it. A user or a timer may have.
+    /// Keys that have opened an incident and that their source has not resolved. A user or a timer may have
+    /// resolved them.
     opened: BTreeSet<DedupKey>,
-    /// The triggers in the current entry that start a period, with their numbers.
+    /// The triggers in the current entry that start a period, with their sequence numbers.
     period_starts: Vec<(DedupKey, u64)>,
-    /// The number of a resolve whose own trigger was decided with or after it. The problem may have come back.
+    /// For each key, the sequence number of a resolve whose trigger was decided in the same entry or later. The
+    /// problem may have recurred, so the alert may stay open.
     ambiguous_resolves: BTreeMap<DedupKey, u64>,
 }
 
@@ -32,7 +35,7 @@ impl OrderChecks {
             self.opened.insert(dedup_key.clone());
         }
         if let Fact::AlertResolved { number, by: Agent::Integration(_), .. } = fact
-            && let Some(alert) = state.incidents.get(number).and_then(|it| it.alerts.first())
+            && let Some(alert) = state.incidents.get(number).and_then(|incident| incident.alerts.first())
         {
             self.opened.remove(&alert.dedup_key);
         }
@@ -49,7 +52,7 @@ impl OrderChecks {
         }
     }
 
-    /// At the end of an entry.
+    /// Reports alerts whose state contradicts their latest event. Call this at the end of each entry.
     pub(super) fn contradictions(&mut self, state: &State) -> Vec<String> {
         for (key, number) in std::mem::take(&mut self.period_starts) {
             if self.latest.get(&key).is_some_and(|latest| latest.number == number + 1) {

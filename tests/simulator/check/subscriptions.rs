@@ -1,4 +1,5 @@
-//! The receiver of a subscription gets the events of each incident, all and in order. It recognises repeats by their ids.
+//! Checks that a subscription's receiver gets every event for each incident, in order. The receiver deduplicates by
+//! ID.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +17,7 @@ use crate::providers::id_of;
 
 #[derive(Clone, Default)]
 pub(super) struct SubscriptionChecks {
-    /// Of the incidents that were opened in this epoch: nothing of an earlier one is sent.
+    /// The history of each incident that was opened in this epoch. Nothing is sent for earlier epochs.
     incidents: BTreeMap<IncidentNumber, History>,
     epoch: u32,
 }
@@ -28,9 +29,9 @@ struct History {
 }
 
 impl SubscriptionChecks {
-    /// Records what a fact means for the receiver; `state` is that before it.
+    /// Records the events that the receiver should get because of a fact. `state` is the state before the fact.
     pub(super) fn record_fact(&mut self, state: &State, fact: &Fact) {
-        let (number, what, at) = match fact {
+        let (number, event_type, at) = match fact {
             Fact::EpochStarted { epoch, .. } => return *self = Self { epoch: *epoch, ..Self::default() },
             Fact::IncidentOpened(opened) if !state.webhooks.is_empty() => {
                 self.incidents.insert(opened.number, History::default());
@@ -44,16 +45,17 @@ impl SubscriptionChecks {
             _ => return,
         };
         let Some(History { events, .. }) = self.incidents.get_mut(number) else { return };
-        // Nobody hears of an incident that is resolved before it pages.
-        if events.is_empty() && what != EventType::Resolved {
+        // No events are published for an incident that is resolved before it pages.
+        if events.is_empty() && event_type != EventType::Resolved {
             events.push((EventType::Triggered, *at));
         }
-        if !events.is_empty() && what != EventType::Triggered {
-            events.push((what, *at));
+        if !events.is_empty() && event_type != EventType::Triggered {
+            events.push((event_type, *at));
         }
     }
 
-    /// Events are given up when their incident is in the archive, which takes only a minute here.
+    /// Stops expecting an incident's events once they are canceled because it was archived, which takes only a
+    /// minute in the simulation.
     pub(super) fn record_notify_fact(&mut self, incidents: &State, fact: &notify::Fact) {
         if let notify::Fact::NotificationsCancelled { number: Some(number), recipient, .. } = fact
             && incidents.webhooks.contains_key(&recipient.object_id())
@@ -63,21 +65,22 @@ impl SubscriptionChecks {
         }
     }
 
-    /// The receiver takes a message.
+    /// Checks a message that the receiver has accepted.
     pub(super) fn check_received(&mut self, message: &Message) -> Option<String> {
         let about = message.about().first().filter(|_| id_of(message).page().epoch() == self.epoch)?;
         let (Purpose::Event(event), number) = (about.purpose, about.incident.number) else { return None };
         let history = self.incidents.get_mut(&number)?;
-        let expected = history.events.get(history.received.len()).map(|(what, _)| *what);
+        let expected = history.events.get(history.received.len()).map(|(event_type, _)| *event_type);
         (history.received.insert(id_of(message)) && expected != Some(event.what))
             .then(|| format!("the subscription gets {:?} of #{number}, but {expected:?} is next", event.what))
     }
 
-    /// What has happened before this time, and has not arrived.
+    /// Reports events that happened before the given time and were never received.
     pub(super) fn missing(&self, before: Timestamp) -> Vec<String> {
         let missing = |(number, history): (&IncidentNumber, &History)| {
-            let (what, _) = history.events.get(history.received.len()).filter(|(_, at)| *at < before)?;
-            Some(format!("the subscription never got {what:?} of #{number}"))
+            let (event_type, _) =
+                history.events.get(history.received.len()).filter(|(_, at)| *at < before)?;
+            Some(format!("the subscription never got {event_type:?} of #{number}"))
         };
         self.incidents.iter().filter_map(missing).collect()
     }

@@ -1,4 +1,4 @@
-//! Random histories on SQLite, compared with the model.
+//! Runs random sequences of archive operations on SQLite and compares the results with the model.
 
 use pd_kit::conformance::archive_model::{TestedArchive, play, step};
 use pd_store::archive::Archive;
@@ -11,7 +11,7 @@ use super::open;
 proptest! {
     #![proptest_config(ProptestConfig { cases: 40, ..ProptestConfig::default() })]
     #[test]
-    fn sqlite_answers_as_the_model(steps in vec(step(), 1..25)) {
+    fn sqlite_archive_matches_model(steps in vec(step(), 1..25)) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let folder = tempfile::tempdir().unwrap();
         runtime.block_on(play(Sqlite(open(folder.path()), folder), steps))?;

@@ -1,4 +1,5 @@
-//! What only the file can promise: reopening, exclusive use, backups, newer versions, and concurrent writers.
+//! Behavior specific to the SQLite archive: reopening, exclusive access, backups, newer file versions, and
+//! concurrent writers.
 
 use std::sync::Arc;
 
@@ -30,40 +31,41 @@ async fn reopening_keeps_everything() {
 }
 
 #[tokio::test]
-async fn a_second_opener_is_refused() {
+async fn second_open_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let archive = open(folder.path());
-    let again = SqliteArchive::open(&folder.path().join("archive.db"), Arc::new(SystemClock::new()));
-    assert!(matches!(again, Err(OpenError::InUse(_))), "{again:?}");
+    let second = SqliteArchive::open(&folder.path().join("archive.db"), Arc::new(SystemClock::new()));
+    assert!(matches!(second, Err(OpenError::InUse(_))), "{second:?}");
     drop(archive);
     drop(open(folder.path()));
 }
 
 #[tokio::test]
-async fn what_is_not_an_archive_is_refused() {
+async fn foreign_or_newer_file_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("archive.db");
-    let opened = || SqliteArchive::open(&path, Arc::new(SystemClock::new()));
+    let try_open = || SqliteArchive::open(&path, Arc::new(SystemClock::new()));
     std::fs::write(
         &path,
         "not a database, but long enough to be looked at by whoever reads files\n".repeat(20),
     )
     .unwrap();
-    assert!(matches!(opened(), Err(OpenError::Store(_))));
+    assert!(matches!(try_open(), Err(OpenError::Store(_))));
     std::fs::remove_file(&path).unwrap();
     let newer = rusqlite::Connection::open(&path).unwrap();
     newer.pragma_update(None, "user_version", 1000).unwrap();
     drop(newer);
-    assert!(matches!(opened(), Err(OpenError::Newer)));
+    assert!(matches!(try_open(), Err(OpenError::Newer)));
 }
 
 #[tokio::test]
-async fn a_backup_is_a_whole_archive() {
+async fn backup_is_complete_and_independent_archive() {
     let folder = tempfile::tempdir().unwrap();
     let archive = open(folder.path());
     archive.put((1..200).map(|n| Closed::new(n, 0).build()).collect()).await.unwrap();
     let copies = tempfile::tempdir().unwrap();
-    let (from, path) = (folder.path().join("archive.db"), copies.path().join("archive.db"));
+    let from = folder.path().join("archive.db");
+    let path = copies.path().join("archive.db");
     copy_file(&from, &path).unwrap();
     assert!(matches!(copy_file(&from, &path), Err(Error::Invalid(_))));
     archive.put(vec![Closed::new(200, 0).build()]).await.unwrap();
@@ -72,12 +74,12 @@ async fn a_backup_is_a_whole_archive() {
 }
 
 #[tokio::test]
-async fn many_write_and_read_at_once() {
+async fn concurrent_writers_read_their_own_writes() {
     let folder = tempfile::tempdir().unwrap();
     let archive = &open(folder.path());
     join_all((1..=300).map(|n| async move {
         archive.put(vec![Closed::new(n, 0).build()]).await.unwrap();
-        // Each task reads what it has written, once that is confirmed.
+        // Each task can read its own write as soon as the write is confirmed.
         let own = Filter { since: None, ..Filter::default() };
         assert!(archive.count(&own).await.unwrap() >= 1);
         assert!(archive.get(IncidentNumber::new(n)).await.unwrap().is_some());
@@ -87,7 +89,7 @@ async fn many_write_and_read_at_once() {
 }
 
 #[tokio::test]
-async fn a_damaged_document_is_told_from_a_missing_one() {
+async fn corrupt_document_is_reported_as_damaged_not_missing() {
     let folder = tempfile::tempdir().unwrap();
     let archive = open(folder.path());
     archive.put(vec![Closed::new(1, 0).build()]).await.unwrap();
@@ -97,7 +99,7 @@ async fn a_damaged_document_is_told_from_a_missing_one() {
 }
 
 #[tokio::test]
-async fn the_memory_archive_fails_as_it_is_told() {
+async fn memory_archive_returns_injected_failures() {
     let archive = MemoryArchive::new();
     let put = |n| archive.put(vec![Closed::new(n, 0).build()]);
     let unavailable = |outcome| Error::Unavailable { reason: "cut off".into(), kind: outcome };

@@ -1,4 +1,5 @@
-//! Each fault of the store in memory, and what `JournalStore` tells its callers to do about it.
+//! The faults that the in-memory store can inject, and how the `JournalStore` contract requires callers to handle
+//! each.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use pd_store::journal::{AppendResult, Error, FailureKind, JournalStore, ReadResu
 
 use super::stores::{entry, fill, journal_name, paused_clock, read_all};
 
-/// A store with this fault at the first operation of this kind.
+/// Returns a store that injects `fault` into the first operation of this kind.
 fn store_with(kind: OpKind, fault: Fault) -> MemoryStore {
     let mut fault = Some(fault);
     let plan = move |op: &Op| fault.take_if(|_| op.kind == kind).unwrap_or(Fault::None);
@@ -24,12 +25,13 @@ fn run(from: u64, to: u64) -> Result<ReadResult, Error> {
     Ok(ReadResult::Run { entries: (from..to).map(|n| entry(n, 20)).collect(), closed: false })
 }
 
-/// The first append returns `first`, and the journal then holds `entries` entries; repeating it returns `again`.
+/// Asserts that an append with this fault returns `first` and leaves `entries` entries in the journal, and that a
+/// retry returns `retry`.
 async fn check(
     fault: Fault,
     first: Result<AppendResult, Option<FailureKind>>,
     entries: u64,
-    again: Result<AppendResult, Error>,
+    retry: Result<AppendResult, Error>,
 ) {
     let store = store_with(OpKind::Append, fault.clone()).handle(1);
     let name = journal_name("a");
@@ -38,10 +40,10 @@ async fn check(
         |error: Error| matches!(error, Error::Unavailable { .. }).then(|| error.failure_kind());
     assert_eq!(result.map_err(failure_kind), first, "{fault:?}");
     assert_eq!(store.read(&name, Seq(0), 100).await, run(0, entries), "{fault:?}");
-    assert_eq!(store.append(&name, Seq(0), entry(0, 20)).await, again, "{fault:?}");
+    assert_eq!(store.append(&name, Seq(0), entry(0, 20)).await, retry, "{fault:?}");
 }
 
-/// The result of an append to a truncated slot.
+/// Returns the result of appending to a truncated slot.
 async fn append_to_truncated_slot() -> Result<AppendResult, Error> {
     let store = MemoryStore::with_faults(|_: &Op| Fault::None, paused_clock()).with_segments_of(2);
     let store: Arc<dyn JournalStore> = Arc::new(store.handle(1));
@@ -52,18 +54,19 @@ async fn append_to_truncated_slot() -> Result<AppendResult, Error> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_truncated_slot_is_sealed_and_without_that_it_would_take_appends() {
+async fn truncation_seals_slots_against_appends() {
     assert_eq!(append_to_truncated_slot().await, Ok(AppendResult::Sealed));
     mutants::set(Some(Mutant::NoSealOnTruncation));
-    let without = append_to_truncated_slot().await;
+    let unsealed = append_to_truncated_slot().await;
     mutants::set(None);
-    assert_eq!(without, Ok(AppendResult::Appended));
+    assert_eq!(unsealed, Ok(AppendResult::Appended));
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_fault_of_an_append() {
-    let (mine, appended) = (|| Ok(AppendResult::Appended), || Ok(AppendResult::Appended));
-    let late = |told, applied| Fault::Late { reported: seconds(told), applied: seconds(applied) };
+async fn append_can_be_retried_after_each_fault() {
+    let mine = || Ok(AppendResult::Appended);
+    let appended = || Ok(AppendResult::Appended);
+    let late = |reported, applied| Fault::Late { reported: seconds(reported), applied: seconds(applied) };
     check(Fault::None, mine(), 1, appended()).await;
     check(Fault::LostReply, Err(Some(FailureKind::Unknown)), 1, appended()).await;
     check(late(2, 1), Err(Some(FailureKind::Unknown)), 1, appended()).await;
@@ -75,7 +78,7 @@ async fn each_fault_of_an_append() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn another_writer_is_first() {
+async fn append_to_taken_slot_returns_other_writers_entry() {
     let store = store_with(OpKind::Append, Fault::Taken(Box::new(entry(9, 20)))).handle(1);
     let name = journal_name("a");
     for _ in 0..2 {
@@ -86,10 +89,12 @@ async fn another_writer_is_first() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_late_comes_after_another_ones_entry() {
+async fn delayed_append_loses_slot_to_another_writer() {
     let fault = Fault::Late { reported: seconds(1), applied: seconds(5) };
     let store = store_with(OpKind::Append, fault);
-    let (name, one, two) = (journal_name("a"), store.handle(1), store.handle(2));
+    let name = journal_name("a");
+    let one = store.handle(1);
+    let two = store.handle(2);
     assert_eq!(
         one.append(&name, Seq(0), entry(0, 20)).await.map_err(|error| error.failure_kind()),
         Err(FailureKind::Unknown)
@@ -101,9 +106,9 @@ async fn what_is_late_comes_after_another_ones_entry() {
     assert_eq!(one.read(&name, Seq(0), 1000).await, Ok(theirs), "written once");
 }
 
-/// If a repeated append finds a closed journal, the first one may have been written.
+/// If a retried append finds the journal sealed, the first attempt may still have been written.
 #[tokio::test(start_paused = true)]
-async fn sealed_on_repetition_may_have_landed() {
+async fn sealed_retry_does_not_mean_first_attempt_failed() {
     let store = store_with(OpKind::Append, Fault::LostReply).handle(1);
     let name = journal_name("a");
     assert!(store.append(&name, Seq(0), entry(0, 20)).await.is_err());
@@ -114,7 +119,7 @@ async fn sealed_on_repetition_may_have_landed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_gap_means_not_yet() {
+async fn entries_missing_from_short_read_appear_later() {
     let name = journal_name("a");
     for (shown, expected) in [(0, 0), (2, 2), (5, 5)] {
         let store = store_with(OpKind::Read, Fault::Gap(shown)).handle(1);
@@ -129,10 +134,13 @@ async fn a_gap_means_not_yet() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_process_is_cut_off_and_comes_back() {
+async fn partitioned_process_fails_until_reconnected() {
     let stalls = |op: &Op| if op.process == 3 { Fault::Stall(seconds(9)) } else { Fault::None };
     let store = MemoryStore::with_faults(stalls, paused_clock());
-    let (name, one, two, three) = (journal_name("a"), store.handle(1), store.handle(2), store.handle(3));
+    let name = journal_name("a");
+    let one = store.handle(1);
+    let two = store.handle(2);
+    let three = store.handle(3);
     store.cut_off(1, true);
     let cut = one.append(&name, Seq(0), entry(0, 20)).await.unwrap_err();
     assert_eq!(cut.failure_kind(), FailureKind::NotDone);
@@ -146,17 +154,18 @@ async fn a_process_is_cut_off_and_comes_back() {
         tokio::time::sleep(seconds(1)).await;
         store.cut_off(3, true);
     };
-    let (slept, ()) = tokio::join!(three.append(&name, Seq(1), entry(3, 20)), cutting);
-    assert_eq!(slept.unwrap_err().failure_kind(), FailureKind::Unknown);
+    let (stalled, ()) = tokio::join!(three.append(&name, Seq(1), entry(3, 20)), cutting);
+    assert_eq!(stalled.unwrap_err().failure_kind(), FailureKind::Unknown);
     assert_eq!(two.extent(&name).await.unwrap().next, Seq(1));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_restored_copy_has_forgotten() {
+async fn restore_discards_later_and_delayed_writes() {
     let late = Fault::Late { reported: seconds(1), applied: seconds(1000) };
     let plan = move |op: &Op| if op.at == Seq(4) { late.clone() } else { Fault::None };
     let store = MemoryStore::with_faults(plan, paused_clock());
-    let (name, journal) = (journal_name("a"), Arc::new(store.handle(1)) as Arc<dyn JournalStore>);
+    let name = journal_name("a");
+    let journal = Arc::new(store.handle(1)) as Arc<dyn JournalStore>;
     fill(&journal, &name, 0, 2).await;
     let copy = store.copy();
     fill(&journal, &name, 2, 4).await;
@@ -172,11 +181,12 @@ async fn a_restored_copy_has_forgotten() {
 
 /// The same seed and the same operations give the same run.
 #[tokio::test(start_paused = true)]
-async fn a_seed_repeats_its_run() {
+async fn same_seed_gives_same_results() {
     async fn one_run(seed: u64) -> Vec<String> {
         let plan = SeededFaults::new(seed, 600, seconds(5)).with_foreign(1, super::stores::noise(1, 9));
         let store = MemoryStore::with_faults(plan, paused_clock());
-        let (name, mut results) = (journal_name("a"), Vec::new());
+        let name = journal_name("a");
+        let mut results = Vec::new();
         let processes = [store.handle(1), store.handle(2)];
         let mut at = 0;
         for n in 0..100 {
@@ -193,7 +203,7 @@ async fn a_seed_repeats_its_run() {
 }
 
 #[test]
-fn a_seed_repeats_its_faults() {
+fn same_seed_gives_same_faults() {
     let kinds = [OpKind::Append, OpKind::Read, OpKind::Truncate];
     let run = |seed| {
         let mut plan =

@@ -39,7 +39,7 @@ async fn with_faulty_memory(case: impl AsyncFn(&Arc<dyn JournalStore>)) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_journal_in_a_file_may_begin_later() {
+async fn sqlite_journal_can_start_at_nonzero_slot() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pd.db");
     let store = Arc::new(open(&path, Options::default()));

@@ -50,12 +50,12 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 200, ..ProptestConfig::default() })]
 
     #[test]
-    fn memory_does_what_the_model_does(steps in steps()) {
+    fn memory_store_matches_model(steps in steps()) {
         run(false, compare(memory(), steps, Duration::ZERO));
     }
 
     #[test]
-    fn memory_with_faults_does_what_the_model_does(steps in steps(), seed: u64) {
+    fn memory_store_with_faults_matches_model(steps in steps(), seed: u64) {
         run(true, async { compare(memory_with_faults(seed), steps, Duration::from_secs(10)).await });
     }
 }
@@ -64,7 +64,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
 
     #[test]
-    fn sqlite_does_what_the_model_does(steps in steps()) {
+    fn sqlite_store_matches_model(steps in steps()) {
         run(false, compare(Sqlite::new(), steps, Duration::ZERO));
     }
 }

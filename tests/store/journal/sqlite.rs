@@ -1,4 +1,4 @@
-//! What is particular to SQLite: the file, its lock, commits, a full disk, and a process that dies.
+//! Behavior specific to the SQLite journal store: the file and its lock, commits, a full disk, and crash recovery.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -44,7 +44,7 @@ async fn populate(store: &Arc<dyn JournalStore>) {
     assert_eq!(store.seal_snapshot(&journal_name("a"), sealed).await, Ok(()));
 }
 
-/// Checks what `populate` wrote, and continues.
+/// Verifies the data that `populate` wrote, then appends more entries.
 async fn check_and_continue(store: &Arc<dyn JournalStore>) {
     let extent = |first, next, closed| {
         Ok(Extent { first: Seq(first), next: Seq(next), bytes: (next - first) * 20, closed })
@@ -69,7 +69,7 @@ async fn check_and_continue(store: &Arc<dyn JournalStore>) {
 }
 
 #[tokio::test]
-async fn everything_is_there_after_a_restart() {
+async fn data_survives_restart() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pd.db");
     populate(&journal(open(&path, Options::default()))).await;
@@ -77,24 +77,26 @@ async fn everything_is_there_after_a_restart() {
 }
 
 #[tokio::test]
-async fn a_copy_of_the_open_files_recovers() {
+async fn store_recovers_from_unclean_shutdown() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pd.db");
     let store = journal(open(&path, Options::default()));
     populate(&store).await;
-    // What a killed process leaves: the database and its write-ahead log, not closed.
+    // Copy the database and its write-ahead log while they are open, which is the state that a killed process
+    // leaves behind.
     let copy = folder.path().join("copy.db");
     for suffix in ["", "-wal"] {
-        let of = |path: &Path| format!("{}{suffix}", path.display());
-        std::fs::copy(of(&path), of(&copy)).unwrap();
+        let with_suffix = |path: &Path| format!("{}{suffix}", path.display());
+        std::fs::copy(with_suffix(&path), with_suffix(&copy)).unwrap();
     }
     check_and_continue(&journal(open(&copy, Options::default()))).await;
 }
 
 #[tokio::test]
-async fn a_backup_holds_one_moment() {
+async fn backup_during_appends_is_point_in_time() {
     let folder = tempfile::tempdir().unwrap();
-    let (from, to) = (folder.path().join("pd.db"), folder.path().join("backup.db"));
+    let from = folder.path().join("pd.db");
+    let to = folder.path().join("backup.db");
     let store = open(&from, Options::default());
     let store = Arc::new(store);
     let shared: Arc<dyn JournalStore> = store.clone();
@@ -105,7 +107,7 @@ async fn a_backup_holds_one_moment() {
             Ok(AppendResult::Appended)
         );
     }
-    let beside = async {
+    let concurrent_appends = async {
         for n in 40..60 {
             assert_eq!(
                 store.append(&journal_name("big"), Seq(n), entry(n, 1 << 20)).await,
@@ -115,25 +117,26 @@ async fn a_backup_holds_one_moment() {
     };
     let paths = (from.clone(), to.clone());
     let (copied, ()) =
-        tokio::join!(tokio::task::spawn_blocking(move || copy_file(&paths.0, &paths.1)), beside);
+        tokio::join!(tokio::task::spawn_blocking(move || copy_file(&paths.0, &paths.1)), concurrent_appends);
     copied.unwrap().unwrap();
     assert!(matches!(copy_file(&from, &to), Err(BackupError::Exists(_))));
     let copy = journal(open(&to, Options::default()));
-    let held = copy.extent(&journal_name("big")).await.unwrap();
-    assert!((40..=60).contains(&held.next.0) && held.bytes == held.next.0 << 20, "{held:?}");
-    for n in 0..held.next.0 {
-        let there = ReadResult::Run { entries: vec![entry(n, 1 << 20)], closed: false };
-        assert!(copy.read(&journal_name("big"), Seq(n), 0).await == Ok(there), "{n}");
+    let extent = copy.extent(&journal_name("big")).await.unwrap();
+    assert!((40..=60).contains(&extent.next.0) && extent.bytes == extent.next.0 << 20, "{extent:?}");
+    for n in 0..extent.next.0 {
+        let expected = ReadResult::Run { entries: vec![entry(n, 1 << 20)], closed: false };
+        assert!(copy.read(&journal_name("big"), Seq(n), 0).await == Ok(expected), "{n}");
     }
-    assert_eq!(copy.close(&journal_name("big")).await, Ok(held.next));
+    assert_eq!(copy.close(&journal_name("big")).await, Ok(extent.next));
     assert_eq!(copy.drop_closed(&journal_name("big")).await, Ok(()));
     check_and_continue(&copy).await;
 }
 
 #[tokio::test]
-async fn a_store_that_nobody_has_open_is_copied_too() {
+async fn closed_store_can_be_copied() {
     let folder = tempfile::tempdir().unwrap();
-    let (from, to) = (folder.path().join("pd.db"), folder.path().join("copy.db"));
+    let from = folder.path().join("pd.db");
+    let to = folder.path().join("copy.db");
     populate(&journal(open(&from, Options::default()))).await;
     copy_file(&from, &to).unwrap();
     check_and_continue(&journal(open(&to, Options::default()))).await;
@@ -148,7 +151,7 @@ async fn a_store_that_nobody_has_open_is_copied_too() {
 }
 
 #[tokio::test]
-async fn a_second_open_is_refused() {
+async fn second_open_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pd.db");
     let store = try_open(&path).unwrap();
@@ -163,27 +166,28 @@ async fn a_second_open_is_refused() {
 }
 
 #[tokio::test]
-async fn other_files_are_refused() {
+async fn foreign_or_newer_file_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
-    let at = |name: &str| folder.path().join(name);
-    let foreign = Connection::open(at("foreign.db")).unwrap();
+    let path_of = |name: &str| folder.path().join(name);
+    let foreign = Connection::open(path_of("foreign.db")).unwrap();
     foreign.execute_batch("CREATE TABLE theirs (x)").unwrap();
-    std::fs::write(at("text.db"), "not a database, but long enough to have been one: ".repeat(100)).unwrap();
+    std::fs::write(path_of("text.db"), "not a database, but long enough to have been one: ".repeat(100))
+        .unwrap();
     for name in ["foreign.db", "text.db"] {
-        let before = std::fs::read(at(name)).unwrap();
-        let rejected = try_open(&at(name));
+        let before = std::fs::read(path_of(name)).unwrap();
+        let rejected = try_open(&path_of(name));
         assert!(matches!(rejected, Err(OpenError::Foreign { .. })), "{name}: {rejected:?}");
-        assert!(std::fs::read(at(name)).unwrap() == before, "{name} is untouched");
+        assert!(std::fs::read(path_of(name)).unwrap() == before, "{name} is untouched");
     }
-    drop(try_open(&at("newer.db")).unwrap());
-    Connection::open(at("newer.db")).unwrap().pragma_update(None, "user_version", 99).unwrap();
-    assert!(matches!(try_open(&at("newer.db")), Err(OpenError::Newer { .. })));
-    let nowhere = try_open(&at("nowhere/pd.db"));
+    drop(try_open(&path_of("newer.db")).unwrap());
+    Connection::open(path_of("newer.db")).unwrap().pragma_update(None, "user_version", 99).unwrap();
+    assert!(matches!(try_open(&path_of("newer.db")), Err(OpenError::Newer { .. })));
+    let nowhere = try_open(&path_of("nowhere/pd.db"));
     assert!(matches!(nowhere, Err(OpenError::Io { .. })), "{nowhere:?}");
 }
 
 #[tokio::test]
-async fn a_hole_is_found_at_the_start() {
+async fn missing_entry_is_detected_on_open() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pd.db");
     fill(&journal(open(&path, Options::default())), &journal_name("a"), 0, 5).await;
@@ -202,11 +206,12 @@ async fn many_appends_share_a_commit() {
     let mut tasks = Vec::new();
     for n in 0..50 {
         for name in &names {
-            let (store, name) = (Arc::clone(&store), name.clone());
+            let store = Arc::clone(&store);
+            let name = name.clone();
             tasks.push(async move { store.append(&name, Seq(n), entry(n, 500)).await });
         }
     }
-    // Unconstrained: a task that yields in between would send its slots out of order.
+    // Disable cooperative scheduling, because a forced yield could submit the slots out of order.
     for result in tokio::task::unconstrained(futures_util::future::join_all(tasks)).await {
         assert_eq!(result, Ok(AppendResult::Appended));
     }
@@ -214,12 +219,13 @@ async fn many_appends_share_a_commit() {
     assert!((1..=20).contains(&commits), "200 appends took {commits} commits");
 }
 
-/// A refused operation does not harm the others in its transaction.
+/// A rejected operation does not affect the other operations in its transaction.
 #[tokio::test]
-async fn neighbours_are_judged_one_by_one() {
+async fn batched_appends_succeed_or_fail_independently() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(&folder.path().join("pd.db"), Options::default());
-    let (a, b) = (journal_name("a"), journal_name("b"));
+    let a = journal_name("a");
+    let b = journal_name("b");
     store.close(&b).await.unwrap();
     let before = store.commits();
     let results = tokio::join!(
@@ -240,12 +246,13 @@ async fn neighbours_are_judged_one_by_one() {
 }
 
 #[tokio::test]
-async fn a_full_store_refuses_and_goes_on() {
+async fn full_store_rejects_appends_until_truncated() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pd.db");
     let options = || Options { bytes_max: Some(24 << 20), ..Options::default() };
     let store = journal(open(&path, options()));
-    let (name, body) = (journal_name("a"), 64 << 10);
+    let name = journal_name("a");
+    let body = 64 << 10;
     let mut next = 0;
     let rejected = loop {
         match store.append(&name, Seq(next), entry(next, body)).await {
@@ -257,10 +264,10 @@ async fn a_full_store_refuses_and_goes_on() {
     assert!(matches!(rejected, Error::NoSpace { .. }), "{rejected:?}");
     assert_eq!(rejected.failure_kind(), FailureKind::NotDone);
     assert!(next > SEGMENT_SLOTS, "{next}");
-    // None of it was written, and everything else is intact.
+    // No part of the rejected entry was written, and the earlier entries are intact.
     assert_eq!(store.extent(&name).await.unwrap().next, Seq(next));
-    let nothing = ReadResult::Run { entries: vec![], closed: false };
-    assert_eq!(store.read(&name, Seq(next), 100).await, Ok(nothing));
+    let empty = ReadResult::Run { entries: vec![], closed: false };
+    assert_eq!(store.read(&name, Seq(next), 100).await, Ok(empty));
     assert_eq!(read_all(&store, &name, 0).await.0.len(), usize::try_from(next).unwrap());
     // Truncation frees space, and appends work again.
     assert_eq!(store.truncate(&name, Seq(SEGMENT_SLOTS)).await, Ok(Seq(SEGMENT_SLOTS)));
@@ -274,7 +281,8 @@ async fn a_full_store_refuses_and_goes_on() {
 async fn the_file_and_its_backup_shrink_after_truncation() {
     for is_from_earlier_release in [false, true] {
         let folder = tempfile::tempdir().unwrap();
-        let (path, backup) = (folder.path().join("pd.db"), folder.path().join("backup.db"));
+        let path = folder.path().join("pd.db");
+        let backup = folder.path().join("backup.db");
         let size = |name: &str| folder.path().join(name).metadata().map_or(0, |file| file.len());
         let store = open(&path, Options::default());
         let name = journal_name("a");
@@ -300,7 +308,7 @@ async fn the_file_and_its_backup_shrink_after_truncation() {
 }
 
 #[tokio::test]
-async fn a_commit_that_fails_for_good_ends_the_store() {
+async fn fatal_commit_error_shuts_down_store() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pd.db");
     let called = Arc::new(AtomicU64::new(0));
@@ -321,7 +329,7 @@ async fn a_commit_that_fails_for_good_ends_the_store() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_log_stays_short_under_load() {
+async fn wal_stays_small_under_load() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pd.db");
     let store = open(&path, Options::default());
@@ -337,33 +345,35 @@ async fn the_log_stays_short_under_load() {
 }
 
 #[tokio::test]
-async fn an_idle_store_touches_nothing() {
+async fn idle_store_does_not_modify_files() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pd.db");
     let store = journal(open(&path, Options::default()));
     fill(&store, &journal_name("a"), 0, 50).await;
-    let touched = || {
+    let modified_times = || {
         ["pd.db", "pd.db-wal", "pd.db-shm", "pd.db.lock"]
             .map(|name| std::fs::metadata(folder.path().join(name)).unwrap().modified().unwrap())
     };
-    let before = touched();
+    let before = modified_times();
     for _ in 0..100 {
         // Followers keep reading.
         read_all(&store, &journal_name("a"), 50).await;
         store.journals().await.unwrap();
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    assert_eq!(touched(), before);
+    assert_eq!(modified_times(), before);
 }
 
 #[tokio::test]
-async fn packed_entries_take_less_room_and_count_as_they_were_given() {
+async fn compressed_entries_use_less_space_but_report_original_size() {
     let folder = tempfile::tempdir().unwrap();
-    let (path, log) = (folder.path().join("pd.db"), journal_name("a"));
-    let alike = |n| Entry { format: u16::MAX, body: "the same again; ".repeat(1000).into(), ..entry(n, 0) };
+    let path = folder.path().join("pd.db");
+    let log = journal_name("a");
+    let compressible =
+        |n| Entry { format: u16::MAX, body: "the same again; ".repeat(1000).into(), ..entry(n, 0) };
     let store = open(&path, Options::default());
     for n in 0..4 {
-        assert_eq!(store.append(&log, Seq(n), alike(n)).await, Ok(AppendResult::Appended));
+        assert_eq!(store.append(&log, Seq(n), compressible(n)).await, Ok(AppendResult::Appended));
         store.start_packing();
     }
     drop(store);
@@ -374,7 +384,8 @@ async fn packed_entries_take_less_room_and_count_as_they_were_given() {
 
     let store = open(&path, Options::default());
     assert_eq!(store.extent(&log).await.unwrap().bytes, 64_000);
-    let run = ReadResult::Run { entries: vec![alike(0), alike(1), alike(2)], closed: false };
+    let run =
+        ReadResult::Run { entries: vec![compressible(0), compressible(1), compressible(2)], closed: false };
     assert_eq!(store.read(&log, Seq(0), 50_000).await, Ok(run));
-    assert_eq!(store.append(&log, Seq(3), entry(9, 1)).await, Ok(AppendResult::Taken(alike(3))));
+    assert_eq!(store.append(&log, Seq(3), entry(9, 1)).await, Ok(AppendResult::Taken(compressible(3))));
 }

@@ -1,4 +1,4 @@
-//! The markers of a store that is being copied, or was moved.
+//! The markers that flag a store as an unfinished copy or as migrated.
 
 use pd_base::time::Timestamp;
 use pd_kit::memory::journal::MemoryStore;
@@ -6,19 +6,19 @@ use pd_store::journal::{JournalName, JournalStore as _, StoreMarker, StoreUnusab
 use uuid::Uuid;
 
 #[tokio::test]
-async fn marks_are_set_once_and_refuse() {
+async fn markers_are_written_once_and_make_store_unusable() {
     let store = MemoryStore::new().handle(0);
     assert_eq!(find_unusable(&store).await, Ok(None));
-    let note =
+    let marker =
         |to: &str| StoreMarker { stores: vec![to.to_owned()], at: "then".to_owned(), is_restore: false };
-    let write = async |mark: JournalName, to: &str, id| {
-        note(to).write(&store, &mark, Uuid::from_u128(id), Timestamp::EPOCH).await
+    let write = async |journal: JournalName, to: &str, id| {
+        marker(to).write(&store, &journal, Uuid::from_u128(id), Timestamp::EPOCH).await
     };
     write(JournalName::copying(), "a", 1).await.unwrap();
     write(JournalName::copying(), "b", 2).await.unwrap();
-    assert_eq!(find_unusable(&store).await, Ok(Some(StoreUnusable::Unfinished(note("a")))));
+    assert_eq!(find_unusable(&store).await, Ok(Some(StoreUnusable::Unfinished(marker("a")))));
     store.close(&JournalName::copying()).await.unwrap();
     assert_eq!(find_unusable(&store).await, Ok(None));
     write(JournalName::moved(), "c", 3).await.unwrap();
-    assert_eq!(find_unusable(&store).await, Ok(Some(StoreUnusable::Moved(note("c")))));
+    assert_eq!(find_unusable(&store).await, Ok(Some(StoreUnusable::Moved(marker("c")))));
 }

@@ -1,4 +1,4 @@
-//! Pages of the real program that are answered through a gateway.
+//! Replies to pages that arrive through a gateway, tested with the real binary.
 
 use std::fs;
 
@@ -12,7 +12,7 @@ use super::super::paging::{SOON, outcomes, page_by, status};
 use super::example;
 use super::programs::program;
 
-/// What the provider gets when it calls `url` with this form.
+/// Posts a form to `url` as the provider would, and returns the status and the response text.
 fn call(rig: &Rig, url: &str, form: &[(&str, &str)]) -> (u16, String) {
     let path = url.strip_prefix(&rig.url()).unwrap_or(url);
     let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
@@ -22,7 +22,7 @@ fn call(rig: &Rig, url: &str, form: &[(&str, &str)]) -> (u16, String) {
 }
 
 #[test]
-fn a_page_by_a_gateway_goes_out_once_and_is_answered() {
+fn gateway_page_is_sent_once_and_accepts_replies_and_reports() {
     let server = Server::start(Provider::Elks);
     let mut rig = Rig::prepare("");
     let elks = example("46elks");
@@ -48,17 +48,17 @@ fn a_page_by_a_gateway_goes_out_once_and_is_answered() {
     let long = [("id", "s0"), ("from", "+46700000001"), ("message", &"#1 ".repeat(8000))];
     let early =
         [("id", "s2"), ("from", "+46700000001"), ("message", "6"), ("created", "2020-01-01T00:00:00")];
-    let (code, said) = call(&rig, &reply_path, &long);
-    assert!(code == 200 && said.contains("Nothing was done"), "{code} {said}");
+    let (code, body) = call(&rig, &reply_path, &long);
+    assert!(code == 200 && body.contains("Nothing was done"), "{code} {body}");
     assert_eq!(call(&rig, &reply_path, &early).0, 200);
     assert_eq!(status(&rig, 1), "triggered");
     for _ in 0..2 {
-        let (code, said) = call(&rig, &reply_path, &reply);
-        assert!(code == 200 && said.contains("acknowledged by you"), "{code} {said}");
+        let (code, body) = call(&rig, &reply_path, &reply);
+        assert!(code == 200 && body.contains("acknowledged by you"), "{code} {body}");
     }
     assert_eq!(status(&rig, 1), "acknowledged");
 
-    // The gateway reports at the address in the request that a message has not arrived.
+    // The provider reports a failed delivery to the callback URL that was in the request.
     page_by(&rig, "sms_contact_method", "bob", "+46700000002", None);
     assert_eq!(rig.trigger("second").status, 202);
     rig.wait_until("it is sent", SOON, || !outcomes(&rig, "sms", 2).is_empty());
@@ -80,7 +80,7 @@ fn a_page_by_a_gateway_goes_out_once_and_is_answered() {
     });
     let page: Value = serde_json::from_slice(&fs::read(rig.home().join("page")).unwrap()).unwrap();
     assert_eq!((&page["to"], &page["number"]), (&json!("cids-pager"), &json!(3)));
-    // Its address names the message, so the request needs no sender.
+    // The callback URL identifies the message, so the request does not need a sender.
     let callback = page["callback_url"].as_str().unwrap();
     assert_eq!(call(&rig, callback, &[("failed", "done")]).0, 200);
     rig.wait_until("the report is recorded", SOON, || {

@@ -1,4 +1,4 @@
-//! Gateways: the example files against the APIs that they are for.
+//! Tests the example gateway configurations against mocks of their providers' APIs.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 mod answers;
@@ -22,14 +22,14 @@ use super::paging::transports;
 const NUMBER: &str = "+447700900123";
 
 struct Example {
-    /// Of the file, and of the gateway in it.
+    /// The name of the example file, and of the gateway that it defines.
     name: &'static str,
     provider: Provider,
-    /// What the file has instead of the address of the double.
+    /// The provider URL in the file, which tests replace with the mock server's URL.
     host: &'static str,
     secret: &'static str,
     to: &'static str,
-    /// An address that the provider refuses in a way of its own.
+    /// A recipient address that the provider rejects with a provider-specific error, if there is one.
     unknown: Option<&'static str>,
     receipt: &'static str,
 }
@@ -124,7 +124,7 @@ fn read_example(name: &str) -> String {
 }
 
 impl Example {
-    /// The file, unchanged but for the provider's address and the folder of its secrets.
+    /// Returns the example configuration, changing only the provider's URL and the directory of its secret files.
     fn config(&self, url: &str, folder: &Path) -> String {
         let text = read_example(self.name);
         let text = if self.host.is_empty() { text } else { text.replace(self.host, url) };
@@ -136,21 +136,22 @@ impl Example {
     }
 
     fn address(&self, to: &str) -> (Channel, String) {
-        match to.starts_with('+') {
-            true => (Channel::Sms, to.to_owned()),
-            false => (Channel::Gateway, format!("{}:{to}", self.name)),
+        if to.starts_with('+') {
+            (Channel::Sms, to.to_owned())
+        } else {
+            (Channel::Gateway, format!("{}:{to}", self.name))
         }
     }
 }
 
-/// Has everything that a careless template would stumble over.
+/// Returns a message whose title contains every kind of character that a template must escape.
 fn message(address: &str) -> Message {
     let title = "disk \"C:\\\" is <full> & *hot* @all @room [x](http://e.example) <http://e.example|x> ${x}";
     Message { kind: MessageKind::Incidents(vec![fixture::about(7, title)]), ..fixture::message_to(address) }
 }
 
 #[tokio::test]
-async fn each_example_speaks_the_language_of_its_provider() {
+async fn each_example_works_with_its_provider_api() {
     for example in EXAMPLES {
         let name = example.name;
         let folder = tempfile::tempdir().unwrap();
@@ -160,12 +161,20 @@ async fn each_example_speaks_the_language_of_its_provider() {
         let send = async |to: &str| {
             let (channel, address) = example.address(to);
             let outcome = transports.by_channel[&channel].send(&message(&address)).await;
-            let (word, said) = outcome_text(&outcome);
-            assert!(!said.contains(SECRET) && (word == "sent" || !said.contains(to)), "{name}: {said}");
-            (word, said, outcome)
+            let (outcome_kind, detail) = outcome_text(&outcome);
+            assert!(
+                !detail.contains(SECRET) && (outcome_kind == "sent" || !detail.contains(to)),
+                "{name}: {detail}"
+            );
+            (outcome_kind, detail, outcome)
         };
-        let (word, said, _) = send(example.to).await;
-        assert_eq!((word, said.as_str()), ("sent", example.receipt), "{name}: {:?}", server.requests());
+        let (outcome_kind, detail, _) = send(example.to).await;
+        assert_eq!(
+            (outcome_kind, detail.as_str()),
+            ("sent", example.receipt),
+            "{name}: {:?}",
+            server.requests()
+        );
         let text = server.accepted().remove(0);
         let is_room = ["discord", "google-chat", "matrix"].contains(&name);
         let link = if is_room { "https://pd.example.com/i/7" } else { "https://pd.example.com/a/tokenofone" };
@@ -180,12 +189,12 @@ async fn each_example_speaks_the_language_of_its_provider() {
         assert!(!(formats && mentions_all), "{name}: {text}");
 
         if let Some(unknown) = example.unknown {
-            let (word, said, _) = send(unknown).await;
-            assert_eq!(word, "permanent", "{name}: {said}");
+            let (outcome_kind, detail, _) = send(unknown).await;
+            assert_eq!(outcome_kind, "permanent", "{name}: {detail}");
         }
         server.fail_once(Failure::RateLimited);
-        let (word, said, outcome) = send(example.to).await;
-        assert_eq!(word, "retry", "{name}: {said}");
+        let (outcome_kind, detail, outcome) = send(example.to).await;
+        assert_eq!(outcome_kind, "retry", "{name}: {detail}");
         let after = if name == "vonage" { 30 } else { 7 };
         let expected = Some(Duration::from_secs(after));
         assert!(matches!(outcome, Outcome::Retry { after, .. } if after == expected), "{name}: {outcome:?}");
@@ -193,16 +202,16 @@ async fn each_example_speaks_the_language_of_its_provider() {
 
         let before = server.requests().len();
         server.fail_once(Failure::AcceptedAndReset);
-        let (word, said, _) = send(example.to).await;
-        // Only Matrix recognises the repetition, so that nobody gets the message twice.
+        let (outcome_kind, detail, _) = send(example.to).await;
+        // Only Matrix deduplicates requests, so only Matrix can be retried without delivering the message twice.
         let expected = if name == "matrix" { ("sent", 2) } else { ("unknown", 1) };
-        assert_eq!((word, server.requests().len() - before), expected, "{name}: {said}");
-        let people_got = if name == "matrix" { 1 } else { 2 };
-        assert_eq!(server.accepted().len(), people_got, "{name}: the message has the same id");
+        assert_eq!((outcome_kind, server.requests().len() - before), expected, "{name}: {detail}");
+        let delivered = if name == "matrix" { 1 } else { 2 };
+        assert_eq!(server.accepted().len(), delivered, "{name}: the message has the same id");
 
         (0..3).for_each(|_| server.fail_once(Failure::WebPage));
-        let (word, said, _) = send(example.to).await;
-        assert_eq!(word, "unknown", "{name}: {said}");
+        let (outcome_kind, detail, _) = send(example.to).await;
+        assert_eq!(outcome_kind, "unknown", "{name}: {detail}");
     }
 }
 
@@ -210,9 +219,11 @@ fn example(name: &str) -> &'static Example {
     EXAMPLES.iter().find(|example| example.name == name).unwrap()
 }
 
-/// The request with which an example, after these replacements in its file, sends the message.
+/// Sends the message through an example gateway, after applying `changes` to its configuration. Returns the request
+/// body.
 async fn sent_by(name: &str, changes: &[(&str, &str)], mut message: Message) -> String {
-    let (example, folder) = (example(name), tempfile::tempdir().unwrap());
+    let example = example(name);
+    let folder = tempfile::tempdir().unwrap();
     let server = Server::start(example.provider);
     let config =
         example.config(&server.url(), folder.path()).replacen("\nurl = ", "\ntimeout = \"20s\"\nurl = ", 1);
@@ -222,22 +233,22 @@ async fn sent_by(name: &str, changes: &[(&str, &str)], mut message: Message) -> 
     });
     let (channel, address) = example.address(example.to);
     message.to.address = address;
-    let (word, said) = outcome_text(&transports(&config).by_channel[&channel].send(&message).await);
-    assert_eq!(word, "sent", "{name}: {said}");
+    let (outcome_kind, detail) = outcome_text(&transports(&config).by_channel[&channel].send(&message).await);
+    assert_eq!(outcome_kind, "sent", "{name}: {detail}");
     String::from_utf8(server.requests().remove(0).body).unwrap()
 }
 
 #[tokio::test]
 async fn the_longest_messages_fit_with_their_link() {
     for example in EXAMPLES {
-        for sign in ["]", "\"", "*", "<", "🔥"] {
-            let mut about = fixture::about(7, &sign.repeat(250));
+        for symbol in ["]", "\"", "*", "<", "🔥"] {
+            let mut about = fixture::about(7, &symbol.repeat(250));
             Arc::make_mut(&mut about.incident).details =
-                Some(format!("{}\n", sign.repeat(80)).repeat(300).into());
+                Some(format!("{}\n", symbol.repeat(80)).repeat(300).into());
             let request = sent_by(example.name, &[], fixture::message_about(vec![about])).await;
             assert!(
                 request.contains("tokenofone") || request.contains("/i/7?key=abc&x=1"),
-                "{}: {sign}",
+                "{}: {symbol}",
                 example.name
             );
         }
@@ -245,7 +256,7 @@ async fn the_longest_messages_fit_with_their_link() {
 }
 
 #[tokio::test]
-async fn only_a_gateway_that_is_not_shared_has_what_answers() {
+async fn shared_gateway_never_receives_reply_tokens() {
     let tokens = ("{{ title", "{{ token }} {{ link }} {{ callback_url }} {{ incidents[0].link }} {{ title");
     for message in [fixture::message(), fixture::test_message(Some("123456"))] {
         for (name, changes, has_reply_token) in [
@@ -262,7 +273,7 @@ async fn only_a_gateway_that_is_not_shared_has_what_answers() {
 }
 
 #[tokio::test]
-async fn vonage_gets_no_address_for_reports_that_it_refuses() {
+async fn vonage_callback_url_is_omitted_when_too_long() {
     let bundle = Message { token: Some("t".repeat(400)), ..fixture::message() };
     let at = |chars: usize| Message {
         public_url: format!("https://{}", "x".repeat(chars - 8)).into(),
@@ -275,7 +286,7 @@ async fn vonage_gets_no_address_for_reports_that_it_refuses() {
 }
 
 #[tokio::test]
-async fn a_test_is_as_loud_as_an_urgent_page() {
+async fn test_message_has_same_priority_as_urgent_page() {
     for changes in [&[][..], &[("if loud", "if urgency == \"high\"")]] {
         for message in [fixture::message(), fixture::test_message(None)] {
             let request = sent_by("gotify", changes, message).await;
@@ -285,7 +296,7 @@ async fn a_test_is_as_loud_as_an_urgent_page() {
 }
 
 #[test]
-fn the_examples_read_what_their_providers_pass_on() {
+fn examples_parse_inbound_sms_and_delivery_reports() {
     let vonage = r#""msisdn": "447700900123", "messageId": "m1", "message-timestamp": "2026-01-05 07:00:00""#;
     let sinch =
         r#""from": "447700900123", "id": "m1", "received_at": "2026-01-05T07:00:00.000Z", "body": "6""#;
@@ -329,7 +340,7 @@ fn the_examples_read_what_their_providers_pass_on() {
 }
 
 #[tokio::test]
-async fn a_gateway_that_cannot_be_used_says_what_to_change() {
+async fn misconfigured_gateway_status_suggests_a_fix() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::start(Provider::Gotify);
     let config = "[deliver.gateway.other]\nurl = \"HOST/elsewhere\"\ntimeout = \"20s\"\n"
@@ -340,13 +351,14 @@ async fn a_gateway_that_cannot_be_used_says_what_to_change() {
         ("missing:x", "gateway `missing` is not configured", "add [deliver.gateway.NAME]"),
     ] {
         let message = message(address);
-        let (word, said) = outcome_text(&transports.by_channel[&Channel::Gateway].send(&message).await);
-        assert!(word == "retry" && said.contains(reason), "{address}: {word} {said}");
+        let (outcome_kind, detail) =
+            outcome_text(&transports.by_channel[&Channel::Gateway].send(&message).await);
+        assert!(outcome_kind == "retry" && detail.contains(reason), "{address}: {outcome_kind} {detail}");
         let statuses = transports.providers[&Channel::Gateway].statuses();
         let found = statuses
             .iter()
-            .filter_map(|it| it.problem.as_ref()?.todo.as_deref())
-            .find(|it| it.contains(todo));
+            .filter_map(|status| status.problem.as_ref()?.todo.as_deref())
+            .find(|advice| advice.contains(todo));
         assert!(found.is_some(), "{address}: {statuses:?}");
     }
     drop(folder);

@@ -1,4 +1,4 @@
-//! Gateways that are programs.
+//! Gateways that run an external program.
 
 use std::fs;
 use std::path::Path;
@@ -12,7 +12,7 @@ use super::super::outcome_text;
 use super::super::paging::{SOON, transports};
 use super::{NUMBER, message, read_example};
 
-/// A script that gets the message, as a gateway.
+/// Writes `script` to a file and returns the configuration of a gateway that runs it.
 pub(super) fn program(folder: &Path, script: &str, more: &str) -> String {
     let file = folder.join("program.sh");
     fs::write(&file, script).unwrap();
@@ -20,7 +20,7 @@ pub(super) fn program(folder: &Path, script: &str, more: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_program_gets_the_message_and_says_what_became_of_it() {
+async fn program_receives_message_and_exit_code_determines_outcome() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().join("out");
     let script = format!(
@@ -35,9 +35,9 @@ async fn a_program_gets_the_message_and_says_what_became_of_it() {
     for (code, expected) in
         [(0, "sent"), (75, "retry"), (65, "permanent"), (67, "permanent"), (68, "permanent"), (1, "retry")]
     {
-        let (word, said) = send(&format!("code-{code}")).await;
-        assert_eq!(word, expected, "{code}: {said}");
-        assert_eq!(said == "id code-0", code == 0, "{code}: {said}");
+        let (outcome_kind, detail) = send(&format!("code-{code}")).await;
+        assert_eq!(outcome_kind, expected, "{code}: {detail}");
+        assert_eq!(detail == "id code-0", code == 0, "{code}: {detail}");
     }
     let got: Value = serde_json::from_slice(&fs::read(&out).unwrap()).unwrap();
     assert_eq!((&got["to"], &got["number"], &got["urgency"]), (&json!("code-1"), &json!(7), &json!("high")));
@@ -47,30 +47,30 @@ async fn a_program_gets_the_message_and_says_what_became_of_it() {
     let names = environment.lines().filter_map(|line| line.split_once('=')).map(|(name, _)| name);
     let allowed = ["PATH", "LANG", "PWD", "OLDPWD", "SHLVL", "_"];
     assert_eq!(names.filter(|name| !allowed.contains(name)).collect::<Vec<_>>(), Vec::<&str>::new());
-    // An address is no option.
-    let (word, said) = send("--help").await;
-    assert!(word == "retry" && said.contains("hyphen"), "{word} {said}");
+    // An address must not be interpreted as a command-line option.
+    let (outcome_kind, detail) = send("--help").await;
+    assert!(outcome_kind == "retry" && detail.contains("hyphen"), "{outcome_kind} {detail}");
 }
 
 #[tokio::test]
-async fn a_program_without_a_result_is_ended_with_all_that_it_started() {
+async fn timed_out_program_is_killed_with_its_children() {
     let folder = tempfile::tempdir().unwrap();
     let pids = folder.path().join("pids");
     let script = format!("sleep 1000 & echo $! $$ > {}; wait\n", pids.display());
     let transports = transports(&program(folder.path(), &script, "timeout = \"2s\"\nprocesses = 1"));
     let message = message("own:x");
-    let (word, said) = outcome_text(&transports.by_channel[&Channel::Gateway].send(&message).await);
-    assert!(word == "unknown" && said.contains("after 2 s"), "{word} {said}");
+    let (outcome_kind, detail) = outcome_text(&transports.by_channel[&Channel::Gateway].send(&message).await);
+    assert!(outcome_kind == "unknown" && detail.contains("after 2 s"), "{outcome_kind} {detail}");
     for pid in fs::read_to_string(pids).unwrap().split_whitespace() {
-        // An ended process may wait for its parent.
-        let lives = || process_state(pid.parse().unwrap()).is_some_and(|state| state != 'Z');
-        assert!(poll(SOON, || !lives()), "{pid} still runs");
+        // A killed process can remain a zombie until its parent reaps it.
+        let is_alive = || process_state(pid.parse().unwrap()).is_some_and(|state| state != 'Z');
+        assert!(poll(SOON, || !is_alive()), "{pid} still runs");
     }
 }
 
-/// The programs of gammu, as their sources describe them.
+/// The stub scripts mimic the Gammu programs, based on their source code.
 #[tokio::test]
-async fn the_example_of_a_modem_queues_a_text_message_only_for_a_daemon_with_a_modem() {
+async fn modem_example_queues_sms_only_if_daemon_has_a_modem() {
     for (processes, status, expected) in [
         ("exit 1", "echo 'Failed to get status'; exit 3", "retry"),
         ("exit 1", "echo 'Gammu;;999999999999999;994299429942994;0;0;0;100;42'", "retry"),
@@ -90,11 +90,18 @@ async fn the_example_of_a_modem_queues_a_text_message_only_for_a_daemon_with_a_m
         }
         let config =
             read_example("modem").replace("/usr/bin/", &format!("/bin/sh {}/", folder.path().display()));
-        let (word, said) =
+        let (outcome_kind, detail) =
             outcome_text(&transports(&config).by_channel[&Channel::Sms].send(&message(NUMBER)).await);
-        assert_eq!(word, expected, "{status}: {said}");
-        assert!(said.ends_with(if word == "sent" { "with ID 7" } else { "has found no modem" }), "{said}");
+        assert_eq!(outcome_kind, expected, "{status}: {detail}");
+        assert!(
+            detail.ends_with(if outcome_kind == "sent" { "with ID 7" } else { "has found no modem" }),
+            "{detail}"
+        );
         let queued = fs::read_to_string(queue).unwrap_or_default();
-        assert_eq!(queued.contains("https://pd.example.com/a/tokenofone"), word == "sent", "{queued}");
+        assert_eq!(
+            queued.contains("https://pd.example.com/a/tokenofone"),
+            outcome_kind == "sent",
+            "{queued}"
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! Polling Twilio: for replies and delivery reports without a public address, and for reports whose callback was lost.
+//! Polling Twilio for replies and delivery reports when the server has no public URL, and for reports whose
+//! callback was lost.
 
 use std::time::Duration;
 
@@ -7,13 +8,13 @@ use pd_kit::rig::Rig;
 
 use super::{ANN, BOB, SOON, open_and_page, outcomes, start, statuses, user};
 
-/// Twilio's times are to the second.
+/// Sleeps into the next second, because Twilio's timestamps have one-second resolution.
 fn next_second() {
     std::thread::sleep(Duration::from_secs(1));
 }
 
 #[test]
-fn a_text_is_about_what_came_before_it_and_is_used_once() {
+fn polled_reply_applies_once_and_only_to_earlier_pages() {
     let server = Server::start();
     let mut rig = start(&server, "");
     user(&rig, "ann", &[("sms", ANN, 0), ("phone", ANN, 10)]);
@@ -36,10 +37,10 @@ fn a_text_is_about_what_came_before_it_and_is_used_once() {
     rig.restart();
     let new = open_and_page(&rig, "bob");
     server.set_final_status(&server.wait_for(ANN, 2, SOON).sid, "undelivered", Some(30005));
-    // Not ten minutes later.
+    // The call is placed immediately instead of after the rule's ten-minute delay.
     let call = server.wait_for(ANN, 4, SOON);
     assert!(call.is_call() && !call.get("Twiml").contains("<Gather"), "{call:?}");
-    // With its reply, all texts before it have been read again.
+    // By the time this SMS gets a reply, all earlier ones have been read again.
     server.receive(BOB, "what?");
     assert!(server.wait_for(BOB, 4, SOON).get("Body").contains("Reply 4 to acknowledge"));
     assert_eq!(statuses(&rig, [second, new]), ["triggered"; 2]);
@@ -64,7 +65,7 @@ fn status_callbacks_lost_during_a_restart_are_polled_and_count_once() {
     assert!(server.wait_for(ANN, 2, SOON).is_call());
     assert!(!server.wait_for(BOB, 2, SOON).is_call());
 
-    // Callbacks that were only late change nothing.
+    // Callbacks that arrive late after all change nothing.
     assert_eq!(report(&text, "undelivered", Some(30005)), 200);
     assert_eq!(report(&call, "no-answer", None), 200);
     for number in numbers {
@@ -77,7 +78,7 @@ fn status_callbacks_lost_during_a_restart_are_polled_and_count_once() {
 }
 
 #[test]
-fn other_messages_of_the_account_hide_no_answer() {
+fn unrelated_account_messages_do_not_hide_replies() {
     let server = Server::start();
     let mut rig = Rig::prepare("");
     rig.configure(&server.config(&rig.secret_file("token", TOKEN)).replace(NUMBER, SERVICE));
@@ -86,7 +87,7 @@ fn other_messages_of_the_account_hide_no_answer() {
     let number = open_and_page(&rig, "ann");
     server.between_polls(|| {
         server.receive(ANN, "4");
-        // Each page of them has almost half a megabyte.
+        // Each page of these messages is almost half a megabyte.
         (0..450).for_each(|_| server.send_from_other_app(&"語".repeat(1_600)));
     });
     let reply = server.wait_for(ANN, 2, SOON);

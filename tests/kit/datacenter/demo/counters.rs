@@ -1,4 +1,4 @@
-//! Sends the demo's events, and counts the pages where they arrive instead of asking `pd`.
+//! Sends the demo's events, and counts pages at the receiver instead of relying on what `pd` reports.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
@@ -14,7 +14,8 @@ use crate::rig::http::Connection;
 /// An accepted event counts as lost if its page takes longer than this.
 pub(super) const LOST_AFTER: Duration = Duration::from_secs(120);
 
-/// Older incidents are resolved, so that the list fits the screen and nothing escalates.
+/// Maximum number of open incidents. Older ones are resolved so that the list fits on the screen and nothing
+/// escalates.
 const OPEN_MAX: usize = 12;
 
 pub(super) struct Traffic<'a> {
@@ -29,10 +30,10 @@ pub(super) struct Traffic<'a> {
 struct Record {
     /// When each dedup key was accepted.
     accepted: BTreeMap<String, Duration>,
-    /// The message IDs for each dedup key. A webhook that is retried keeps its ID, and is one page.
+    /// The message IDs for each dedup key. A retried webhook keeps its ID, so it counts as one page.
     pages: BTreeMap<String, BTreeSet<String>>,
     requests_read: usize,
-    /// Paged and not resolved yet, oldest first.
+    /// Keys that have been paged but not yet resolved, oldest first.
     open: VecDeque<String>,
 }
 
@@ -50,7 +51,7 @@ impl<'a> Traffic<'a> {
         Self { address, routing_key, pager, clock: SystemClock::new(), record: Mutex::default() }
     }
 
-    /// Sends the next trigger, or repeats one that was not accepted.
+    /// Sends the next trigger, or retries the previous one if it was not accepted.
     pub(super) fn send_event(&self) {
         let key = format!("host-{}", self.record.lock().unwrap().accepted.len() + 1);
         if !self.post("trigger", &key) {

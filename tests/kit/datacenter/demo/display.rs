@@ -40,7 +40,7 @@ impl Display {
         let original_mode = termios::tcgetattr(stdin()).unwrap();
         let mut mode = original_mode.clone();
         mode.make_raw();
-        // A read returns after a tenth of a second without a key, which sets the frame rate.
+        // Reads time out after a tenth of a second without input, which sets the frame rate.
         mode.special_codes[SpecialCodeIndex::VMIN] = 0;
         mode.special_codes[SpecialCodeIndex::VTIME] = 1;
         termios::tcsetattr(stdin(), OptionalActions::Flush, &mode).unwrap();
@@ -67,7 +67,7 @@ impl Display {
         self.drawn = Some(screen);
     }
 
-    /// Passes keys to the TUI, except for F1 to F3, whose datacenter is returned.
+    /// Forwards key presses to the TUI. For F1 to F3, returns the corresponding datacenter instead.
     pub(super) fn forward_keys(&mut self) -> Option<Datacenter> {
         let mut buffer = [0; 1024];
         let Ok(length) = rustix::io::read(stdin(), &mut buffer) else {

@@ -1,4 +1,4 @@
-//! `cargo demo`: the TUI on three local datacenters, with keys that kill and restore them.
+//! `cargo demo`: runs the TUI against three local datacenters, with function keys to kill and restore them.
 
 mod counters;
 mod display;
@@ -17,7 +17,7 @@ use crate::rig::{Rig, poll};
 
 const EVENT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Two lost datacenters leave no quorum, so only one can be down at a time.
+/// The current outage. Only one datacenter can be down at a time, because losing two would lose quorum.
 #[derive(Clone, Copy)]
 enum Outage {
     None,
@@ -38,7 +38,7 @@ impl Outage {
 /// Runs until the user quits the TUI.
 ///
 /// # Errors
-/// A tool is missing, or a page was lost or duplicated.
+/// Returns an error if there is no terminal, a required tool is missing, or a page was lost or duplicated.
 pub fn run() -> Result<(), String> {
     if !std::io::stdin().is_terminal() || !std::io::stdout().is_terminal() {
         return Err("the demo needs a terminal".to_owned());
@@ -54,7 +54,7 @@ pub fn run() -> Result<(), String> {
     let traffic = Traffic::new(balancer.address(), &routing_key, &installation.hook);
     let outage = Mutex::new(Outage::None);
     let is_over = AtomicBool::new(false);
-    // Without a buffer, keys that are pressed during a restore are ignored.
+    // The channel is unbuffered so that key presses during a restore are ignored.
     let (toggle, toggles) = mpsc::sync_channel(0);
 
     std::thread::scope(|scope| {

@@ -1,4 +1,4 @@
-//! Faults of a store, decided operation by operation, so that a run can be repeated.
+//! Store faults, which are chosen one operation at a time so that a run is reproducible.
 
 use std::time::Duration;
 
@@ -35,34 +35,37 @@ impl OpKind {
 pub struct Op {
     pub process: ProcessId,
     pub kind: OpKind,
-    /// `None` for `journals`.
+    /// The journal, or `None` for the `journals` operation.
     pub journal: Option<JournalName>,
-    /// The slot, or 0.
+    /// The slot, or 0 if the operation has none.
     pub at: Seq,
 }
 
-/// What happens to one operation. A fault that does not fit the operation (such as [`Fault::Gap`] for an append, or a
-/// lost reply's "unknown" for a read) does what is nearest to it: reads fail with "not done", and the rest is no fault.
+/// The fault to inject into one operation.
+///
+/// Not every fault applies to every operation. A read whose outcome would be unknown, such as after a lost reply,
+/// fails as "not done" instead. Any other mismatch, such as [`Fault::Gap`] on an append, has no effect.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Fault {
     None,
-    /// The caller gets "unknown" after `reported`; the write applies after `applied`, before or after that.
+    /// The caller gets an unknown outcome after `reported`. The write takes effect after `applied`, which may be
+    /// earlier or later.
     Late {
         reported: Duration,
         applied: Duration,
     },
-    /// The write applies; the caller gets "unknown".
+    /// The write takes effect, but the caller gets an unknown outcome.
     LostReply,
-    /// The write applies, and again after this time: the network repeated it.
+    /// The write takes effect, and is applied again after this delay, as if the network had duplicated it.
     Duplicated(Duration),
     /// Another writer's entry takes the slot first, if it is free.
     Taken(Box<Entry>),
-    /// Nothing is done, and the caller knows that.
+    /// The operation has no effect, and the error says so.
     Unavailable,
     NoSpace,
-    /// The process is suspended for this time before the operation is done.
+    /// The process is suspended for this long before the operation runs.
     Stall(Duration),
-    /// A read shows at most this many entries, although there are more.
+    /// A read returns at most this many entries, even if there are more.
     Gap(usize),
 }
 
@@ -77,7 +80,7 @@ impl<F: FnMut(&Op) -> Fault + Send + 'static> FaultPlan for F {
     }
 }
 
-/// For a store that never fails.
+/// A fault plan for a store that never fails.
 #[derive(Debug, Default)]
 pub struct NoFaults;
 
@@ -87,32 +90,34 @@ impl FaultPlan for NoFaults {
     }
 }
 
-/// Random faults, the same ones for the same seed and operations.
+/// Pseudorandom faults, which are reproducible given the same seed and operations.
 #[derive(Clone, Debug)]
 pub struct SeededFaults {
     state: u64,
-    /// Faults in a thousand operations.
+    /// Number of faults per thousand operations.
     permille: u64,
     /// Longest duration of a fault.
     longest: Duration,
-    /// Format and body of the entries that another writer puts in first; `None`: never.
+    /// The format and body of the entries that a competing writer appends first, or `None` if there is no such
+    /// writer.
     foreign: Option<(u16, Bytes)>,
 }
 
 impl SeededFaults {
-    /// Faults of all kinds but [`Fault::Taken`].
+    /// Creates a plan with every kind of fault except [`Fault::Taken`].
     pub fn new(seed: u64, permille: u16, longest: Duration) -> Self {
         Self { state: seed, permille: u64::from(permille), longest, foreign: None }
     }
 
-    /// Also lets another writer be first, with an entry of this format and body. Its writer is nil.
+    /// Adds a competing writer that sometimes takes a slot first, with an entry of this format and body. Its writer
+    /// ID is the nil UUID.
     #[must_use]
     pub fn with_foreign(mut self, format: u16, body: Bytes) -> Self {
         self.foreign = Some((format, body));
         self
     }
 
-    /// SplitMix64.
+    /// Returns the next pseudorandom number, using SplitMix64.
     fn draw(&mut self) -> u64 {
         self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.state ^ (self.state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

@@ -1,8 +1,8 @@
-//! A store in memory that several simulated processes share, and that can be made to fail in the ways that stores do.
+//! An in-memory journal store that simulated processes share. It can be made to fail the way real stores do.
 //!
-//! Faults take effect when an operation starts. A delayed write is applied before the first operation that starts after
-//! its time, which nobody can distinguish from its being applied at that time. So a run depends on the plan and the
-//! order of operations alone.
+//! Faults take effect when an operation starts. A delayed write is applied just before the first operation that
+//! starts after it is due, which is indistinguishable from applying it on time. A run therefore depends only on the
+//! fault plan and the order of operations.
 
 mod faults;
 mod state;
@@ -25,7 +25,7 @@ use self::state::State;
 
 pub use self::faults::{Fault, FaultPlan, NoFaults, Op, OpKind, ProcessId, SeededFaults};
 
-/// A store in memory. Clones share it.
+/// An in-memory journal store. Clones share the same data.
 #[derive(Clone)]
 pub struct MemoryStore {
     segment: u64,
@@ -37,18 +37,19 @@ pub struct MemoryStore {
 struct Shared {
     state: State,
     plan: Box<dyn FaultPlan>,
-    /// Delayed writes, by the time at which they arrive and the order in which they were sent.
+    /// Delayed writes with their arrival times. Writes with the same arrival time are in the order in which they
+    /// were sent.
     delayed: Vec<(Duration, DelayedWrite)>,
     cut_off: BTreeSet<ProcessId>,
 }
 
 type DelayedWrite = Box<dyn FnOnce(&mut State) + Send>;
 
-/// What a store held at one moment.
+/// A point-in-time copy of a store's contents.
 #[derive(Clone, Debug)]
 pub struct MemoryCopy(State);
 
-/// One process's handle of the store.
+/// One process's handle to the store.
 #[derive(Clone, Debug)]
 pub struct MemoryStoreHandle {
     store: MemoryStore,
@@ -60,7 +61,7 @@ impl MemoryStore {
         Self::with_faults(NoFaults, Arc::new(SystemClock::new()))
     }
 
-    /// The times of `plan` are measured by `clock`.
+    /// Creates a store with a fault plan, whose delays are measured by `clock`.
     pub fn with_faults(plan: impl FaultPlan, clock: SharedClock) -> Self {
         let shared = Shared {
             state: State::default(),
@@ -71,7 +72,7 @@ impl MemoryStore {
         Self { segment: SEGMENT_SLOTS, shared: Arc::new(Mutex::new(shared)), clock }
     }
 
-    /// Sets the number of slots in a segment: with few, truncation comes soon.
+    /// Sets the number of slots per segment. Smaller segments can be truncated sooner.
     pub fn with_segments_of(self, slots: u64) -> Self {
         Self { segment: slots.max(1), ..self }
     }
@@ -84,7 +85,7 @@ impl MemoryStore {
         self.shared.lock().plan = Box::new(plan);
     }
 
-    /// Disconnects `process`, or connects it again. What it has sent already still arrives.
+    /// Disconnects or reconnects `process`. Writes that it has already sent still arrive.
     pub fn cut_off(&self, process: ProcessId, cut: bool) {
         let mut shared = self.shared.lock();
         if cut {
@@ -98,19 +99,19 @@ impl MemoryStore {
         MemoryCopy(self.apply_due_writes().state.clone())
     }
 
-    /// Replaces what the store holds with a backup. Delayed writes are lost.
+    /// Replaces the store's contents with a backup. Delayed writes are lost.
     pub fn restore(&self, copy: &MemoryCopy) {
         let mut shared = self.shared.lock();
         shared.delayed.clear();
         shared.state = copy.0.clone();
     }
 
-    /// Damages a snapshot: from now on an existing part holds these bytes, whatever was written and sealed.
+    /// Corrupts a snapshot by overwriting an existing part with these bytes, even if the snapshot is sealed.
     pub fn corrupt_snapshot(&self, log: &JournalName, at: Seq, part: u32, bytes: Bytes) {
         self.apply_due_writes().state.corrupt(log, at, part, bytes);
     }
 
-    /// The store, after all writes that are due.
+    /// Applies all delayed writes that are due, and returns the locked store.
     fn apply_due_writes(&self) -> MutexGuard<'_, Shared> {
         let now = self.clock.monotonic();
         let mut shared = self.shared.lock();
@@ -143,7 +144,7 @@ impl fmt::Debug for MemoryStore {
 }
 
 impl MemoryStoreHandle {
-    /// Does one write with its planned fault.
+    /// Performs a write, injecting its planned fault.
     async fn write<T>(
         &self,
         kind: OpKind,
@@ -152,13 +153,13 @@ impl MemoryStoreHandle {
         apply: impl Fn(&mut State) -> Result<T, Error> + Clone + Send + 'static,
     ) -> Result<T, Error> {
         let op = Op { process: self.process, kind, journal: Some(log.clone()), at };
-        let again = apply.clone();
-        let later: DelayedWrite = Box::new(move |state| drop(again(state)));
+        let apply_later = apply.clone();
+        let later: DelayedWrite = Box::new(move |state| drop(apply_later(state)));
         match self.begin(&op)? {
             Fault::None | Fault::Gap(_) => {}
-            Fault::Late { reported: told, applied } => {
+            Fault::Late { reported, applied } => {
                 self.store.delay_write(applied, later);
-                self.store.clock.sleep(told).await;
+                self.store.clock.sleep(reported).await;
                 return Err(Error::unavailable("timed out", FailureKind::Unknown));
             }
             Fault::LostReply => {
@@ -169,7 +170,7 @@ impl MemoryStoreHandle {
             Fault::Duplicated(after) => self.store.delay_write(after, later),
             Fault::Taken(entry) => {
                 if kind == OpKind::Append {
-                    // If it does not fit there, it was not first.
+                    // If this append fails, the competing writer did not get the slot first.
                     drop(self.store.apply_due_writes().state.append(log, at, &entry));
                 }
             }
@@ -180,7 +181,8 @@ impl MemoryStoreHandle {
         self.apply_now(&apply)
     }
 
-    /// Does one read with its planned fault. `read` is given how many entries it may show.
+    /// Performs a read, injecting its planned fault. `read` is passed the maximum number of entries that it may
+    /// return.
     async fn read_with<T>(
         &self,
         kind: OpKind,
@@ -192,8 +194,8 @@ impl MemoryStoreHandle {
         let mut shown = usize::MAX;
         match self.begin(&op)? {
             Fault::None | Fault::Duplicated(_) | Fault::Taken(_) | Fault::NoSpace => {}
-            Fault::Late { reported: told, .. } => {
-                self.store.clock.sleep(told).await;
+            Fault::Late { reported, .. } => {
+                self.store.clock.sleep(reported).await;
                 return Err(Error::unavailable("timed out", FailureKind::NotDone));
             }
             Fault::LostReply | Fault::Unavailable => {
@@ -224,7 +226,7 @@ impl MemoryStoreHandle {
     }
 }
 
-/// Cuts a read to its first `shown` entries.
+/// Truncates a read result to its first `shown` entries.
 fn shorten(read: ReadResult, shown: usize) -> ReadResult {
     match read {
         ReadResult::Run { mut entries, .. } if entries.len() > shown => {
@@ -280,7 +282,8 @@ impl JournalStore for MemoryStoreHandle {
 
     fn truncate<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<Seq, Error>> {
         Box::pin(async move {
-            let (name, segment) = (log.clone(), self.store.segment);
+            let name = log.clone();
+            let segment = self.store.segment;
             self.write(OpKind::Truncate, log, below, move |state| Ok(state.truncate(&name, below, segment)))
                 .await
         })
@@ -320,7 +323,8 @@ impl JournalStore for MemoryStoreHandle {
         snapshot: Snapshot,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            let (name, at) = (log.clone(), snapshot.at);
+            let name = log.clone();
+            let at = snapshot.at;
             self.write(OpKind::WriteSnapshot, log, at, move |state| state.seal_snapshot(&name, &snapshot))
                 .await
         })

@@ -1,4 +1,5 @@
-//! What a store in memory holds, and the rules of journals for it: pure, and cheap to copy.
+//! The contents of the in-memory store, and the journal semantics on top of them. The state is pure and cheap to
+//! clone.
 
 use bytes::Bytes;
 use imbl::{OrdMap, Vector};
@@ -16,7 +17,7 @@ pub(super) struct State {
 #[derive(Clone, Debug, Default)]
 struct JournalData {
     first: Seq,
-    /// From `first` on.
+    /// The entries, starting at slot `first`.
     entries: Vector<Entry>,
     bytes: u64,
     closed: bool,
@@ -30,7 +31,7 @@ impl JournalData {
         Seq(self.first.0 + u64::try_from(self.entries.len()).unwrap_or(0))
     }
 
-    /// The entry in a slot that is not truncated.
+    /// Returns the entry in a slot, or `None` if the slot is empty or truncated.
     fn at(&self, at: Seq) -> Option<&Entry> {
         usize::try_from(at.0.checked_sub(self.first.0)?).ok().and_then(|index| self.entries.get(index))
     }
@@ -60,9 +61,13 @@ impl State {
         if at < first || (at >= next && closed) {
             return Ok(AppendResult::Sealed);
         }
-        if let Some(there) = self.journals.get(name).and_then(|log| log.at(at)) {
-            let mine = there.id == entry.id;
-            return Ok(if mine { AppendResult::Appended } else { AppendResult::Taken(there.clone()) });
+        if let Some(existing) = self.journals.get(name).and_then(|log| log.at(at)) {
+            let is_same_entry = existing.id == entry.id;
+            return Ok(if is_same_entry {
+                AppendResult::Appended
+            } else {
+                AppendResult::Taken(existing.clone())
+            });
         }
         if at != next {
             return Err(not_next(name, at, next));
@@ -74,12 +79,14 @@ impl State {
     }
 
     pub(super) fn read(&self, name: &JournalName, from: Seq, bytes_max: usize) -> ReadResult {
-        let nothing = JournalData::default();
-        let log = self.journals.get(name).unwrap_or(&nothing);
+        let empty = JournalData::default();
+        let log = self.journals.get(name).unwrap_or(&empty);
         if from < log.first {
             return ReadResult::Truncated { first: log.first };
         }
-        let (mut entries, mut bytes, mut at) = (Vec::new(), 0, from);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
+        let mut at = from;
         while let Some(entry) = log.at(at) {
             bytes += entry.body.len();
             if !entries.is_empty() && bytes > bytes_max {
@@ -144,11 +151,12 @@ impl State {
     }
 
     pub(super) fn seal_snapshot(&mut self, name: &JournalName, snapshot: &Snapshot) -> Result<(), Error> {
-        let (at, parts) = (snapshot.at, snapshot.parts);
-        let nothing = JournalData::default();
-        let log = self.journals.get(name).unwrap_or(&nothing);
-        if let Some(there) = log.sealed.get(&at) {
-            return check_sealed(name, there, snapshot);
+        let at = snapshot.at;
+        let parts = snapshot.parts;
+        let empty = JournalData::default();
+        let log = self.journals.get(name).unwrap_or(&empty);
+        if let Some(existing) = log.sealed.get(&at) {
+            return check_sealed(name, existing, snapshot);
         }
         let put = log.parts.range((at, 0)..(at, parts)).count();
         check_parts(name, snapshot, u32::try_from(put).unwrap_or(u32::MAX))?;
@@ -167,8 +175,8 @@ impl State {
     }
 
     pub(super) fn corrupt(&mut self, name: &JournalName, at: Seq, part: u32, bytes: Bytes) {
-        if let Some(there) = self.journals.get_mut(name).and_then(|log| log.parts.get_mut(&(at, part))) {
-            *there = bytes;
+        if let Some(existing) = self.journals.get_mut(name).and_then(|log| log.parts.get_mut(&(at, part))) {
+            *existing = bytes;
         }
     }
 

@@ -1,4 +1,4 @@
-//! An instance of Grafana OnCall. Its token is `secret`.
+//! A mock Grafana OnCall instance. Its token is `secret`.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,8 @@ use super::{Hours, Responses, Size, Source, WEEK, email};
 struct Lists(BTreeMap<&'static str, Vec<Value>>);
 
 impl Lists {
-    fn add(&mut self, name: &'static str, it: Value) {
-        self.0.entry(name).or_default().push(it);
+    fn add(&mut self, name: &'static str, item: Value) {
+        self.0.entry(name).or_default().push(item);
     }
 }
 
@@ -20,10 +20,13 @@ pub fn key(integration: usize) -> String {
 }
 
 pub fn serve(size: Size) -> Source {
-    let (mut lists, mut responses, hours) = (Lists::default(), Responses::new(), Hours::of_weeks("UTC", 55));
+    let mut lists = Lists::default();
+    let mut responses = Responses::new();
+    let hours = Hours::of_weeks("UTC", 55);
     lists.add("teams", json!({"id": "T", "name": "ops"}));
     for n in 0..size.users {
-        let (id, teams) = (format!("U{n}"), Vec::from_iter((n < 2).then_some("T")));
+        let id = format!("U{n}");
+        let teams = Vec::from_iter((n < 2).then_some("T"));
         lists.add(
             "users",
             json!({"id": id, "email": email(n), "username": id, "role": "editor", "teams": teams}),
@@ -56,7 +59,8 @@ pub fn serve(size: Size) -> Source {
     Source::start("secret", "ratelimit-reset", responses)
 }
 
-/// Two that took the route of the first integration. Only the first alert of a group says why.
+/// Adds two alert groups that matched the first integration's route. Only the first alert in a group shows why it
+/// matched.
 fn alert_groups(lists: &mut Lists, responses: &mut Responses, hours: &Hours) {
     let alert = |title: &str| json!({"payload": {"alert_uid": "past", "title": title}});
     for (id, count, last) in [("G1", 1, "billing is down"), ("G2", 3, "fine again")] {
@@ -90,10 +94,12 @@ fn integration(lists: &mut Lists, n: usize) {
     );
 }
 
-/// A weekly rotation of groups with an override. Some have working days or weekends above it, a swap, or are a feed.
+/// Adds a schedule with a weekly rotation of groups and an override, and returns its final shifts. Some schedules
+/// also have a weekday layer, a weekend layer or a shift swap, or are iCal feeds.
 fn schedule(lists: &mut Lists, hours: &Hours, size: Size, n: usize) -> Value {
     let user = |place: usize| (n * 2 + place) % size.users;
-    let (id, local) = (|place: usize| format!("U{}", user(place)), |hour| hours.at(hour).replace('Z', ""));
+    let id = |place: usize| format!("U{}", user(place));
+    let local = |hour| hours.at(hour).replace('Z', "");
     let shift = |level: u64, frequency: &str, start, length: usize, days: &[&str], groups: Value| {
         json!({
             "type": "rolling_users", "level": level, "frequency": frequency, "interval": 1, "by_day": days,
@@ -124,19 +130,23 @@ fn schedule(lists: &mut Lists, hours: &Hours, size: Size, n: usize) -> Value {
     let kind = if n % 20 == 3 { "ical" } else { "web" };
     lists.add("schedules", json!({"id": format!("S{n}"), "name": format!("schedule {n}"), "type": kind, "time_zone": "Asia/Tokyo", "shifts": ids}));
     let duty = |hour: usize| {
-        let (week, day, turn) = (hour / WEEK, hour / 24 % 7, (hour - 9) / WEEK);
+        let week = hour / WEEK;
+        let day = hour / 24 % 7;
+        let shift_number = (hour - 9) / WEEK;
         Some(match n % 20 {
             _ if hour / 24 == 23 => [5, 5],
             0 if day < 5 && (8..17).contains(&(hour % 24)) => [3 + (week * 5 + day) % 2; 2],
             1 if day >= 5 => [3 + week % 2; 2],
-            2 if turn == 5 => [4, 4],
-            _ => [[0, 1], [2, 2]][turn % 2],
+            2 if shift_number == 5 => [4, 4],
+            _ => [[0, 1], [2, 2]][shift_number % 2],
         })
     };
     let shifts = hours.shifts(duty).into_iter();
     shifts
         .flat_map(|(start, end, places)| {
-            places.map(|it| json!({"user_email": email(user(it)), "shift_start": start, "shift_end": end}))
+            places.map(
+                |place| json!({"user_email": email(user(place)), "shift_start": start, "shift_end": end}),
+            )
         })
         .collect()
 }

@@ -1,5 +1,6 @@
-//! Doubles of the sources of imports, with made-up accounts of any size. Those of Opsgenie and Grafana OnCall work out their
-//! shifts hour by hour, in their own way, so that an import's proof means something.
+//! Mocks of the services that `pd` imports from, with generated accounts of any size. The Opsgenie and Grafana
+//! OnCall mocks compute shifts hour by hour, independently of `pd`, so that the import's verification is
+//! meaningful.
 
 pub mod grafana;
 pub mod opsgenie;
@@ -15,9 +16,10 @@ use jiff::{SignedDuration, Timestamp};
 use pd_base::clock::{Clock as _, SystemClock};
 use serde_json::Value;
 
+/// Hours in a week.
 pub const WEEK: usize = 168;
 
-/// Responses by path, with the query where it matters.
+/// Responses keyed by path. The key includes the query string if the response depends on it.
 pub type Responses = BTreeMap<String, Value>;
 
 #[derive(Clone, Copy)]
@@ -31,45 +33,46 @@ pub struct Size {
 pub struct Traffic {
     requests: usize,
     pub served: Vec<String>,
-    /// After so many answers, every connection breaks.
+    /// If set, every connection breaks after this many successful responses.
     pub breaks_after: Option<usize>,
 }
 
-/// Of each 2,000 requests, one meets a rate limit, one an error, and one a broken connection.
+/// A mock service to import from. In every 2,000 requests, one is rate limited, one gets a server error, and one
+/// has its connection broken.
 pub struct Source {
     pub url: String,
     pub traffic: Arc<Mutex<Traffic>>,
 }
 
 impl Source {
-    fn start(authorization: &'static str, pause_header: &'static str, responses: Responses) -> Self {
-        Self::start_with(authorization, pause_header, move |target| {
+    fn start(authorization: &'static str, retry_header: &'static str, responses: Responses) -> Self {
+        Self::start_with(authorization, retry_header, move |target| {
             responses.get(target).or_else(|| responses.get(target.split('?').next()?)).cloned()
         })
     }
 
-    /// `respond` gets the path with its query.
+    /// `respond` is called with the path and query string.
     fn start_with(
         authorization: &'static str,
-        pause_header: &'static str,
+        retry_header: &'static str,
         respond: impl Fn(&str) -> Option<Value> + Send + 'static,
     ) -> Self {
-        let (listener, traffic) =
-            (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::<Mutex<Traffic>>::default());
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let traffic = Arc::<Mutex<Traffic>>::default();
         let source =
             Self { url: format!("http://{}", listener.local_addr().unwrap()), traffic: Arc::clone(&traffic) };
         let handle_request = move |mut stream: &TcpStream| {
             let head: Vec<_> = BufReader::new(stream)
                 .lines()
                 .map_while(Result::ok)
-                .take_while(|it| !it.is_empty())
+                .take_while(|line| !line.is_empty())
                 .collect();
             let target = head.first()?.strip_prefix("GET ")?.split(' ').next()?;
             let found = respond(target);
             let mut traffic = traffic.lock().unwrap();
             traffic.requests += 1;
             let is_broken = traffic.requests % 2_000 == 7
-                || traffic.breaks_after.is_some_and(|it| traffic.served.len() >= it);
+                || traffic.breaks_after.is_some_and(|limit| traffic.served.len() >= limit);
             let (status, body) = match (traffic.requests % 2_000, found) {
                 _ if !head.contains(&format!("authorization: {authorization}")) => (401, "{}".to_owned()),
                 (3, _) => (429, "{}".to_owned()),
@@ -77,9 +80,11 @@ impl Source {
                 (_, None) => (404, "{}".to_owned()),
                 (_, Some(body)) => (200, body.to_string()),
             };
-            traffic.served.extend((status == 200 && !is_broken).then(|| target.to_owned()));
+            if status == 200 && !is_broken {
+                traffic.served.push(target.to_owned());
+            }
             let length = body.len() + usize::from(is_broken);
-            stream.write_all(format!("HTTP/1.1 {status} Said\r\n{pause_header}: 1\r\ncontent-length: {length}\r\n\r\n{body}").as_bytes()).ok().filter(|()| !is_broken)
+            stream.write_all(format!("HTTP/1.1 {status} Said\r\n{retry_header}: 1\r\ncontent-length: {length}\r\n\r\n{body}").as_bytes()).ok().filter(|()| !is_broken)
         };
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
@@ -94,7 +99,7 @@ pub fn email(user: usize) -> String {
     format!("user{user}@example.org")
 }
 
-/// The hours from the Monday of last week on, each with its number by the local clock.
+/// Consecutive hours starting on Monday of last week, each paired with its offset in hours by the local wall clock.
 pub struct Hours(Vec<(Timestamp, usize)>);
 
 impl Hours {
@@ -124,14 +129,15 @@ impl Hours {
         self.0.iter().find(|(_, number)| *number >= hour).or(self.0.last()).unwrap().0.to_string()
     }
 
-    /// Joins the hours for which `who` says the same: start, end, and that.
-    fn shifts<T: PartialEq>(&self, who: impl Fn(usize) -> Option<T>) -> Vec<(String, String, T)> {
-        let runs = self.0[24..].chunk_by(|a, b| who(a.1) == who(b.1));
+    /// Merges consecutive hours for which `on_call` returns the same value. Returns the start, end and value of
+    /// each shift.
+    fn shifts<T: PartialEq>(&self, on_call: impl Fn(usize) -> Option<T>) -> Vec<(String, String, T)> {
+        let runs = self.0[24..].chunk_by(|a, b| on_call(a.1) == on_call(b.1));
         runs.filter_map(|run| {
             Some((
                 run[0].0.to_string(),
                 (run[run.len() - 1].0 + SignedDuration::from_hours(1)).to_string(),
-                who(run[0].1)?,
+                on_call(run[0].1)?,
             ))
         })
         .collect()

@@ -1,4 +1,4 @@
-//! An account of Opsgenie. Its key is `secret`.
+//! A mock Opsgenie account. Its API key is `secret`.
 
 use serde_json::{Value, json};
 
@@ -9,14 +9,15 @@ pub fn serve(responses: Responses) -> Source {
 }
 
 pub fn account(size: Size) -> Responses {
-    let (mut data, hours) = (Responses::new(), Hours::in_zone("Europe/Berlin"));
+    let mut data = Responses::new();
+    let hours = Hours::in_zone("Europe/Berlin");
     let users: Vec<_> = (0..size.users).map(|n| user(&mut data, n)).collect();
     let schedules = (0..size.schedules).map(|n| schedule(&mut data, &hours, size, n)).collect();
     let teams = (0..size.services).map(|n| team(&mut data, n)).collect();
     let escalation = |n| {
-        let rule = |minutes: u64, kind, id: String, how| {
+        let rule = |minutes: u64, kind, id: String, notify_type| {
             json!({
-                "condition": "if-not-acked", "notifyType": how, "recipient": {"type": kind, "id": id},
+                "condition": "if-not-acked", "notifyType": notify_type, "recipient": {"type": kind, "id": id},
                 "delay": {"timeAmount": minutes, "timeUnit": "minutes"},
             })
         };
@@ -97,9 +98,10 @@ fn criteria(field: &str, operation: &str, value: &str) -> Value {
 }
 
 fn team(data: &mut Responses, n: usize) -> Value {
-    let (nobody, other) = (json!({"type": "none"}), json!({"type": "schedule", "id": "s1"}));
+    let nobody = json!({"type": "none"});
+    let other = json!({"type": "schedule", "id": "s1"});
     let route =
-        |name, criteria: Value, whom: &Value| json!({"name": name, "criteria": criteria, "notify": whom});
+        |name, criteria: Value, target: &Value| json!({"name": name, "criteria": criteria, "notify": target});
     let mut routes = match n {
         0 => vec![
             route("urgent", criteria("priority", "greater-than", "P3"), &other),
@@ -119,10 +121,13 @@ fn team(data: &mut Responses, n: usize) -> Value {
     json!({"id": format!("t{n}")})
 }
 
-/// A weekly rotation with an override. Beside it, some have nights, weekends, or turns of nobody.
+/// Builds a schedule with a weekly rotation and an override. Some schedules have a second rotation for nights, for
+/// weekends, or with unstaffed shifts.
 fn schedule(data: &mut Responses, hours: &Hours, size: Size, n: usize) -> Value {
-    let who = |place: usize| json!({"type": "user", "id": format!("u{}", (n * 2 + place) % size.users)});
-    let (mut rotations, mut timeline) = (Vec::new(), Vec::new());
+    let participant =
+        |place: usize| json!({"type": "user", "id": format!("u{}", (n * 2 + place) % size.users)});
+    let mut rotations = Vec::new();
+    let mut timeline = Vec::new();
     let mut add =
         |kind: &str, start, users: Vec<Value>, restriction: Value, duty: &dyn Fn(usize) -> Option<usize>| {
             let id = format!("r{}", rotations.len());
@@ -132,31 +137,31 @@ fn schedule(data: &mut Responses, hours: &Hours, size: Size, n: usize) -> Value 
             }));
             let periods = hours.shifts(duty).into_iter().map(|(start, end, place)| {
                 let kind = if place == 5 { "override" } else { "default" };
-                json!({"startDate": start, "endDate": end, "type": kind, "recipient": who(place)})
+                json!({"startDate": start, "endDate": end, "type": kind, "recipient": participant(place)})
             });
             timeline.push(json!({"id": id, "periods": Value::from_iter(periods)}));
         };
-    add("weekly", 9, vec![who(0), who(1), who(2)], Value::Null, &|hour| {
+    add("weekly", 9, vec![participant(0), participant(1), participant(2)], Value::Null, &|hour| {
         Some(if hour / 24 == 23 { 5 } else { (hour - 9) / WEEK % 3 })
     });
     let nights = json!({"restriction": {"startHour": 22, "startMin": 0, "endHour": 6, "endMin": 0}});
     let weekends =
         json!({"restrictions": [{"startDay": "friday", "startHour": 18, "endDay": "monday", "endHour": 8}]});
     match n % 10 {
-        0 => add("daily", 22, vec![who(3), who(4)], nights, &|hour| {
+        0 => add("daily", 22, vec![participant(3), participant(4)], nights, &|hour| {
             ((hour - 22) % 24 < 8).then_some(3 + (hour - 22) / 24 % 2)
         }),
-        1 => add("weekly", 8, vec![who(3), who(4)], weekends, &|hour| {
+        1 => add("weekly", 8, vec![participant(3), participant(4)], weekends, &|hour| {
             ((hour - 8) % WEEK >= 106).then_some(3 + (hour - 8) / WEEK % 2)
         }),
-        2 => add("weekly", 0, vec![who(3), json!({"type": "none"})], Value::Null, &|hour| {
+        2 => add("weekly", 0, vec![participant(3), json!({"type": "none"})], Value::Null, &|hour| {
             (hour / WEEK).is_multiple_of(2).then_some(3)
         }),
         _ => {}
     }
     data.insert(
         format!("/v2/schedules/s{n}/overrides"),
-        json!([{"user": who(5), "startDate": hours.at(23 * 24), "endDate": hours.at(24 * 24)}]),
+        json!([{"user": participant(5), "startDate": hours.at(23 * 24), "endDate": hours.at(24 * 24)}]),
     );
     data.insert(
         format!("/v2/schedules/s{n}/timeline"),
