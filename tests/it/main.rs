@@ -1,17 +1,19 @@
-//! The integration tests that need only Rust and a C compiler. They share one binary, so that it is linked once.
+//! The tests that run the real binary, grouped by feature. They share one test executable, so that it is linked once.
+#![allow(clippy::unwrap_used, reason = "tests")]
 
+mod access;
 mod cli;
-mod crash;
-mod deliver;
+mod configuration;
 mod docs;
-mod e2e;
-mod manual;
-mod moving_in;
-mod production;
-mod released;
-mod retention;
-mod rig;
-mod senders;
-mod store;
-mod team;
+mod import;
+mod incidents;
+mod notifications;
+mod on_call;
+mod overload;
+mod reports;
+mod server;
+mod sources;
+mod storage;
+mod support;
 mod tui;
+mod web_app;

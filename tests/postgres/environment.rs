@@ -213,8 +213,7 @@ fn server_works_within_database_connection_limit() {
 
 #[tokio::test]
 async fn a_full_disk_rejects_appends_and_loses_nothing() {
-    let disk =
-        Disk::mount("a_full_disk_refuses_appends_and_loses_nothing").expect("mounting a tmpfs needs root");
+    let disk = Disk::mount();
     let server = Server::start();
     for directory in [disk.path().parent().unwrap(), &disk.path()] {
         fs::set_permissions(directory, fs::Permissions::from_mode(0o777)).unwrap();

@@ -1,7 +1,5 @@
 //! Commands that change incidents, tested against both the mock server and a real one.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use super::machine::Machine;
 use super::mock_server::MockServer;
 use pd_kit::rig::Rig;

@@ -1,7 +1,5 @@
 //! Spooled events that a background process sends after the command has exited.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock, within};

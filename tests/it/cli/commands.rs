@@ -1,7 +1,5 @@
 //! Typical uses of the event, incident, context and API commands.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use insta::assert_snapshot;
 use serde_json::json;
 

@@ -1,7 +1,5 @@
 //! Shell completion.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::Duration;

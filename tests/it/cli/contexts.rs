@@ -1,7 +1,5 @@
 //! Adding, renaming and removing contexts, token sources, and the origin of each setting.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use super::machine::{Machine, set_mode};
 use super::mock_server::{KEY, MockServer, TOKEN};
 

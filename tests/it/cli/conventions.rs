@@ -1,7 +1,5 @@
 //! ID prefixes, hints, dry runs, compatibility with the PagerDuty community CLI, help, and exit codes.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use insta::assert_snapshot;
 
 use super::machine::Machine;

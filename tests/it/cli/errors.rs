@@ -1,7 +1,5 @@
 //! Error messages and exit codes of CLI commands.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use insta::assert_snapshot;
 
 use super::machine::Machine;

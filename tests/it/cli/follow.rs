@@ -1,7 +1,5 @@
 //! Commands that follow changes, run against a server that has no event stream, such as PagerDuty.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::process::Stdio;
 use std::time::Duration;
 

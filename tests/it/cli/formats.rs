@@ -1,7 +1,5 @@
 //! Output formats: columns, sorting, filters, templates, and JSON keys.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::collections::BTreeSet;
 
 use insta::assert_snapshot;

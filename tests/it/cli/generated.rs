@@ -1,7 +1,5 @@
 //! Checks that `man/` and `completions/` match what the binary generates.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::collections::BTreeMap;
 use std::path::Path;
 

@@ -1,7 +1,5 @@
 //! Importing a PagerDuty account.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::fs;
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
 //! A simulated user machine: a temporary home directory in which the real binary runs.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
@@ -12,15 +10,15 @@ use super::mock_server::MockServer;
 
 /// The result of a command.
 #[derive(Debug)]
-pub(super) struct RunResult {
-    pub(super) code: i32,
+pub(crate) struct RunResult {
+    pub(crate) code: i32,
     pub(super) stdout: String,
     pub(super) stderr: String,
 }
 
 impl RunResult {
     /// Combines stdout, stderr and the exit code into one string for a snapshot.
-    pub(super) fn snapshot_text(&self) -> String {
+    pub(crate) fn snapshot_text(&self) -> String {
         let mut text = self.stdout.clone();
         for line in self.stderr.lines() {
             text += &format!("! {line}\n");
@@ -33,13 +31,13 @@ impl RunResult {
     }
 }
 
-pub(super) struct Machine {
+pub(crate) struct Machine {
     home: tempfile::TempDir,
     vars: Vec<(String, String)>,
 }
 
 impl Machine {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { home: tempfile::tempdir().unwrap(), vars: Vec::new() }
     }
 
@@ -75,12 +73,12 @@ impl Machine {
         self.home.path().join("state/pd/spool")
     }
 
-    pub(super) fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         self.home.path()
     }
 
     /// Runs `pd` with `line` split into arguments. Single quotes group words into one argument.
-    pub(super) async fn pd(&self, line: &str) -> RunResult {
+    pub(crate) async fn pd(&self, line: &str) -> RunResult {
         self.pd_with_stdin(line, "").await
     }
 

@@ -2,8 +2,6 @@
 //! It rejects unknown keys in queries and bodies, returns at most 100 items per page, and has none of pd's
 //! extensions.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::sync::{Arc, Mutex};
 
 use axum::Json;

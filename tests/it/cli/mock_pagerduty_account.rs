@@ -1,7 +1,5 @@
 //! A mock PagerDuty account for import tests, with shift-based schedules and the objects that refer to them.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::time::Duration;
 
 use axum::http::StatusCode;

@@ -1,7 +1,5 @@
 //! A mock server for the part of the API that the CLI uses. It records requests, and can be stopped and restarted.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -1,7 +1,5 @@
 //! Color, control characters, and the short help.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use insta::assert_snapshot;
 
 use super::machine::Machine;

@@ -1,7 +1,5 @@
 //! The pager, which is optional and is used for long output on a terminal.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::io::Read as _;
 
 use super::machine::Machine;

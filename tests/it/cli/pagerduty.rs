@@ -1,7 +1,5 @@
 //! Using the CLI against PagerDuty's own API.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use insta::assert_snapshot;
 
 use super::machine::Machine;

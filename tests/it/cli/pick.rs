@@ -1,7 +1,5 @@
 //! The interactive incident picker, run on a pseudo-terminal.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use super::machine::Machine;
 use super::mock_server::MockServer;
 use pd_kit::rig::screen::Screen;

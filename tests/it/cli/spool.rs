@@ -1,7 +1,5 @@
 //! Events that are spooled while the server is unavailable.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use insta::assert_snapshot;
 use serde_json::{Value, json};
 

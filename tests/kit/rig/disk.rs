@@ -12,27 +12,17 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Mounts the disk. If mounting is not permitted, prints a note to stderr and returns `None`, or panics when
-    /// running as root in CI.
-    pub fn mount(test: &str) -> Option<Self> {
+    /// Mounts the disk, which requires root.
+    pub fn mount() -> Self {
         let disk = Self { parent: tempfile::Builder::new().prefix("pd-disk").tempdir().unwrap() };
         fs::create_dir(disk.path()).unwrap();
         let output = Command::new("mount")
             .args(["-t", "tmpfs", "-o", &format!("size={SIZE_MIB}m,mode=0700"), "pd-test"])
             .arg(disk.path())
-            .output();
-        match output {
-            Ok(output) if output.status.success() => Some(disk),
-            failure => {
-                let required = std::env::var_os("CI").is_some() && rustix::process::geteuid().is_root();
-                assert!(!required, "cannot mount: {failure:?}");
-                #[expect(clippy::print_stderr, reason = "a test that is left out says so")]
-                {
-                    eprintln!("{test}: left out, mounting a tmpfs is not permitted here");
-                }
-                None
-            }
-        }
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "cannot mount a tmpfs: {}", String::from_utf8_lossy(&output.stderr));
+        disk
     }
 
     pub fn path(&self) -> PathBuf {

@@ -1,9 +1,0 @@
-//! Durability under load when the server is killed, the power is cut, or the disk becomes full or read-only.
-#![allow(clippy::unwrap_used, reason = "tests")]
-
-pub(crate) mod disk;
-mod disk_faults;
-mod fixture;
-mod guarantees;
-mod kills;
-mod power_cuts;

@@ -1,0 +1,4 @@
+//! Checks that the documentation matches the binary.
+
+mod examples;
+mod manual;

@@ -1,0 +1,10 @@
+//! Incidents, from the trigger through escalation to the archive.
+
+mod archived;
+mod clock_correction;
+mod event_details;
+mod exact_text;
+mod major_incident;
+mod messages;
+pub(crate) mod paging;
+mod severity;

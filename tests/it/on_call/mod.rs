@@ -1,0 +1,9 @@
+//! Schedules, time off and escalation policies.
+
+mod agenda;
+mod analysis;
+mod calendar_files;
+mod calendar_urls;
+mod month;
+mod safe_edits;
+mod schedules;

@@ -1,0 +1,479 @@
+//! Opens data written by earlier releases, and checks that every response matches the one from that release.
+//!
+//! `tests/golden/15bf717/make.sh` shows how the data was generated. The clock is frozen at the time generation
+//! finished, so time-dependent values do not change, no one is paged, and recent actions can still be undone.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use pd_domain::format::{NEWEST, is_legacy};
+use pd_kit::rig::Rig;
+use pd_kit::rig::http::Connection;
+
+/// Intentional differences from earlier releases. Each entry has the first format with the change, the route (with
+/// `*` for IDs), the path within the response (with `*` for list items), and the reason.
+const INTENDED_CHANGES: [(u16, &str, &str, &str); 5] = [
+    (
+        4,
+        "/incidents/*/explanation",
+        "explanation.people.*.reasons",
+        "lists only messages that are really planned",
+    ),
+    (6, "/check", "check.findings", "tells of a last resort who has only the console"),
+    (6, "/check", "check.warnings", "counts that"),
+    (7, "/drills/kinds", "drill_kinds", "lists the `database` drill after the earlier ones"),
+    (7, "/vendors", "vendors", "lists more vendors; the earlier ones keep their IDs"),
+];
+
+/// The format of the last release with the old wording.
+const REWORDED_AFTER: u16 = 6;
+
+/// Text fields that were reworded after that release, by route and path. They must still pass
+/// [`keeps_names_and_numbers`].
+const REWORDED: [(&str, &str); 22] = [
+    ("/check", "check.findings.*.summary"),
+    ("/feeds", "feeds.*.summary"),
+    ("/feeds/*", "feed.summary"),
+    ("/incidents", "incidents.*.first_trigger_log_entry.summary"),
+    ("/incidents", "incidents.*.priority.description"),
+    ("/incidents/*", "incident.first_trigger_log_entry.summary"),
+    ("/incidents/*", "incident.priority.description"),
+    ("/incidents/*/alerts", "alerts.*.first_trigger_log_entry.summary"),
+    ("/incidents/*/alerts/*", "alert.first_trigger_log_entry.summary"),
+    ("/incidents/*/explanation", "explanation.people.*.reasons.*.summary"),
+    ("/incidents/*/explanation", "explanation.summary"),
+    ("/incidents/*/log_entries", "log_entries.*.channel.summary"),
+    ("/incidents/*/log_entries", "log_entries.*.summary"),
+    ("/license_allocations", "license_allocations.*.license.description"),
+    ("/licenses", "licenses.*.description"),
+    ("/log_entries", "log_entries.*.channel.summary"),
+    ("/log_entries", "log_entries.*.summary"),
+    ("/log_entries/*", "log_entry.channel.summary"),
+    ("/log_entries/*", "log_entry.summary"),
+    ("/priorities", "priorities.*.description"),
+    ("/priorities/*", "priority.description"),
+    ("/users/*/license", "license.description"),
+];
+
+/// Whether both values are strings and the new one contains every number and capitalized word of the old one.
+/// Capitalization of the old string's first word is ignored.
+fn keeps_names_and_numbers(old: &Value, new: &Value) -> bool {
+    let (Some(old), Some(new)) = (old.as_str(), new.as_str()) else { return false };
+    let is_separator = |c: char| !c.is_alphanumeric();
+    let kept: BTreeSet<_> = new.split(is_separator).collect();
+    old.split(is_separator).enumerate().all(|(at, word)| {
+        let matters = word.contains(char::is_numeric) || (at > 0 && word.contains(char::is_uppercase));
+        // `Nobody` started a sentence in the old text, but is mid-sentence in the new one.
+        !matters || kept.contains(word) || (word == "Nobody" && kept.contains("nobody"))
+    })
+}
+
+/// Whether a difference is one of two fixes made since the latest release, which omitted some abilities and gave
+/// the note type to log entries that are not notes.
+fn is_corrected(object: &serde_json::Map<String, Value>, key: &str, new: &Value) -> bool {
+    match (key, &object[key]) {
+        ("abilities", Value::Array(old)) => {
+            old.iter().all(|ability| new[key].as_array().unwrap().contains(ability))
+        }
+        ("type", old) => old == "annotate_log_entry" && object["channel"]["type"] != "note",
+        _ => false,
+    }
+}
+
+/// Whether a difference is the fix for incident #14's explanation. It paged before its urgency was lowered, and
+/// earlier releases wrongly attributed those pages to the low-urgency rules.
+fn is_corrected_explanation(response: &Value, old: &Value, new: &Value) -> bool {
+    let (Some(old), Some(new)) = (old.as_str(), new.as_str()) else { return false };
+    let summary = response["explanation"]["summary"].as_str().unwrap_or_default();
+    let cites_low_urgency_rule = old.contains("after 5m") || old.contains("no current notification rule");
+    summary.starts_with("#14 ") && cites_low_urgency_rule && new.ends_with("notification sent")
+}
+
+/// How long the server may take for background work.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The retention periods are long enough that none of the golden data is purged.
+const CONFIG: &str = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n\
+                      [retention]\nincidents = \"3000d\"\narchive = \"3600d\"\njournal = \"3000d\"\n";
+
+/// An object's sub-routes. The second element is the response key of a list whose items are also fetched, or empty
+/// if there is no such list.
+type Routes = &'static [(&'static str, &'static str)];
+
+/// The list endpoints, each with the response key of its items and the sub-routes to fetch for each item.
+///
+/// This omits `/status` and `/metrics`, which describe the process rather than the data, `/stream`, which sends
+/// only new changes, and `/ical`, whose URLs are known only to their owners.
+const LISTS: [(&str, &str, Routes); 25] = [
+    (
+        "/incidents?date_range=all&held=all&statuses[]=triggered&statuses[]=acknowledged&statuses[]=resolved",
+        "incidents",
+        &[
+            ("", ""),
+            ("/events", ""),
+            ("/notes", ""),
+            ("/alerts", "alerts"),
+            ("/log_entries?limit=100", ""),
+            ("/links", ""),
+            ("/status_updates", ""),
+            ("/status_updates/subscribers", ""),
+            ("/explanation", ""),
+            ("/related_change_events", ""),
+        ],
+    ),
+    ("/log_entries?since=2026-01-01T00:00:00Z", "log_entries", &[("", "")]),
+    (
+        "/services",
+        "services",
+        &[("", ""), ("/integrations", "integrations"), ("/event_rules", ""), ("/change_events", "")],
+    ),
+    ("/escalation_policies", "escalation_policies", &[("", "")]),
+    ("/oncalls?since=2026-12-01T00:00:00Z&until=2027-02-01T00:00:00Z", "oncalls", &[]),
+    ("/tokens", "tokens", &[("", "")]),
+    (
+        "/schedules",
+        "schedules",
+        &[
+            ("?since=2026-12-01T00:00:00Z&until=2027-02-01T00:00:00Z", ""),
+            ("/users?since=2026-12-01T00:00:00Z&until=2027-02-01T00:00:00Z", ""),
+            ("/overrides?since=2026-12-01T00:00:00Z&until=2027-12-01T00:00:00Z", ""),
+            ("/overrides?since=2030-01-01T00:00:00Z&until=2030-02-01T00:00:00Z", ""),
+        ],
+    ),
+    ("/feeds", "feeds", &[("", "")]),
+    ("/calendars", "calendars", &[("", "")]),
+    ("/maintenance_windows", "maintenance_windows", &[("", "")]),
+    ("/heartbeats", "heartbeats", &[("", "")]),
+    (
+        "/users",
+        "users",
+        &[
+            ("", ""),
+            ("/license", ""),
+            ("/preferences", ""),
+            ("/contact_methods", "contact_methods"),
+            ("/notification_rules", "notification_rules"),
+        ],
+    ),
+    ("/teams", "teams", &[("", ""), ("/members", "")]),
+    ("/priorities", "priorities", &[("", "")]),
+    ("/vendors", "vendors", &[("", "")]),
+    ("/audit/records?since=2026-01-01T00:00:00Z", "records", &[]),
+    ("/drills", "drills", &[]),
+    ("/licenses", "licenses", &[]),
+    ("/license_allocations", "license_allocations", &[]),
+    ("/notifications?since=2026-12-01T00:00:00Z&until=2027-02-01T00:00:00Z", "notifications", &[]),
+    ("/webhook_subscriptions", "webhook_subscriptions", &[("", "")]),
+    ("/team_channels", "team_channels", &[("", "")]),
+    ("/cover_requests", "cover_requests", &[]),
+    ("/forwards", "forwards", &[("", "")]),
+    ("/change_events", "change_events", &[("", "")]),
+];
+
+/// Routes that do not return lists.
+const SINGLE_ROUTES: [&str; 10] = [
+    "/last_resort",
+    "/event_rules",
+    "/users/me",
+    "/abilities",
+    "/drills/kinds",
+    "/configuration",
+    "/check",
+    "/undo",
+    "/reports/services",
+    "/reports/noise",
+];
+
+/// A release whose data is in `tests/golden`.
+struct Release {
+    commit: &'static str,
+    /// The release's storage format.
+    format: u16,
+    /// The date on which the data was generated, and the end date of the override that can be undone.
+    days: [&'static str; 2],
+}
+
+/// Add a release here when it stores data in a new format.
+const RELEASES: [Release; 7] = [
+    Release { commit: "15bf717", format: 1, days: ["2026-12-18", "2026-12-23"] },
+    Release { commit: "f366fb7", format: 2, days: ["2026-12-22", "2026-12-27"] },
+    Release { commit: "95345be", format: 3, days: ["2026-12-24", "2026-12-29"] },
+    Release { commit: "fc5a951", format: 4, days: ["2026-12-25", "2026-12-30"] },
+    Release { commit: "c7cfcbd", format: 5, days: ["2026-12-26", "2026-12-31"] },
+    Release { commit: "aead8df3", format: 6, days: ["2026-12-27", "2027-01-01"] },
+    Release { commit: "e2dc4287", format: 7, days: ["2026-12-30", "2027-01-04"] },
+];
+
+impl Release {
+    fn golden(&self, file: &str) -> PathBuf {
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(self.commit).join(file)
+    }
+
+    fn text(&self, file: &str) -> String {
+        fs::read_to_string(self.golden("data").join(file)).unwrap().trim().to_owned()
+    }
+}
+
+/// Returns an installation with the release's data and the clock frozen at the time the data was generated.
+fn installation(release: &Release) -> Rig {
+    let mut rig = Rig::prepare(CONFIG);
+    rig.use_released_data(release.commit);
+    rig.stop_clock_at(&release.text("at"));
+    // Some users are paged on the console.
+    rig.use_terminal();
+    rig
+}
+
+/// Starts the current server on the release's data. Because no other process uses the store, the server backs up
+/// the files and then upgrades to the newest format. Data that is already in that format needs neither step.
+fn upgrade(rig: &mut Rig, release: &Release) {
+    // Simulate an earlier start that was killed during its backup.
+    let partial = rig.data().join(".backup-format-partial");
+    fs::create_dir(&partial).unwrap();
+    rig.up();
+    rig.wait_until("the data use the newest format", TIMEOUT, || {
+        let status = rig.rest("GET", "/status", None)["status"].take();
+        status["format"] == NEWEST && status["newest_format"] == NEWEST
+    });
+    let folders = fs::read_dir(rig.data()).unwrap().map(|entry| entry.unwrap().path());
+    let name = format!("/backup-format-{}-", release.format);
+    let copies: Vec<_> = folders.filter(|path| path.to_str().unwrap().contains(&name)).collect();
+    assert_eq!(copies.len(), usize::from(release.format < NEWEST), "{copies:?}");
+    assert!(!partial.exists());
+    let Some(copy) = copies.first() else { return };
+    // A downgrade restores the copy, which contains nothing that the earlier release does not know.
+    let restored = rig.home().join("restored");
+    rig.ok(&["restore", copy.to_str().unwrap(), "--data", restored.to_str().unwrap()]);
+    let switches = |data: &Path| {
+        let facts = ["journal", "incidents", "--limit", "10000", "--data", data.to_str().unwrap()];
+        rig.ok(&facts).matches("FormatEnabled").count()
+    };
+    let steps = if is_legacy(release.format) { 2 } else { 1 };
+    assert_eq!(switches(rig.data()), switches(&restored) + steps);
+}
+
+/// Returns the response to a GET request, with the server's address replaced by a placeholder.
+fn fetch(rig: &Rig, release: &Release, path: &str) -> Value {
+    let token = if path == "/undo" { release.text("token-ann") } else { rig.context().token.clone() };
+    let response =
+        Connection::open(&rig.context().address).unwrap().request("GET", path, &token, None).unwrap();
+    let body = String::from_utf8(response.body).unwrap().replace(&rig.url(), "http://pd");
+    json!({ "status": response.status, "body": serde_json::from_str::<Value>(&body).unwrap_or_default() })
+}
+
+/// Fetches every route in `LISTS` and `SINGLE_ROUTES`.
+fn fetch_all(rig: &Rig, release: &Release) -> BTreeMap<String, Value> {
+    let mut responses = BTreeMap::new();
+    let mut get = |path: String| {
+        let response = fetch(rig, release, &path);
+        assert_eq!(response["status"], 200, "{path}: {response}");
+        responses.insert(path, response.clone());
+        response["body"].clone()
+    };
+    let ids = |list: &Value| -> Vec<String> {
+        list.as_array().unwrap().iter().map(|item| item["id"].as_str().unwrap().to_owned()).collect()
+    };
+    for (list, name, routes) in LISTS {
+        let (path, join) = list.split_once('?').map_or((list, '?'), |(path, _)| (path, '&'));
+        let mut offset = 0;
+        loop {
+            let page = get(format!("{list}{join}limit=100&offset={offset}"));
+            for id in if routes.is_empty() { Vec::new() } else { ids(&page[name]) } {
+                for (route, elements) in routes {
+                    let found = get(format!("{path}/{id}{route}"));
+                    if !elements.is_empty() {
+                        for element in ids(&found[*elements]) {
+                            get(format!("{path}/{id}{route}/{element}"));
+                        }
+                    }
+                }
+            }
+            if page["more"] != true {
+                break;
+            }
+            offset += 100;
+        }
+    }
+    for path in SINGLE_ROUTES {
+        get(path.to_owned());
+    }
+    responses
+}
+
+/// Records every path at which a value is missing or different. New keys are allowed.
+fn compare(place: &str, old: &Value, new: &Value, differences: &mut Vec<(String, Value, Value)>) {
+    match (old, new) {
+        (Value::Object(old), Value::Object(_)) => {
+            for (key, value) in old.iter().filter(|(key, _)| !is_corrected(old, key, new)) {
+                let place = if place.is_empty() { key.clone() } else { format!("{place}.{key}") };
+                compare(&place, value, new.get(key).unwrap_or(&json!("nothing any more")), differences);
+            }
+        }
+        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
+            for (old, new) in old.iter().zip(new) {
+                compare(&format!("{place}.*"), old, new, differences);
+            }
+        }
+        _ if old == new => {}
+        // The signature in an incident link differs in every response.
+        (Value::String(old), Value::String(new))
+            if page_url(old).is_some() && page_url(old) == page_url(new) => {}
+        _ => differences.push((place.to_owned(), old.clone(), new.clone())),
+    }
+}
+
+/// Returns the URL of an incident's page without its signature.
+fn page_url(url: &str) -> Option<&str> {
+    Some(url.split_once("?s=")?.0).filter(|url| url.contains("/i/"))
+}
+
+/// `/incidents/Q1A2B3C4D5E6F7/notes?limit=100` becomes `/incidents/*/notes`.
+fn route(path: &str) -> String {
+    let is_id = |part: &str| part.len() >= 7 && !part.contains(|c: char| c.is_ascii_lowercase() || c == '_');
+    let parts = path.split('?').next().unwrap().split('/');
+    parts.map(|part| if is_id(part) { "*" } else { part }).collect::<Vec<_>>().join("/")
+}
+
+/// Records the responses of the release's own binary. Use this only on freshly generated data.
+fn record_responses(program: &str) {
+    let release = RELEASES.last().unwrap();
+    let mut rig = installation(release);
+    rig.set_program(program);
+    rig.up();
+    let mut responses = fetch_all(&rig, release);
+    let mut export = std::process::Command::new(program);
+    export.arg("export").env("PD_URL", rig.url()).env("PD_TOKEN", &rig.context().token);
+    let exported = String::from_utf8(export.output().unwrap().stdout).unwrap();
+    assert!(exported.contains("[[schedules]]"), "{exported}");
+    responses.insert("pd export".to_owned(), exported.into());
+    let text = serde_json::to_vec(&responses).unwrap();
+    fs::write(release.golden("answers.json.zst"), zstd::encode_all(&*text, 19).unwrap()).unwrap();
+}
+
+fn recorded_responses(release: &Release) -> BTreeMap<String, Value> {
+    let packed = fs::read(release.golden("answers.json.zst")).unwrap();
+    serde_json::from_slice(&zstd::decode_all(&*packed).unwrap()).unwrap()
+}
+
+/// Compares every response with the recorded one. Fails on any difference that is not in [`INTENDED_CHANGES`], and
+/// on any listed change that does not occur. The wording of the fields in [`REWORDED`] may also differ.
+fn check_responses(rig: &Rig, release: &Release) {
+    let intended: Vec<_> = INTENDED_CHANGES.iter().filter(|(since, ..)| release.format < *since).collect();
+    let mut mismatches = Vec::new();
+    let mut corrected = BTreeSet::new();
+    let mut reworded = BTreeSet::new();
+    let mut responses = recorded_responses(release);
+    let exported = responses.remove("pd export").unwrap();
+    assert!(responses.len() > 300, "{}", responses.len());
+    for (path, old) in &responses {
+        let mut found = Vec::new();
+        compare("", &old["body"], &fetch(rig, release, path)["body"], &mut found);
+        found.retain(|(_, before, after)| !is_corrected_explanation(&old["body"], before, after));
+        let route = route(path);
+        for (place, old, new) in found {
+            let is_reworded = release.format <= REWORDED_AFTER
+                && REWORDED.iter().any(|(listed_route, at)| *listed_route == route && *at == place)
+                && keeps_names_and_numbers(&old, &new);
+            match intended.iter().position(|(_, listed_route, at, _)| *listed_route == route && *at == place)
+            {
+                Some(listed) => _ = corrected.insert(listed),
+                None if is_reworded => _ = reworded.insert((route.clone(), place)),
+                None => mismatches.push(format!("{path}: {place}: {old} became {new}")),
+            }
+        }
+    }
+    mismatches.truncate(30);
+    assert!(mismatches.is_empty(), "{mismatches:#?}\n{}", rig.output());
+    assert_eq!(corrected.len(), intended.len(), "{corrected:?} of those that are listed are different");
+    if release.format == REWORDED_AFTER {
+        assert_eq!(reworded.len(), REWORDED.len(), "only these are reworded: {reworded:#?}");
+    }
+
+    // Links sent by the release still open their pages, until the incident is archived.
+    let mut opened = [0, 0];
+    for incident in responses.iter().filter(|(path, _)| route(path) == "/incidents/*").map(|(_, old)| old) {
+        let link = incident["body"]["incident"]["html_url"].as_str().unwrap();
+        let mut connection = Connection::open(&rig.context().address).unwrap();
+        let response = connection.request("GET", link.strip_prefix("http://pd").unwrap(), "", None).unwrap();
+        assert!([200, 303].contains(&response.status), "{link}: {response}");
+        opened[usize::from(response.status == 303)] += 1;
+    }
+    assert!(opened[0] > 8 && opened[1] < 3, "{opened:?}");
+
+    let exported = exported.as_str().unwrap();
+    let table = |text: &str| serde_json::to_value(toml::from_str::<toml::Table>(text).unwrap()).unwrap();
+    let mut found = Vec::new();
+    compare("", &table(exported), &table(&rig.ok(&["export"])), &mut found);
+    assert!(found.is_empty(), "pd export: {found:#?}");
+    let file = rig.home().join("exported.toml");
+    fs::write(&file, exported).unwrap();
+    let plan = rig.ok(&["apply", "-f", file.to_str().unwrap(), "--dry-run", "-o", "json"]);
+    let plan: Value = serde_json::from_str(&plan).unwrap();
+    assert_eq!((&plan["changes"], &plan["unnamed"]), (&json!([]), &json!([])), "{plan}");
+}
+
+fn as_user(rig: &Rig, release: &Release, token: &str, arguments: &[&str]) -> String {
+    let mut command = rig.command();
+    command.args(arguments).env("PD_URL", rig.url()).env("PD_TOKEN", release.text(token));
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[test]
+fn upgrade_preserves_data_from_earlier_releases() {
+    if let Ok(program) = std::env::var("PD_RELEASED") {
+        return record_responses(&program);
+    }
+    for release in &RELEASES {
+        check_release(release);
+    }
+}
+
+fn check_release(release: &Release) {
+    let mut rig = installation(release);
+    upgrade(&mut rig, release);
+    check_responses(&rig, release);
+
+    // Earlier actions can still be undone: a merge by Ann, an override by Bob.
+    let status = |key: &str| {
+        let shown: Value = serde_json::from_str(&rig.ok(&["show", key, "-o", "json"])).unwrap();
+        (shown["status"].as_str().unwrap().to_owned(), shown["alerts"].as_array().unwrap().len())
+    };
+    let output = as_user(&rig, release, "token-ann", &["undo"]);
+    assert!(output.contains("payments time out"), "{output}");
+    assert_eq!(status("11"), ("triggered".to_owned(), 1));
+    assert_eq!(status("12"), ("triggered".to_owned(), 1));
+    let end = || {
+        let span = ["--since", "2026-12-01T00:00:00Z", "--until", "2027-02-01T00:00:00Z", "-o", "json"];
+        let listed = rig.ok(&[&["override", "list", "backup"], &span[..]].concat());
+        let listed: Value = serde_json::from_str(&listed).unwrap();
+        listed[0]["end"].as_str().unwrap().to_owned()
+    };
+    let [generated_on, until] = release.days;
+    assert!(end().starts_with(until), "{}", end());
+    as_user(&rig, release, "token-bob", &["undo"]);
+    // The override has begun, so undoing it ends it.
+    assert!(end().starts_with(generated_on), "{}", end());
+}
+
+#[test]
+fn journals_from_earlier_releases_replay_to_same_state() {
+    if std::env::var_os("PD_RELEASED").is_some() {
+        return;
+    }
+    // Without snapshots, the whole state is rebuilt by replaying the journal from the first fact.
+    for release in &RELEASES {
+        let mut rig = installation(release);
+        let store = rusqlite::Connection::open(rig.data().join("pd.db")).unwrap();
+        assert!(store.execute("DELETE FROM snapshot", []).unwrap() >= 2, "both stages had one");
+        store.execute("DELETE FROM snapshot_part", []).unwrap();
+        drop(store);
+        upgrade(&mut rig, release);
+        check_responses(&rig, release);
+    }
+}
