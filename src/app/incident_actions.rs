@@ -3,6 +3,7 @@
 use pd_api::rest::error::{ApiResult, Error};
 use pd_api::rest::query::Query;
 use pd_api::routes::Routes;
+use pd_base::text::count_of;
 use pd_domain::access::Access::Respond;
 use pd_wire::endpoint::{BodyLimit, SelfService, undocumented};
 use pd_wire::endpoints;
@@ -13,7 +14,6 @@ use strum::{AsRefStr, EnumString};
 use super::context::AppContext;
 use super::incident_changes;
 use super::outcome::Outcome;
-use super::row::counted;
 
 /// Maximum number of selected incidents, which is the most that one API request may change.
 pub(crate) const SELECTED_MAX: usize = pd_api::incidents::MANY_MAX;
@@ -132,14 +132,14 @@ async fn undo(cx: AppContext, body: String) -> ApiResult {
     let One(undone) = cx.call(endpoints::UNDO.call()).await?;
     let action = action_noun(&undone.action);
     let mut outcome = if !undone.incidents.is_empty() {
-        Outcome::new(format!("Undid the {action} for {}.", counted(undone.incidents.len(), "incident")))
+        Outcome::new(format!("Undid the {action} for {}.", count_of(undone.incidents.len(), "incident")))
     } else if undone.left.is_empty() {
         Outcome::new(format!("Undid the {action}."))
     } else {
         Outcome::default()
     };
     if let Some(first) = undone.left.first() {
-        let count = counted(undone.left.len(), "incident");
+        let count = count_of(undone.left.len(), "incident");
         outcome = outcome.warn(&format!("Not undone for {count}: {}.", first.reason));
     }
     Ok(cx.done(Query::parse(&body).get("back").unwrap_or_default(), outcome))

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use pd_api::rest::error::Error;
 use pd_base::kind::Kind;
+use pd_base::text::count_of;
 use pd_base::triage::{Phase, including_p1};
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::LogEntryKind;
@@ -24,7 +25,7 @@ use pd_wire::rest::status_update::{Recipients, StatusUpdateCreate, Subscriber, S
 use super::context::AppContext;
 use super::incident_actions::{Act, Form, parse_numbers};
 use super::outcome::Outcome;
-use super::row::{counted, name_some};
+use super::row::name_some;
 
 const SNOOZE_MINUTES: u64 = 60;
 /// Maximum number of items that a message lists by name. Beyond that, it gives a count.
@@ -215,7 +216,7 @@ impl Change<'_> {
         let One(target) = self.visit.call(endpoints::MERGE_INCIDENTS.send_to(&self.id(), merge)).await?;
         let sources = Vec::from_iter(sources.iter().map(|number| format!("#{number}")));
         let priority = target.priority.map(|priority| format!("{} ", priority.name)).unwrap_or_default();
-        let alerts = counted(usize::try_from(target.alert_counts.all).unwrap_or(usize::MAX), "alert");
+        let alerts = count_of(target.alert_counts.all, "alert");
         let text = format!(
             "Merged {} into {priority}#{}, which now has {alerts}.",
             name_some(&sources, NAMED_MAX),

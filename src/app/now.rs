@@ -8,6 +8,7 @@ use pd_api::incidents::briefing::Briefing;
 use pd_api::rest::error::ApiResult;
 use pd_api::routes::Routes;
 use pd_api::view::View;
+use pd_base::text::count_of;
 use pd_base::triage::{Phase, including_p1};
 use pd_domain::access::Access::Observe;
 use pd_domain::id::{ServiceId, UserId};
@@ -24,7 +25,7 @@ use super::incident::pending_request;
 use super::incident_actions::SELECTED_MAX;
 use super::incident_controls::is_requested;
 use super::on_call::{self, CoverRow, OwnShifts};
-use super::row::{Row, counted};
+use super::row::Row;
 
 /// Number of cards that fit on a phone's screen. If there are more incidents, most are shown as compact rows.
 const SCREEN_CARDS: usize = 3;
@@ -158,7 +159,7 @@ fn headline(mine: &[&Incident], reader: UserId) -> String {
         |incident: &&&Incident| is_waiting(incident, reader) || is_requested(incident, reader);
     match mine.iter().filter(needs_response).count() {
         0 if mine.is_empty() => "Now".to_owned(),
-        0 => format!("You have {}", counted(mine.len(), "incident")),
+        0 => format!("You have {}", count_of(mine.len(), "incident")),
         1 => "1 incident needs you".to_owned(),
         count => format!("{count} incidents need you"),
     }

@@ -6,6 +6,7 @@ use pd_api::rest::error::ApiResult;
 use pd_api::routes::Routes;
 use pd_api::view::View;
 use pd_base::details::capitalized;
+use pd_base::text::count_of;
 use pd_domain::access::Access::Observe;
 use pd_domain::id::{ObjectId, PolicyId};
 use pd_domain::incident::Incident;
@@ -24,7 +25,7 @@ use pd_wire::rest::envelope::Many;
 use super::context::AppContext;
 use super::frame::{self, Frame, ON_CALL, SERVICES, Section};
 use super::manual_page::on_call_now;
-use super::row::{Row, counted, name_some};
+use super::row::{Row, name_some};
 use super::shift_chart::ShiftChart;
 use super::{on_call, services};
 
@@ -97,8 +98,8 @@ async fn service(cx: AppContext, Path(id): Path<String>) -> ApiResult {
     page.add_fact("Status", Some(&services::state(&view, &service).1));
     page.facts.extend(services::service(&view, &service));
     if let Some(orchestration) = service.orchestration.as_ref().filter(|_| !service.orchestration_disabled) {
-        let rules = orchestration.sets.iter().map(|set| set.rules.len()).sum();
-        page.add_fact("Orchestration", Some(&format!("active, {}", counted(rules, "rule"))));
+        let rules = orchestration.sets.iter().map(|set| set.rules.len()).sum::<usize>();
+        page.add_fact("Orchestration", Some(&format!("active, {}", count_of(rules, "rule"))));
     }
     page.incidents = open_incidents(&view, |incident| incident.service == service.id);
     page.related = vec![

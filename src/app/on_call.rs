@@ -12,6 +12,7 @@ use pd_api::rest::error::{ApiResult, Error};
 use pd_api::routes::Routes;
 use pd_api::view::View;
 use pd_base::kind::Kind;
+use pd_base::text::count_of;
 use pd_base::time::Timestamp;
 use pd_domain::access::Access::{Configure, ManageSelf, Observe, Respond};
 use pd_domain::id::ScheduleId;
@@ -33,7 +34,7 @@ use super::agenda::Agenda;
 use super::context::{AppContext, invalid_time};
 use super::frame::{self, Frame, ON_CALL, Tab, query};
 use super::outcome::Outcome;
-use super::row::{counted, name_some};
+use super::row::name_some;
 use super::shift_chart::ShiftChart;
 
 pub(crate) const PATH: &str = "/app/on_call";
@@ -265,7 +266,7 @@ fn report_moves(cx: &AppContext, mut outcome: Outcome, effect: &Effect) -> Outco
     for change in &effect.moves {
         let when = span_text(cx, parse_span(&change.start, Some(&change.end)));
         let more = if change.more > 0 {
-            format!(" (and {})", counted(change.more, "later shift"))
+            format!(" (and {})", count_of(change.more, "later shift"))
         } else {
             String::new()
         };
@@ -334,7 +335,7 @@ async fn request_cover(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     let request = CoverCreate { schedule, user: None, within, ask: Vec::new(), note: form.note };
     let One(cover) = cx.call(endpoints::REQUEST_COVER.send(One(request))).await?;
     let candidates = Vec::from_iter(cover.asked.iter().map(|user| user.name().to_owned()));
-    let mut outcome = Outcome::new(format!("Cover requested for {}.", counted(cover.shifts.len(), "shift")));
+    let mut outcome = Outcome::new(format!("Cover requested for {}.", count_of(cover.shifts.len(), "shift")));
     if candidates.is_empty() {
         outcome = outcome.warn("Nobody was available to ask.");
     } else {

@@ -7,6 +7,7 @@ use askama::Template;
 use axum::extract::Query;
 use pd_api::rest::error::ApiResult;
 use pd_api::routes::Routes;
+use pd_base::text::count_of;
 use pd_domain::access::Access::Observe;
 use pd_wire::endpoints;
 use pd_wire::param::{SINCE, TIME_ZONE};
@@ -212,10 +213,7 @@ fn noise(report: &Report<NoiseRow>) -> Figures {
     let rows = report.rows.iter().take(ROWS_MAX).map(|row| {
         let figures = format!(
             "{}; pages: {}, re-fired: {}, not worth it: {}",
-            pd_api::view::timeline_text::counted(
-                u32::try_from(row.incidents).unwrap_or(u32::MAX),
-                "incident"
-            ),
+            count_of(row.incidents, "incident"),
             row.pages,
             row.fired_again,
             row.not_worth_it

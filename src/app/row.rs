@@ -77,11 +77,6 @@ pub(crate) fn name_some(names: &[String], max: usize) -> String {
     }
 }
 
-/// Formats a count with its noun, as in `1 alert` or `3 alerts`.
-pub(crate) fn counted(count: usize, noun: &str) -> String {
-    pd_api::view::timeline_text::counted(u32::try_from(count).unwrap_or(u32::MAX), noun)
-}
-
 fn age(time: Duration) -> String {
     match time.as_secs() / 60 {
         0 => "now".to_owned(),

@@ -1,13 +1,27 @@
 //! Small helpers for human-readable text.
 
+use std::borrow::Cow;
+
 /// Formats a count with a singular or plural noun: `1 policy`, `2 policies`.
 pub fn count_of(count: impl std::fmt::Display, noun: &str) -> String {
     let count = count.to_string();
     match noun.strip_suffix('y') {
         _ if count == "1" => format!("1 {noun}"),
-        Some(stem) => format!("{count} {stem}ies"),
-        None => format!("{count} {noun}s"),
+        Some(stem) if !stem.ends_with(['a', 'e', 'i', 'o', 'u']) => format!("{count} {stem}ies"),
+        _ => format!("{count} {noun}s"),
     }
+}
+
+/// Truncates `text` to at most `chars_max` characters, including the `ellipsis` that marks the cut. The result is
+/// empty if the text is too long and the ellipsis does not fit either.
+pub fn truncate<'a>(text: &'a str, chars_max: usize, ellipsis: &str) -> Cow<'a, str> {
+    // A string never has more characters than bytes, so the byte length is a cheap first check.
+    if text.len() <= chars_max || text.chars().nth(chars_max).is_none() {
+        return Cow::Borrowed(text);
+    }
+    let Some(kept) = chars_max.checked_sub(ellipsis.chars().count()) else { return Cow::Borrowed("") };
+    let end = text.char_indices().nth(kept).map_or(text.len(), |(at, _)| at);
+    Cow::Owned(format!("{}{ellipsis}", &text[..end]))
 }
 
 /// Whether `c` could control a terminal or reorder the text around it. The joiners U+200D and U+200C are excluded,
@@ -26,5 +40,23 @@ mod tests {
         assert_eq!(count_of(1, "policy"), "1 policy");
         assert_eq!(count_of(0, "policy"), "0 policies");
         assert_eq!(count_of(2, "user"), "2 users");
+        assert_eq!(count_of(2, "day"), "2 days");
+    }
+
+    #[test]
+    fn truncate_counts_characters_including_the_ellipsis() {
+        for (text, chars_max, ellipsis, expected) in [
+            ("", 0, "…", ""),
+            ("a", 0, "…", ""),
+            ("añ", 1, "…", "…"),
+            ("añb", 3, "…", "añb"),
+            ("añbc", 3, "…", "añ…"),
+            ("añbcde", 5, "...", "añ..."),
+            ("añ", 2, "...", "añ"),
+            ("añb", 2, "...", ""),
+            ("añb", 2, "", "añ"),
+        ] {
+            assert_eq!(truncate(text, chars_max, ellipsis), expected, "{text} {chars_max} {ellipsis}");
+        }
     }
 }

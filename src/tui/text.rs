@@ -177,11 +177,6 @@ pub(crate) fn stopwatch(seconds: u64) -> String {
     }
 }
 
-/// Formats a count with its noun: `1 incident`, `2 incidents`.
-pub fn count(number: usize, noun: &str) -> String {
-    if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
-}
-
 /// Returns the names of all variants of `T`, separated by commas: `default, light`.
 pub(crate) fn variants<T: VariantArray + Copy + Into<&'static str>>() -> String {
     T::VARIANTS.iter().map(|variant| (*variant).into()).collect::<Vec<&str>>().join(", ")

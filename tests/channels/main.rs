@@ -4,12 +4,23 @@
 
 mod email;
 mod email_oauth;
+mod gateway;
+mod ntfy;
+mod proxy;
+mod pushover;
+mod slack;
+mod teams;
+mod telegram;
 mod tls;
+mod twilio;
 mod webhook;
 
 use std::sync::Arc;
 
 use pd_base::clock::{SharedClock, SystemClock};
+use pd_base::config::Reader;
+use pd_channels::{Settings, Transports};
+use pd_kit::mocks::channel_timeout;
 use pd_pipeline::notify::transport::Outcome;
 
 fn clock() -> SharedClock {
@@ -24,4 +35,17 @@ fn outcome_text(outcome: &Outcome) -> (&'static str, String) {
         Outcome::Permanent { reason } => ("permanent", reason.clone()),
         Outcome::Unknown { reason } => ("unknown", reason.clone()),
     }
+}
+
+/// Returns the channel timeout as a configuration line.
+fn timeout_setting(hangs: bool) -> String {
+    format!("timeout = \"{}s\"\n", channel_timeout(hangs).as_secs())
+}
+
+/// Builds the transports for the given configuration text.
+fn transports(config: &str) -> Transports {
+    let settings = Reader::new("pd.toml", config)
+        .read(|top| Settings::read(&mut top.section("deliver"), None))
+        .unwrap_or_else(|error| panic!("{error}"));
+    Transports::new(&settings, &clock()).unwrap()
 }

@@ -24,6 +24,7 @@ const BOUNDARIES: &[(&str, &str, &[&str])] = &[
             "integration",
             "kind",
             "mutants",
+            "text",
             "time",
             "triage",
             "zone",

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use pd_base::text::count_of;
 use pd_domain::analysis::explanation::{EscalationStop, MatchedRule, MessageDelay, PageReason, TimedReason};
 use pd_domain::id::UserId;
 use pd_domain::incident::responder::ResponderReply;
@@ -64,7 +65,7 @@ pub(crate) fn reason_text(
             )
         }
         PageReason::Cancelled { count, reason } => {
-            let messages = timeline_text::counted(*count, "pending notification");
+            let messages = count_of(*count, "pending notification");
             ("cancelled", format!("{messages} cancelled: {}", timeline_text::cancel_reason(*reason)))
         }
         PageReason::Planned { channel, rule, due, delay, .. } => {

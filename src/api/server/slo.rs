@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
+use pd_base::text::count_of;
 use pd_domain::analysis::report::slo::{FirstPage, MissCause, MissedPage, first_page, intake_stats};
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::UnreachedReason;
@@ -134,19 +135,18 @@ fn disruption_miss(disruption: &Disruption) -> Miss {
             ("away", "the server was down".to_owned(), cause.to_owned())
         }
         DisruptionKind::Rejected { count, reason, cause: _ } => {
-            let requests = if *count == 1 { "request" } else { "requests" };
-            ("events_refused", format!("{} rejected {count} {requests}", disruption.node), reason.to_string())
+            let requests = count_of(count, "request");
+            ("events_refused", format!("{} rejected {requests}", disruption.node), reason.to_string())
         }
         DisruptionKind::Unavailable { reason } => {
             ("unavailable", "no server could store events".to_owned(), reason.to_string())
         }
         DisruptionKind::Buffered { events, outage_pages } => {
-            let plural = |count: &u64| if *count == 1 { "" } else { "s" };
             let summary = format!(
-                "{} buffered {events} event{} and sent {outage_pages} outage page{}",
+                "{} buffered {} and sent {}",
                 disruption.node,
-                plural(events),
-                plural(outage_pages)
+                count_of(events, "event"),
+                count_of(outage_pages, "outage page")
             );
             ("buffered", summary, delay_cause(&disruption.kind).to_owned())
         }

@@ -1,6 +1,7 @@
 //! Human-readable text for incident timelines. Log entries are typed, and this is the only place that turns them
 //! into sentences.
 
+use pd_base::text::count_of;
 use pd_domain::access::actor::Agent;
 use pd_domain::event::DedupKey;
 use pd_domain::event::rule::RuleEffect;
@@ -87,7 +88,7 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
             format!("{by} replied by {}", channel_name(*channel))
         }
         LogEntryKind::NotificationsCancelled { user, count, reason } => {
-            let messages = counted(*count, "pending notification");
+            let messages = count_of(*count, "pending notification");
             // One of them may be a retry whose first attempt did arrive, so this must not say "not sent".
             format!("{messages} to {} cancelled: {}", view.name(*user), cancel_reason(*reason))
         }
@@ -115,7 +116,7 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         LogEntryKind::StatusUpdated { subject, message, subscribers, recipients } => {
             let channels = recipients.iter().flat_map(|recipients| &recipients.team_channels);
             let channels: String = channels.map(|(_, name)| format!(", channel {name}")).collect();
-            let audience = counted(*subscribers, "subscriber");
+            let audience = count_of(*subscribers, "subscriber");
             format!("Status update from {by} to {audience}{channels}{}: {message}", after_colon(subject))
         }
         LogEntryKind::LeadChanged { lead: Some(lead) } if entry.agent == Agent::User(*lead) => {
@@ -172,7 +173,7 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
             format!("The earlier snooze by {name} still holds until {}", view.time(*until))
         }
         LogEntryKind::MergedFrom { number, alerts } => {
-            let alerts = counted(*alerts, "alert");
+            let alerts = count_of(*alerts, "alert");
             format!("Incident #{number} ({alerts}) merged into this incident by {by}")
         }
         LogEntryKind::MergeTakenBack { number } => {
@@ -280,11 +281,6 @@ pub(crate) fn channel_name(channel: Channel) -> &'static str {
         | Channel::Teams
         | Channel::Telegram => channel.spec().label,
     }
-}
-
-/// Formats a count with a singular or plural noun: `1 alert`, `3 alerts`.
-pub fn counted(count: u32, noun: &str) -> String {
-    if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
 /// Returns the suffix that follows a level's name, such as ` (round 2)`. It is empty in the first round.

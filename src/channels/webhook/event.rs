@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use pd_base::details::one_line;
+use pd_base::text::truncate;
 use pd_base::time::Timestamp;
 use pd_domain::access::actor::Agent;
-use pd_domain::event::ellipsis;
 use pd_domain::id::{TeamId, UserId};
 use pd_domain::incident::event_type::EventType;
 use pd_domain::incident::responder::ResponderReply;
@@ -376,7 +376,7 @@ fn unnamed_reference(base: Option<&str>, kind: &str, path: &str, id: &str) -> we
 }
 
 fn cut(text: &str, chars_max: usize) -> String {
-    ellipsis(text, chars_max).as_ref().to_owned()
+    truncate(text, chars_max, "…").into_owned()
 }
 
 #[cfg(test)]

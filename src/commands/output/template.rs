@@ -167,11 +167,7 @@ fn color(value: &Value, styles: &str, audience: Audience) -> Result<Value, Error
 /// Truncates text to at most `length` characters, ending it with `…` if anything was removed.
 fn truncate(value: Value, length: usize) -> String {
     let text = if value.is_none() || value.is_undefined() { String::new() } else { value.to_string() };
-    if text.chars().count() <= length {
-        return text;
-    }
-    let kept: String = text.chars().take(length.saturating_sub(1)).collect();
-    if length == 0 { kept } else { kept + "…" }
+    pd_base::text::truncate(&text, length, "…").into_owned()
 }
 
 fn describe_error(error: &Error) -> String {

@@ -12,6 +12,7 @@ pub mod unapplied;
 use std::fmt;
 use std::sync::Arc;
 
+use pd_base::text::truncate;
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
@@ -215,13 +216,7 @@ impl EventExcerpt {
 
 /// Returns `text` truncated to at most `chars_max` characters, including the final `…`.
 pub fn ellipsis(text: &str, chars_max: usize) -> Arc<str> {
-    // A string never has more characters than bytes, so the byte length is a cheap first check.
-    if text.len() <= chars_max || text.chars().nth(chars_max).is_none() {
-        return Arc::from(text);
-    }
-    let Some(kept) = chars_max.checked_sub(1) else { return Arc::from("") };
-    let end = text.char_indices().nth(kept).map_or(text.len(), |(at, _)| at);
-    Arc::from(format!("{}…", &text[..end]))
+    Arc::from(truncate(text, chars_max, "…"))
 }
 
 /// The body of an event, as received.

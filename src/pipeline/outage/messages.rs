@@ -7,6 +7,7 @@ use std::time::Duration;
 use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
+use pd_base::text::truncate;
 use pd_base::zone::Zone;
 use pd_domain::decide::outage::AlertSummary;
 use pd_domain::event::ellipsis;
@@ -170,10 +171,7 @@ pub(super) fn all_clear(node: &str) -> MessageKind {
 
 /// Truncates with three dots, because a single ellipsis character would halve the capacity of an SMS.
 fn shorten(text: &str, chars_max: usize) -> String {
-    if text.chars().count() <= chars_max {
-        return text.to_owned();
-    }
-    text.chars().take(chars_max - 3).collect::<String>() + "..."
+    truncate(text, chars_max, "...").into_owned()
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use pd_base::text::count_of;
 use pd_base::time::Timestamp;
 use pd_base::triage::including_p1;
 use pd_wire::rest::incident::ConferenceBridgeUpdate;
@@ -10,7 +11,7 @@ use pd_wire::rest::incident::ConferenceBridgeUpdate;
 use super::form::{Choice, choice_names};
 use super::incident::Incident;
 use super::read::{Reference, names};
-use crate::text::{count, span};
+use crate::text::span;
 
 /// Maximum number of incidents that one request may change.
 pub(crate) const TARGETS_MAX: usize = 250;
@@ -163,7 +164,7 @@ pub(crate) fn describe_targets(targets: &[Target]) -> String {
 pub(crate) fn describe_numbers(numbers: impl ExactSizeIterator<Item = u64>) -> String {
     match numbers.len() {
         0..=3 => numbers.map(|number| format!("#{number}")).collect::<Vec<_>>().join(", "),
-        many => count(many, "incident"),
+        many => count_of(many, "incident"),
     }
 }
 

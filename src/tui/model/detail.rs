@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use pd_base::details::Details;
+use pd_base::text::count_of;
 use pd_base::time::Timestamp;
 use pd_wire::rest::alert::{self as wire, AlertBody, AlertStatus};
 use serde_json::json;
@@ -11,7 +12,7 @@ use super::data::LogLine;
 use super::incident::Revision;
 use super::read::time;
 use super::summary::Summary;
-use crate::text::{clean, count};
+use crate::text::clean;
 
 /// Maximum number of cached timelines. The oldest are evicted first.
 const TIMELINES_MAX: usize = 64;
@@ -142,7 +143,7 @@ fn event_details(body: &AlertBody) -> Vec<String> {
     });
     let details = Details::from_event(&event).truncated(DETAILS_BYTES_MAX);
     let left_out =
-        (details.left_out > 0).then(|| format!("… {} more: `pd show`", count(details.left_out, "line")));
+        (details.left_out > 0).then(|| format!("… {} more: `pd show`", count_of(details.left_out, "line")));
     details.lines.iter().map(|line| clean(line)).chain(left_out).collect()
 }
 

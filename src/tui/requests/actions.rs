@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use pd_base::ids::SharedIds;
 use pd_base::kind::Kind;
+use pd_base::text::count_of;
 use pd_base::time::Timestamp;
 use pd_client::{Client, Error, Request};
 use pd_wire::endpoints;
@@ -29,7 +30,7 @@ use crate::model::incident::Responder;
 use crate::model::oncall_data::Shift;
 use crate::model::overview::CoverRequest;
 use crate::model::read::Reference;
-use crate::text::{clean, count};
+use crate::text::clean;
 
 pub(crate) async fn send_action(client: Client, ids: SharedIds, queued: QueuedAction) -> Message {
     let outcome = match perform(&client, &queued).await {
@@ -263,7 +264,7 @@ fn describe_undo(undo: &Undo) -> String {
     let subject = match restored.len() {
         0 => String::new(),
         1..=3 => format!(" of {}", restored.join(", ")),
-        many => format!(" of {}", count(many, "incident")),
+        many => format!(" of {}", count_of(many, "incident")),
     };
     let left: Vec<_> = undo
         .left

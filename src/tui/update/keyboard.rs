@@ -1,6 +1,7 @@
 //! Handles keys while no dialog is open.
 
 use crossterm::event::{KeyEvent, KeyEventKind};
+use pd_base::text::count_of;
 use strum::VariantArray;
 
 use super::navigation::{self, Move};
@@ -9,7 +10,6 @@ use crate::keys::{Action, Key};
 use crate::message::Command;
 use crate::model::form::{ChoicePurpose, ShiftTask};
 use crate::model::{ConnectionState, Focus, List, Model, Overlay, Screen};
-use crate::text::count;
 use crate::theme::{Theme, ThemeName};
 
 pub(super) fn press(model: &mut Model, event: &KeyEvent, commands: &mut Vec<Command>) {
@@ -145,7 +145,7 @@ fn next_variant<T: VariantArray + Copy + PartialEq>(current: T) -> T {
 /// Quits or switches contexts once the actions in progress have completed. Repeating the request skips the wait.
 pub(super) fn exit(model: &mut Model, exit_command: Command, commands: &mut Vec<Command>) {
     if !model.actions.queue.is_empty() && model.pending_exit.as_ref() != Some(&exit_command) {
-        let pending = count(model.actions.queue.len(), "action");
+        let pending = count_of(model.actions.queue.len(), "action");
         let live = matches!(model.connection, ConnectionState::Live);
         let text = match (&exit_command, live) {
             (Command::SwitchContext(name), true) => {

@@ -1,5 +1,6 @@
 //! Builds the message shown after an action. It is based on the server's response, not on what was requested.
 
+use pd_base::text::count_of;
 use pd_base::time::Timestamp;
 use pd_wire::rest::shifts::Effect;
 use pd_wire::rest::status_update::Recipients;
@@ -11,7 +12,7 @@ use crate::model::incident::Responder;
 use crate::model::oncall_data::TimeRange;
 use crate::model::read::{Reference, names};
 use crate::model::{Incident, Model, Status};
-use crate::text::{clean, count};
+use crate::text::clean;
 
 const RECIPIENTS_MAX: usize = 4;
 
@@ -142,7 +143,7 @@ fn changed_incidents(
         _ => Report::done(format!("updated {subject}")),
     };
     if changed.len() < targets.len() {
-        report.text += &format!("; skipped {}", count(targets.len() - changed.len(), "resolved incident"));
+        report.text += &format!("; skipped {}", count_of(targets.len() - changed.len(), "resolved incident"));
     }
     report
 }
@@ -163,7 +164,7 @@ fn with_assignees(mut text: String, incidents: &[&Incident]) -> Report {
 }
 
 fn merged(sources: &[Target], into: &Incident) -> Report {
-    let alerts = count(usize::try_from(into.alerts).unwrap_or(usize::MAX), "alert");
+    let alerts = count_of(usize::try_from(into.alerts).unwrap_or(usize::MAX), "alert");
     let priority =
         into.priority.as_ref().map(|priority| format!(" and priority {priority}")).unwrap_or_default();
     Report::done(format!(

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use pd_base::text::count_of;
 use pd_client::stream::Change;
 use pd_wire::stream::Hello;
 
 use crate::model::data::{INCIDENTS_MAX, LOG_MAX, LogLine, MINUTES, OnCallEntry, RESOLVED_MAX, Service};
 use crate::model::{ConnectionState, Incident, Model, Screen, Status};
-use crate::text::count;
 
 pub(super) fn change(model: &mut Model, change: Change) {
     model.data.as_of = Some(model.now);
@@ -108,7 +108,7 @@ pub(super) fn resolved_loaded(model: &mut Model, result: Result<Vec<Incident>, S
     let listed = match model.data.resolved.len() {
         0 => return model.show_message("no resolved incidents"),
         RESOLVED_MAX => format!("the last {RESOLVED_MAX} resolved incidents"),
-        number => count(number, "resolved incident"),
+        number => count_of(number, "resolved incident"),
     };
     model.show_message(format!("loaded {listed}, listed after the open ones"));
 }

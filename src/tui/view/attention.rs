@@ -1,5 +1,6 @@
 //! Lines above the list for things that need attention: a database outage, a responder request, a handoff, a cover request.
 
+use pd_base::text::count_of;
 use ratatui::Frame;
 use ratatui::layout::Rect;
 use ratatui::text::{Line, Span};
@@ -7,7 +8,7 @@ use ratatui::text::{Line, Span};
 use super::cells::{key_hint, put};
 use crate::keys::Action;
 use crate::model::Model;
-use crate::text::{clean, count, cut, width};
+use crate::text::{clean, cut, width};
 
 const OUTAGE_LABEL: &str = "OUTAGE";
 const BUFFERED_ALERTS_SHOWN: usize = 5;
@@ -71,7 +72,7 @@ fn handoff(model: &Model) -> Option<Announcement> {
     let overview = model.overview.get().filter(|_| model.overview.has_unseen_handoff())?;
     let mut parts = Vec::new();
     if !overview.handed_over.is_empty() {
-        parts.push(count(overview.handed_over.len(), "incident"));
+        parts.push(count_of(overview.handed_over.len(), "incident"));
     }
     if let Some(note) = overview.handoff_notes().next() {
         parts.push(format!("note from {}: {}", note.author, clean(&note.text)));

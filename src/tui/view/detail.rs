@@ -1,5 +1,6 @@
 //! Details of an incident: its summary, alerts, recent changes, earlier occurrences and timeline.
 
+use pd_base::text::count_of;
 use ratatui::Frame;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
@@ -11,7 +12,7 @@ use crate::keys::Action;
 use crate::model::detail::{Alert, Loaded};
 use crate::model::summary::{AlertGroup, Summary};
 use crate::model::{Detail, Incident, Model};
-use crate::text::{age, count, paragraphs};
+use crate::text::{age, paragraphs};
 
 /// Maximum number of alerts or alert groups listed while the details are folded.
 const FOLDED_ALERTS_MAX: usize = 5;
@@ -41,7 +42,7 @@ pub(crate) fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
 fn alerts_title(model: &Model, incident: &Incident, detail: &Detail) -> String {
     let hint =
         key_hint(&model.settings, Action::Unfold, if detail.is_unfolded { "to fold" } else { "to unfold" });
-    format!("{} ({hint})", count(alert_count(incident), "alert"))
+    format!("{} ({hint})", count_of(alert_count(incident), "alert"))
 }
 
 fn alert_count(incident: &Incident) -> usize {
@@ -56,7 +57,7 @@ fn alerts(model: &Model, incident: &Incident, detail: &Detail, width: usize) -> 
         let mut lines: Vec<_> = shown.iter().flat_map(|similar| group(model, similar, width)).collect();
         let hidden = alert_count(incident).saturating_sub(shown.iter().map(|similar| similar.count).sum());
         if shown.len() < groups.len() {
-            lines.push(remark(&format!("and {}", count(hidden, "more alert")), theme.faint));
+            lines.push(remark(&format!("and {}", count_of(hidden, "more alert")), theme.faint));
         }
         return lines;
     }
@@ -84,7 +85,7 @@ fn alerts(model: &Model, incident: &Incident, detail: &Detail, width: usize) -> 
     if hidden > 0 && shown > 0 {
         let command = format!(": run `pd show {} --all`", incident.number);
         let advice = if detail.is_unfolded { command.as_str() } else { "" };
-        lines.push(remark(&format!("and {}{advice}", count(hidden, "more alert")), theme.faint));
+        lines.push(remark(&format!("and {}{advice}", count_of(hidden, "more alert")), theme.faint));
     }
     lines
 }

@@ -1,5 +1,6 @@
 //! The footer, which shows messages or the input line, and the available keys.
 
+use pd_base::text::count_of;
 use ratatui::Frame;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
@@ -12,7 +13,7 @@ use super::layout::{Layout, SizeClass};
 use crate::keys::{Action, Group};
 use crate::model::form::ChoiceKind;
 use crate::model::{Model, Overlay, Screen};
-use crate::text::{count, cut, width};
+use crate::text::{cut, width};
 
 const MESSAGE_LINES_MAX: usize = 4;
 
@@ -128,7 +129,7 @@ fn status_text(model: &Model) -> String {
         }
     }
     if !model.actions.queue.is_empty() {
-        parts.push(format!("{} in progress", count(model.actions.queue.len(), "action")));
+        parts.push(format!("{} in progress", count_of(model.actions.queue.len(), "action")));
     }
     parts.join("  ·  ")
 }

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use pd_base::text::count_of;
 use ratatui::Frame;
 use ratatui::layout::Rect;
 use ratatui::text::{Line, Span};
@@ -10,7 +11,7 @@ use super::cells::{put, put_right, status_glyph, status_style};
 use super::layout::{Layout, SizeClass};
 use crate::keys::{Action, Group};
 use crate::model::{ConnectionState, Model, Screen, Status};
-use crate::text::{clean, count, cut, stopwatch};
+use crate::text::{clean, cut, stopwatch};
 
 /// Minimum width at which the screen tabs are shown.
 const TABS_WIDTH_MIN: u16 = 120;
@@ -39,7 +40,7 @@ pub(super) fn banners(model: &Model) -> Vec<String> {
     let read_only = model.read_only().map(|why| format!("{why}: actions are disabled"));
     let unreached = model.data.counts.unreached;
     let unreached = (unreached > 0)
-        .then(|| format!("nobody has been reached for {}: see `pd status`", count(unreached, "incident")));
+        .then(|| format!("nobody has been reached for {}: see `pd status`", count_of(unreached, "incident")));
     connection_banner.into_iter().chain(read_only).chain(unreached).collect()
 }
 
@@ -57,7 +58,8 @@ fn offline(
         None => "no data yet".to_owned(),
     };
     let waiting = model.actions.queue.len();
-    let waiting = if waiting == 0 { String::new() } else { format!(", {} queued", count(waiting, "action")) };
+    let waiting =
+        if waiting == 0 { String::new() } else { format!(", {} queued", count_of(waiting, "action")) };
     format!("offline {downtime}, {retry}, {freshness}{waiting}: {reason}")
 }
 

@@ -1,5 +1,6 @@
 //! The nodes screen: the installation's processes and their stages, stores and jobs, with problems listed first.
 
+use pd_base::text::count_of;
 use pd_base::time::Timestamp;
 use pd_wire::status::{Job, OVERDUE_SECONDS, Process, Stage, Status, Store};
 use ratatui::Frame;
@@ -9,7 +10,7 @@ use ratatui::text::{Line, Span};
 use super::layout::Layout;
 use super::rows::{self, Cells};
 use crate::model::Model;
-use crate::text::{age, clean, count, cut, fine_span, width, wrap};
+use crate::text::{age, clean, cut, fine_span, width, wrap};
 
 mod problems;
 
@@ -41,7 +42,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
 /// Returns the summary line, as in `2 processes: 1 problem, as of 03:12:44`.
 fn summary(model: &Model, status: &Status) -> String {
     let problem_count = problems::collect(status).len();
-    let health = if problem_count == 0 { "healthy".to_owned() } else { count(problem_count, "problem") };
+    let health = if problem_count == 0 { "healthy".to_owned() } else { count_of(problem_count, "problem") };
     let at = Timestamp::parse(&status.now).map(|at| model.settings.seconds(at)).unwrap_or_default();
     let processes = status.processes.len().max(1);
     let process_count =
@@ -257,14 +258,16 @@ impl RowBuilder<'_> {
         let theme = self.model.settings.theme;
         let next = match job.next_round_at.as_deref().and_then(Timestamp::parse) {
             Some(at) => format!("next at {}", self.model.settings.clock(at, self.model.now)),
-            None => format!("running, {} done", count(usize::try_from(job.round_steps).unwrap_or(0), "step")),
+            None => {
+                format!("running, {} done", count_of(usize::try_from(job.round_steps).unwrap_or(0), "step"))
+            }
         };
         let (state, style) = match (&job.failure, &job.waits_for) {
             (Some(failure), _) => (format!("FAILED: {}", clean(failure)), theme.bad),
             (None, Some(what)) => (format!("waiting for {}", clean(what)), theme.acknowledged),
             (None, None) => (String::new(), theme.plain),
         };
-        let rounds = count(usize::try_from(job.rounds).unwrap_or(0), "run");
+        let rounds = count_of(usize::try_from(job.rounds).unwrap_or(0), "run");
         let spans = vec![
             self.health_symbol(job.failure.is_none()),
             Span::styled(format!("job {}  ", clean(&job.name)), theme.title),

@@ -1,5 +1,6 @@
 //! The notifications screen: messages sent to users and their outcomes, newest first.
 
+use pd_base::text::count_of;
 use ratatui::Frame;
 use ratatui::style::Style;
 use ratatui::text::Line;
@@ -8,7 +9,7 @@ use super::layout::Layout;
 use super::rows::{self, Cells};
 use crate::model::Model;
 use crate::model::data::LogLine;
-use crate::text::{count, width as text_width};
+use crate::text::width as text_width;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Outcome {
@@ -106,9 +107,9 @@ pub(super) fn status_text(model: &Model) -> Option<String> {
         parts.push(format!("frozen: {} new", frozen.new));
     }
     if bad > 0 {
-        parts.push(format!("{} failed or unconfirmed", count(bad, "message")));
+        parts.push(format!("{} failed or unconfirmed", count_of(bad, "message")));
     } else if missed > 0 {
-        parts.push(count(missed, "missed page"));
+        parts.push(count_of(missed, "missed page"));
     }
     (!parts.is_empty()).then(|| parts.join("  ·  "))
 }

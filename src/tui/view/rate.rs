@@ -1,5 +1,6 @@
 //! The rate screen: events per minute, and the incidents that they opened.
 
+use pd_base::text::count_of;
 use pd_base::time::Timestamp;
 use ratatui::Frame;
 use ratatui::buffer::Buffer;
@@ -234,7 +235,7 @@ fn opened_incidents(model: &Model, buffer: &mut Buffer, area: Rect, scale: Scale
     }
     let total: usize = bins.iter().map(|(number, _)| number).sum();
     let caveat = if area.width < 58 { "" } else { " (loaded incidents only)" };
-    let text = format!("{} opened{caveat}", crate::text::count(total, "incident"));
+    let text = format!("{} opened{caveat}", count_of(total, "incident"));
     let indent = " ".repeat(usize::from(scale.label));
     put(buffer, area, 1, &Line::from(Span::styled(format!("{indent}{text}"), theme.faint)));
 }

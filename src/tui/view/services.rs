@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use pd_base::text::count_of;
 use pd_base::time::Timestamp;
 use ratatui::Frame;
 use ratatui::style::Style;
@@ -13,7 +14,7 @@ use super::rows::{self, Cells, count_glyph};
 use crate::model::data::Service;
 use crate::model::read::names;
 use crate::model::{Model, Status};
-use crate::text::{age, count, width as text_width};
+use crate::text::{age, width as text_width};
 
 const EMPTY: &str =
     "no services: define them in a file and run `pd apply -f FILE` (see docs/guides/config-as-code.md)";
@@ -61,7 +62,7 @@ pub(super) fn status_text(model: &Model) -> Option<String> {
         ["critical", "warning", "maintenance", "disabled"].map(|status| (count_with(status), status));
     let parts: Vec<_> =
         counts.iter().filter(|(n, _)| *n > 0).map(|(n, status)| format!("{n} {status}")).collect();
-    let total = count(model.data.services.len(), "service");
+    let total = count_of(model.data.services.len(), "service");
     (!model.data.services.is_empty()).then(|| {
         if parts.is_empty() {
             format!("{total}, all healthy")

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use pd_kit::rig::Rig;
 
-use crate::configuration::resources::pd;
+use crate::support::command_line::pd;
 
 /// Runs `pd` with `token`. Returns its combined stdout and stderr, and whether it succeeded.
 fn run(rig: &Rig, token: &str, line: &str) -> (String, bool) {

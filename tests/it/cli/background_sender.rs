@@ -7,9 +7,7 @@ use tokio::process::Command;
 
 use super::machine::Machine;
 use super::mock_server::MockServer;
-
-/// A timeout that is generous enough for a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::support::LIMIT;
 
 /// Parses the PID of the background process from the output of `pd spool`.
 fn sender_pid(output: &str) -> Option<u32> {
@@ -18,7 +16,7 @@ fn sender_pid(output: &str) -> Option<u32> {
 
 async fn wait_for<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
     let clock = SystemClock::new();
-    let found = within(&clock, TIMEOUT, async {
+    let found = within(&clock, LIMIT, async {
         loop {
             if let Some(found) = check().await {
                 return found;
@@ -45,10 +43,8 @@ async fn trigger_exits_without_waiting_for_background_sender() {
     command = Command::new("bash");
     command.env_clear().envs(envs).env("PATH", format!("{}:/usr/bin:/bin", pd.display()));
     command.args(["-c", script]).kill_on_drop(true);
-    let result = within(&SystemClock::new(), TIMEOUT, command.output())
-        .await
-        .expect("it waits for the sender")
-        .unwrap();
+    let result =
+        within(&SystemClock::new(), LIMIT, command.output()).await.expect("it waits for the sender").unwrap();
     let output = String::from_utf8(result.stdout).unwrap();
     assert_eq!(result.status.code(), Some(8), "{output}");
     assert!(output.contains("send it as soon as the server is reachable"), "{output}");

@@ -3,14 +3,13 @@
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use pd_kit::rig::screen::Screen;
 use pd_kit::rig::system::count_processes_with;
 use pd_kit::rig::{Rig, poll};
 use serde_json::Value;
 
-const SOON: Duration = Duration::from_secs(60);
+use crate::support::LIMIT;
 
 /// Returns a `pd demo` command that keeps its temporary files in the rig's home directory.
 fn demo(rig: &Rig, arguments: &[&str]) -> Command {
@@ -33,7 +32,7 @@ fn server_count(folder: &Path) -> usize {
 
 fn wait(child: &mut Child) -> Option<i32> {
     let mut status = None;
-    poll(SOON, || {
+    poll(LIMIT, || {
         status = child.try_wait().unwrap();
         status.is_some()
     });

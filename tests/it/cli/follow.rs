@@ -1,7 +1,6 @@
 //! Commands that follow changes, run against a server that has no event stream, such as PagerDuty.
 
 use std::process::Stdio;
-use std::time::Duration;
 
 use serde_json::json;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, BufReader, Lines};
@@ -9,8 +8,7 @@ use tokio::process::{Child, ChildStdout};
 
 use super::machine::Machine;
 use super::mock_server::MockServer;
-
-const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::support::LIMIT;
 
 fn start(machine: &Machine, line: &str) -> (Child, Lines<BufReader<ChildStdout>>) {
     let mut child = machine.command(line).stdin(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
@@ -19,7 +17,7 @@ fn start(machine: &Machine, line: &str) -> (Child, Lines<BufReader<ChildStdout>>
 }
 
 async fn next(out: &mut Lines<impl AsyncBufRead + Unpin>) -> String {
-    tokio::time::timeout(TIMEOUT, out.next_line()).await.unwrap().unwrap().unwrap()
+    tokio::time::timeout(LIMIT, out.next_line()).await.unwrap().unwrap().unwrap()
 }
 
 /// Reads lines up to and including the first one that contains `text`.
@@ -52,7 +50,7 @@ async fn server_without_event_stream_is_polled() {
     fake.fail(0, 503);
     assert_eq!(next(&mut listed).await, "incident/Q0000000000012");
     let mut shown = String::new();
-    while let Some(line) = tokio::time::timeout(TIMEOUT, waited.next_line()).await.unwrap().unwrap() {
+    while let Some(line) = tokio::time::timeout(LIMIT, waited.next_line()).await.unwrap().unwrap() {
         shown += &line;
     }
     while let Some(line) = wait_errors.next_line().await.unwrap() {

@@ -3,7 +3,7 @@
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
-use crate::configuration::resources::{pd, run};
+use crate::support::command_line::{pd, run};
 use crate::support::fixture::SOON;
 
 /// Creates an object through the REST API and returns its ID. Used for objects that the CLI cannot create.

@@ -10,7 +10,7 @@ use pd_kit::rig::{Rig, event, poll};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-const SOON: Duration = Duration::from_secs(60);
+use crate::support::LIMIT;
 
 /// A running command and its output so far.
 struct RunningCommand {
@@ -50,18 +50,18 @@ impl RunningCommand {
     /// Waits until `text` appears in `count` lines of the output, and asserts that it appears in no more.
     fn wait_for_lines(&self, text: &str, count: usize) {
         let found = || self.out().iter().filter(|line| line.contains(text)).count();
-        let appeared = poll(SOON, || found() >= count);
+        let appeared = poll(LIMIT, || found() >= count);
         assert!(appeared, "{}: not {count} times {text:?} in {:#?}\n{}", self.name, self.out(), self.err());
         assert_eq!(found(), count, "{}: {text:?} in {:#?}", self.name, self.out());
     }
 
     fn wait_for_error_text(&self, text: &str) {
-        let appeared = poll(SOON, || self.err().contains(text));
+        let appeared = poll(LIMIT, || self.err().contains(text));
         assert!(appeared, "{}: no {text:?} in {}", self.name, self.err());
     }
 
     fn exit_code(&mut self) -> Option<i32> {
-        poll(SOON, || self.child.try_wait().unwrap().is_some());
+        poll(LIMIT, || self.child.try_wait().unwrap().is_some());
         self.child.try_wait().unwrap().and_then(|status| status.code())
     }
 
@@ -92,7 +92,7 @@ fn collect_lines(stream: impl std::io::Read + Send + 'static) -> Lines {
 
 fn incident(rig: &Rig, key: &str) -> Value {
     let mut found = Vec::new();
-    rig.wait_until("it is an incident", SOON, || {
+    rig.wait_until("it is an incident", LIMIT, || {
         found = rig.list(&format!("/incidents?incident_key={key}"), "incidents");
         !found.is_empty()
     });
@@ -122,7 +122,7 @@ fn following_commands_resume_after_server_restart() {
     list.wait_for_lines("disk of before is full", 1);
     log.wait_for_lines("trigger_log_entry", 1);
     assert!(
-        poll(SOON, || incident_log.out().iter().any(|line| line.contains("\t#1\t"))),
+        poll(LIMIT, || incident_log.out().iter().any(|line| line.contains("\t#1\t"))),
         "{}",
         incident_log.err()
     );
@@ -176,7 +176,7 @@ fn following_commands_resume_after_server_restart() {
         all.sort();
         all
     };
-    let same = poll(SOON, || ids() == all());
+    let same = poll(LIMIT, || ids() == all());
     assert!(same, "{:#?}\n{:#?}", ids(), all());
     for mut running in [list, log, incident_log, watch] {
         assert_eq!(running.interrupt(), Some(130), "{}", running.name);

@@ -4,6 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::office::assert_contains_all;
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
@@ -74,12 +75,6 @@ fn pd(rig: &Rig, args: &[&str], code: i32) -> String {
     text
 }
 
-fn assert_contains(text: &str, words: &[&str]) {
-    for word in words {
-        assert!(text.contains(word), "no `{word}` in\n{text}");
-    }
-}
-
 fn schedule(rig: &Rig, range: &str) -> Value {
     let id = rig.list("/schedules?query=primary", "schedules")[0]["id"].as_str().unwrap().to_owned();
     rig.rest("GET", &format!("/schedules/{id}{range}"), None)["schedule"].clone()
@@ -92,16 +87,16 @@ fn a_file_is_planned_applied_and_exported() {
     fs::write(&path, FILE).unwrap();
     let file = path.to_str().unwrap();
     let text = pd(&rig, &["apply", "-f", file, "--dry-run"], 0);
-    assert_contains(
+    assert_contains_all(
         &text,
         &["+ user ann@example.org", "+ schedule primary", "+ service api", "to remove (dry run)"],
     );
-    assert_contains(&pd(&rig, &["apply", "-f", file], 0), &["8 created, 0 changed, 0 removed"]);
-    assert_contains(&pd(&rig, &["apply", "-f", file], 0), &["nothing to do"]);
+    assert_contains_all(&pd(&rig, &["apply", "-f", file], 0), &["8 created, 0 changed, 0 removed"]);
+    assert_contains_all(&pd(&rig, &["apply", "-f", file], 0), &["nothing to do"]);
     pd(&rig, &["apply", "-f", file, "--error-unchanged"], 3);
 
     let exported = pd(&rig, &["export"], 0);
-    assert_contains(
+    assert_contains_all(
         &exported,
         &[
             "    { user = \"ann@example.org\", role = \"manager\" },\n    { user = \"bob@example.org\", role = \"responder\" },\n",
@@ -112,11 +107,11 @@ fn a_file_is_planned_applied_and_exported() {
         ],
     );
     fs::write(&path, &exported).unwrap();
-    assert_contains(&pd(&rig, &["apply", "-f", file], 0), &["nothing to do"]);
+    assert_contains_all(&pd(&rig, &["apply", "-f", file], 0), &["nothing to do"]);
     let as_json = pd(&rig, &["export", "-o", "json"], 0);
     let other = rig.home().join("oncall.json");
     fs::write(&other, as_json).unwrap();
-    assert_contains(&pd(&rig, &["apply", "-f", other.to_str().unwrap()], 0), &["nothing to do"]);
+    assert_contains_all(&pd(&rig, &["apply", "-f", other.to_str().unwrap()], 0), &["nothing to do"]);
 
     fs::write(&path, FILE.replace("\"ann@example.org\", \"bob@example.org\"]", "\"bob@example.org\"]"))
         .unwrap();
@@ -126,7 +121,7 @@ fn a_file_is_planned_applied_and_exported() {
     assert_eq!((&plan["effects"][0]["from"], &plan["effects"][0]["to"]), (&json!("Ann"), &json!("Bob")));
 
     fs::write(&path, FILE.replace("\"web\"\nurgency", "\"nowhere\"\nurgency")).unwrap();
-    assert_contains(
+    assert_contains_all(
         &pd(&rig, &["apply", "-f", file], 1),
         &["oncall.toml: services[\"api\"]: escalation_policy: escalation policy `nowhere` not found"],
     );
@@ -134,7 +129,7 @@ fn a_file_is_planned_applied_and_exported() {
     fs::write(&path, FILE).unwrap();
     let fewer = FILE.split("[[maintenance_windows]]").next().unwrap().to_owned() + "\n";
     fs::write(&path, "maintenance_windows = []\n".to_owned() + &fewer).unwrap();
-    assert_contains(
+    assert_contains_all(
         &pd(&rig, &["apply", "-f", file], 0),
         &["would be removed by --prune", "maintenance window upgrade"],
     );
@@ -165,14 +160,14 @@ fn imported_account_has_same_shifts_as_source() {
         args.extend(more);
         pd(&target, &args, code)
     };
-    assert_contains(&import(&["--dry-run"], 0), &["+ user ann@example.org", "to remove (dry run)"]);
-    assert_contains(&import(&[], 0), &["2 overrides created"]);
+    assert_contains_all(&import(&["--dry-run"], 0), &["+ user ann@example.org", "to remove (dry run)"]);
+    assert_contains_all(&import(&[], 0), &["2 overrides created"]);
     let ids = target.home().join("ids.csv");
     let repeated = import(&["--ids", ids.to_str().unwrap()], 0);
-    assert_contains(&repeated, &["nothing to do", "0 overrides created, 2 already existed"]);
+    assert_contains_all(&repeated, &["nothing to do", "0 overrides created, 2 already existed"]);
     let ids = fs::read_to_string(ids).unwrap();
     let id_of = |rig: &Rig| schedule(rig, "")["id"].as_str().unwrap().to_owned();
-    assert_contains(
+    assert_contains_all(
         &ids,
         &[
             "type,name,old_id,new_id\n",
@@ -220,7 +215,7 @@ fn imported_account_has_same_shifts_as_source() {
     assert_eq!(imported[1..], [json!([["primary", ["web"]]]), json!([["web", ["db", "web"]]])]);
     let other = target.home().join("account.json");
     import(&["--save", other.to_str().unwrap()], 0);
-    assert_contains(&pd(&target, &["apply", "-f", other.to_str().unwrap()], 0), &["nothing to do"]);
+    assert_contains_all(&pd(&target, &["apply", "-f", other.to_str().unwrap()], 0), &["nothing to do"]);
 }
 
 const CATALOG: &str = r#"
@@ -251,21 +246,21 @@ fn business_services_tags_and_orchestrations_are_applied_exported_and_pruned() {
         fs::write(&path, text).unwrap();
         pd(&rig, &["apply", "-f", path.to_str().unwrap(), "--yes"], 0)
     };
-    assert_contains(&apply(CATALOG), &["+ business service Checkout", "+ tag prod"]);
-    assert_contains(&apply(CATALOG), &["nothing to do"]);
+    assert_contains_all(&apply(CATALOG), &["+ business service Checkout", "+ tag prod"]);
+    assert_contains_all(&apply(CATALOG), &["nothing to do"]);
     let exported = pd(&rig, &["export"], 0);
-    assert_contains(
+    assert_contains_all(
         &exported,
         &["parent = \"web\"", "vendor = \"Datadog\"", "actions = { priority = \"P5\" }"],
     );
-    assert_contains(&apply(&exported), &["nothing to do"]);
+    assert_contains_all(&apply(&exported), &["nothing to do"]);
 
-    assert_contains(
+    assert_contains_all(
         &pd(&rig, &["service", "show", "api"], 0),
         &["Depends on\n  db\n", "Used by\n  Checkout (business service)", "active, 1 rule"],
     );
-    assert_contains(&pd(&rig, &["business-service", "list"], 0), &["Checkout", "app"]);
-    assert_contains(
+    assert_contains_all(&pd(&rig, &["business-service", "list"], 0), &["Checkout", "app"]);
+    assert_contains_all(
         &pd(&rig, &["business-service", "show", "checkout"], 0),
         &["team app", "Depends on\n  api"],
     );
@@ -275,21 +270,21 @@ fn business_services_tags_and_orchestrations_are_applied_exported_and_pruned() {
     let incident =
         json!({"incident": {"title": "down", "service": {"id": service["id"]}, "conference_bridge": bridge}});
     let incident = rig.rest("POST", "/incidents", Some(&incident))["incident"].take();
-    assert_contains(
+    assert_contains_all(
         &pd(&rig, &["show", incident["id"].as_str().unwrap()], 0),
         &["bridge: https://meet.example.org/1"],
     );
 
     let switched_off = r#"services = [{ name = "api", escalation_policy = "default", orchestration = { disabled = true } }]"#;
     apply(switched_off);
-    assert_contains(&pd(&rig, &["export"], 0), &["disabled = true", "actions = { priority = \"P5\" }"]);
+    assert_contains_all(&pd(&rig, &["export"], 0), &["disabled = true", "actions = { priority = \"P5\" }"]);
 
     let swapped = r#"teams = [{ name = "web", parent = "app" }, { name = "app" }]"#;
-    assert_contains(&apply(swapped), &["2 changed"]);
+    assert_contains_all(&apply(swapped), &["2 changed"]);
     let cleared = r#"services = [{ name = "api", escalation_policy = "default", depends_on = [], orchestration = {} }]"#;
-    assert_contains(&apply(cleared), &["depends_on: service db", "orchestration"]);
+    assert_contains_all(&apply(cleared), &["depends_on: service db", "orchestration"]);
     fs::write(&path, "teams = []\ntags = []\nbusiness_services = []").unwrap();
-    assert_contains(
+    assert_contains_all(
         &pd(&rig, &["apply", "-f", path.to_str().unwrap(), "--prune", "--yes"], 0),
         &["4 removed"],
     );

@@ -2,19 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use pd_kit::office::{Office, assert_contains_all};
+use pd_kit::office::assert_contains_all;
 
-const TEAM: &str = "
-    for name in bob cleo dan; do pd user create $name@example.org --zone UTC; done
-    pd team create ops bob cleo; pd schedule create primary --weekly bob,cleo,dan --at 'monday 9:00' --zone UTC
-    pd policy create ops primary bob; pd service create shop --policy ops";
-
-pub(crate) fn office() -> Office {
-    // A Tuesday.
-    let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
-    office.run(TEAM);
-    office
-}
+use crate::support::office::office;
 
 #[test]
 fn every_object_kind_supports_set_rename_edit_and_delete() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use pd_kit::rig::Rig;
 use serde_json::json;
 
-use super::resources::{pd, run};
+use crate::support::command_line::{pd, run};
 
 /// Returns a dump of everything that the commands below could change.
 fn whole_state(rig: &Rig) -> Vec<String> {

@@ -1,7 +1,7 @@
 //! Creating and changing the configuration, with commands and with files.
 
 mod as_code;
-pub(crate) mod changes;
+mod changes;
 mod dry_run;
-pub(crate) mod resources;
+mod resources;
 mod setup;

@@ -1,10 +1,13 @@
 //! Setup through individual commands, and through the interactive `pd setup`.
 
 use pd_kit::mocks::http::Server;
+use pd_kit::office::assert_contains_all;
 use pd_kit::rig::screen::Screen;
 use serde_json::{Value, json};
 
-use crate::import::{LIMIT, assert_contains, incident, run, run_expecting, start};
+use crate::support::LIMIT;
+use crate::support::server::{incident, start};
+use crate::support::shell::{run, run_expecting};
 
 const USERS: &str = "for it in eve bob cleo; do pd user create $it@example.org; done";
 
@@ -41,19 +44,19 @@ fn dry_run_changes_nothing_and_prints_equivalent_config() {
         ("forward create shop URL", "<URL>"),
         ("forward create shop pagerduty", "--key-file"),
     ] {
-        assert_contains(
+        assert_contains_all(
             &run_expecting(&by_commands, 2, &format!("pd {incomplete}")),
             &["not provided", missing],
         );
     }
-    assert_contains(
+    assert_contains_all(
         &run(&by_commands, "PD_TEST_COMPLETION_MS=60000 COMPLETE=fish pd -- pd policy create second ''"),
         &["primary", "bob@example.org"],
     );
     for duplicate in
         ["user create EVE@example.org", "schedule create Primary --daily bob", "policy create ops bob"]
     {
-        assert_contains(&run_expecting(&by_commands, 2, &format!("pd {duplicate}")), &["already exists"]);
+        assert_contains_all(&run_expecting(&by_commands, 2, &format!("pd {duplicate}")), &["already exists"]);
     }
     run(
         &by_commands,
@@ -78,7 +81,7 @@ fn a_manager_creates_schedules_but_no_users() {
     let users =
         r#"{"configuration": {"users": [{"email": "bob@example.org", "name": "bob", "role": "owner"}]}}"#;
     assert_eq!(rig.request("POST", "/configuration/on_call", Some(users.as_bytes())).unwrap().status, 400);
-    assert_contains(
+    assert_contains_all(
         &run(&rig, &format!("{as_bob} ! pd user create dan@example.org")),
         &["token `own` cannot manage users or tokens"],
     );
@@ -103,7 +106,7 @@ fn working_day_shifts_can_be_swapped() {
     assert_eq!(shifts(), "01 eve 03 bob 07 cleo 09 eve 11 bob 15 cleo\n");
     run(&rig, "pd override swap desk --user bob --on 2041-01-05 --with cleo");
     assert_eq!(shifts(), "01 eve 03 cleo 07 bob 09 eve 11 bob 15 cleo\n");
-    assert_contains(&run(&rig, "! pd override swap desk --with bob"), &["has no shift"]);
+    assert_contains_all(&run(&rig, "! pd override swap desk --with bob"), &["has no shift"]);
 }
 
 #[test]
@@ -140,12 +143,15 @@ fn interactive_setup_ends_with_working_page() {
         .text()
         .lines()
         .find_map(|line| Some(line[line.find("pd user verify")?..].replace("CODE", code)));
-    assert_contains(&run(&rig, &verify_command.unwrap()), &["verified"]);
-    assert_contains(
+    assert_contains_all(&run(&rig, &verify_command.unwrap()), &["verified"]);
+    assert_contains_all(
         &run(&rig, "pd integration show shop monitoring; pd trigger 'it works' --service shop"),
         &["webhook_configs"],
     );
-    assert_contains(&String::from_utf8_lossy(&phone.wait_for(before + 1, LIMIT)[before].body), &["it works"]);
+    assert_contains_all(
+        &String::from_utf8_lossy(&phone.wait_for(before + 1, LIMIT)[before].body),
+        &["it works"],
+    );
 }
 
 #[test]
@@ -155,7 +161,7 @@ fn setup_prints_readable_plan_and_enables_alert_grouping() {
     let answers =
         format!("\nUTC\neve@example.org\n{}\nBob <bob@example.org>\n\n\n\nshop\nalertmanager", phone.url());
     let output = run(&rig, &format!("echo '{answers}' | pd setup"));
-    assert_contains(
+    assert_contains_all(
         &output,
         &[
             "rotates weekly",
@@ -184,7 +190,7 @@ fn setup_service_makes_only_info_events_low_urgency() {
     let phone = Server::start();
     let answers = format!("\nUTC\neve@example.org\n{}\n\n\n\n\nshop\nopsgenie", phone.url());
     let output = run(&rig, &format!("echo '{answers}' | pd setup"));
-    assert_contains(&output, &["severity info", "low urgency"]);
+    assert_contains_all(&output, &["severity info", "low urgency"]);
     let key = run(&rig, "pd service show shop --jq '.integrations[0].integration_key'");
     let key = key.trim();
     let mut number = 0;
@@ -224,8 +230,8 @@ fn a_heartbeat_is_due_after_its_next_run() {
     let heartbeat = || rig.list("/heartbeats", "heartbeats").remove(0);
     rig.get(&format!("/heartbeat/{}", heartbeat()["key"].as_str().unwrap()));
     rig.wait_until("it is up", LIMIT, || heartbeat()["status"] == "up");
-    assert_contains(heartbeat()["due_at"].as_str().unwrap(), &["-07-01T04:00:10Z"]);
-    assert_contains(
+    assert_contains_all(heartbeat()["due_at"].as_str().unwrap(), &["-07-01T04:00:10Z"]);
+    assert_contains_all(
         &run(
             &rig,
             "pd export | pd apply -f -; ! pd heartbeat create x --service default --cron '0 25 * * *'",

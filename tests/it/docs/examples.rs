@@ -197,8 +197,10 @@ fn tui_guide_examples_are_valid() {
 /// checked.
 #[test]
 fn channel_guide_examples_are_valid() {
-    let page: String =
-        crate::docs::manual::files_in("docs/guides/channels").into_iter().map(|(_, text)| text).collect();
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/guides/channels");
+    let mut files: Vec<_> = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path()).collect();
+    files.sort();
+    let page: String = files.iter().map(|file| fs::read_to_string(file).unwrap()).collect();
     assert!(page.contains("```toml\n"));
     let page: String =
         page.lines().map(|line| format!("{}\n", line.strip_prefix("   ").unwrap_or(line))).collect();
@@ -244,20 +246,5 @@ fn gateway_examples_are_valid() {
         let output = rig.pd(&["config", "check", "--config", "gateway.toml"]);
         let printed = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{}: {printed}", file.display());
-    }
-}
-
-#[test]
-fn architecture_doc_is_short_and_lists_every_crate() {
-    let text = read("ARCHITECTURE.md");
-    assert!(text.lines().count() < 150, "ARCHITECTURE.md has {} lines", text.lines().count());
-    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src")).unwrap() {
-        let entry = entry.unwrap();
-        let name = entry.file_name().into_string().unwrap();
-        let slash = if entry.path().is_dir() { "/" } else { "" };
-        assert!(
-            text.contains(&format!("`src/{name}{slash}`")),
-            "ARCHITECTURE.md does not name src/{name}{slash}"
-        );
     }
 }

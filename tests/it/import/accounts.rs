@@ -3,10 +3,13 @@
 use std::collections::BTreeSet;
 
 use pd_kit::mocks::accounts::{Size, Source, grafana, opsgenie, pagerduty};
+use pd_kit::office::assert_contains_all;
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
-use super::{LIMIT, assert_contains, incident, run, run_expecting, start};
+use crate::support::LIMIT;
+use crate::support::server::{incident, start};
+use crate::support::shell::{run, run_expecting};
 
 const SIZE: Size = Size { users: 105, schedules: 4, services: 3 };
 const EXIT_PARTIAL: i32 = 7;
@@ -51,15 +54,15 @@ fn opsgenie_import_preserves_keys_and_routing() {
         "1 alert from `api 1`, such as `db-1`: user3@example.org in the source, policy `Not routed` with high urgency in pd",
     ];
     let planned = run_expecting(&rig, EXIT_PARTIAL, &format!("{command} --dry-run"));
-    assert_contains(&planned, &routing);
-    assert_contains(&planned, &[SCHEDULES_MATCH]);
+    assert_contains_all(&planned, &routing);
+    assert_contains_all(&planned, &[SCHEDULES_MATCH]);
     assert!(!planned.contains("unsupported field"), "{planned}");
     assert_eq!(rig.list("/users", "users").len(), 1);
-    assert_contains(
+    assert_contains_all(
         &run_expecting(&rig, EXIT_PARTIAL, &command),
         &[SCHEDULES_MATCH, "Opsgenie mobile app", "END after", "`team 1 / pattern`"],
     );
-    assert_contains(
+    assert_contains_all(
         &run_expecting(&rig, EXIT_PARTIAL, &command),
         &[SCHEDULES_MATCH, "nothing to do", "\n0 overrides created"],
     );
@@ -69,7 +72,7 @@ fn opsgenie_import_preserves_keys_and_routing() {
         {"delay": "20m", "targets": [{"user": "user0@example.org"}]},
     ]);
     assert_eq!(exported(&rig, "escalation_policies", "escalation 0")["levels"], levels);
-    assert_contains(
+    assert_contains_all(
         &run(&rig, "pd user show user104; pd rule list; pd heartbeat list"),
         &["after 3 min: phone +49 3023100104", "mine", "backup"],
     );
@@ -123,7 +126,7 @@ fn rejected_api_key_error_names_where_it_was_set() {
         (format!("echo wrong | {command} --from-token-file -"), "in --from-token-file"),
     ] {
         let output = run_expecting(&rig, 4, &script);
-        assert_contains(&output, &["rejected the API key", origin]);
+        assert_contains_all(&output, &["rejected the API key", origin]);
         assert!(!output.contains("PD_TOKEN"), "{output}");
     }
 }
@@ -133,13 +136,13 @@ fn interrupted_import_resumes_without_repeating_requests() {
     let rig = start();
     let source = opsgenie::serve(opsgenie::account(SIZE));
     source.traffic.lock().unwrap().breaks_after = Some(150);
-    assert_contains(
+    assert_contains_all(
         &run(&rig, &format!("! {}", import("opsgenie", &source, "--retry 5s"))),
         &["run the same command again to resume the import"],
     );
     assert_eq!(rig.list("/users", "users").len(), 1);
     source.traffic.lock().unwrap().breaks_after = None;
-    assert_contains(
+    assert_contains_all(
         &run_expecting(&rig, EXIT_PARTIAL, &import("opsgenie", &source, "")),
         &["150 responses", SCHEDULES_MATCH, "need a new key"],
     );
@@ -155,12 +158,12 @@ fn interrupted_pagerduty_import_resumes() {
     run_expecting(&account, EXIT_PARTIAL, &import("opsgenie", &opsgenie::serve(opsgenie::account(SIZE)), ""));
     let source = pagerduty::serve(&account);
     source.traffic.lock().unwrap().breaks_after = Some(12);
-    assert_contains(
+    assert_contains_all(
         &run(&rig, &format!("! {}", import("pagerduty", &source, "--retry 5s"))),
         &["run the same command again to resume the import"],
     );
     source.traffic.lock().unwrap().breaks_after = None;
-    assert_contains(
+    assert_contains_all(
         &run(&rig, &import("pagerduty", &source, "")),
         &["12 responses", "match in 7 of 7 schedules"],
     );
@@ -172,19 +175,22 @@ fn interrupted_pagerduty_import_resumes() {
 fn verification_detects_changes_made_in_files_or_on_server() {
     let rig = start();
     let source = opsgenie::serve(opsgenie::account(SIZE));
-    assert_contains(
+    assert_contains_all(
         &run_expecting(&rig, EXIT_PARTIAL, &import("opsgenie", &source, "--to oncall")),
         &[SCHEDULES_MATCH],
     );
-    assert_contains(&run_expecting(&rig, 2, &import("opsgenie", &source, "--to oncall")), &["is not empty"]);
+    assert_contains_all(
+        &run_expecting(&rig, 2, &import("opsgenie", &source, "--to oncall")),
+        &["is not empty"],
+    );
     run(&rig, "pd apply -f oncall");
     let finish = import("opsgenie", &source, "--finish");
-    assert_contains(&run_expecting(&rig, EXIT_PARTIAL, &finish), &[SCHEDULES_MATCH]);
+    assert_contains_all(&run_expecting(&rig, EXIT_PARTIAL, &finish), &[SCHEDULES_MATCH]);
     run(
         &rig,
         "sed s/user8@/user99@/ oncall/schedules.toml > edited; mv edited oncall/schedules.toml; pd apply -f oncall; pd override create 'schedule 0' --user user50 --for 2h",
     );
-    assert_contains(
+    assert_contains_all(
         &run_expecting(&rig, EXIT_PARTIAL, &finish),
         &[
             "2 of 4",
@@ -202,7 +208,7 @@ fn terraform_output_uses_references_and_escapes_names() {
     let source = opsgenie::serve(account);
     run_expecting(&rig, EXIT_PARTIAL, &import("opsgenie", &source, "--to terraform"));
     let main = run(&rig, "cat terraform/main.tf terraform/heartbeats.toml");
-    assert_contains(
+    assert_contains_all(
         &main,
         &[
             r#""pagerduty_team" "_24_7_var_x""#,
@@ -231,7 +237,7 @@ fn grafana_oncall_alert_sources_only_need_new_host() {
     );
     rusqlite::Connection::open(rig.home().join("oncall.db")).unwrap().execute_batch(&tables).unwrap();
     let command = import("grafana-oncall", &source, "--database oncall.db");
-    assert_contains(
+    assert_contains_all(
         &run_expecting(&rig, EXIT_PARTIAL, &command),
         &[
             SCHEDULES_MATCH,
@@ -240,11 +246,11 @@ fn grafana_oncall_alert_sources_only_need_new_host() {
             "add layers to these schedules): `schedule 3`\n",
         ],
     );
-    assert_contains(
+    assert_contains_all(
         &run_expecting(&rig, EXIT_PARTIAL, &command),
         &[SCHEDULES_MATCH, "nothing to do", "\n0 overrides created"],
     );
-    assert_contains(
+    assert_contains_all(
         &run(&rig, "pd user show Third; pd policy show 'chain 0'"),
         &["high urgency, after 5 min: phone", "U0, U1; escalates after 15 min", "repeats 5 times"],
     );
@@ -297,7 +303,7 @@ fn grafana_cloud_gets_the_url_of_the_grafana_that_issued_the_token() {
     engine.reply_with(pd_kit::mocks::http::Reply::Status(403));
     let command =
         format!("echo glsa_x | pd import grafana-oncall --from {} --from-token-file -", engine.url());
-    assert_contains(&run_expecting(&rig, 4, &command), &["--grafana-url"]);
+    assert_contains_all(&run_expecting(&rig, 4, &command), &["--grafana-url"]);
     let error = run_expecting(&rig, 4, &format!("{command} --grafana-url https://acme.grafana.example"));
     assert!(!error.contains("--grafana-url"), "{error}");
     assert_eq!(engine.requests().last().unwrap().header("x-grafana-url"), "https://acme.grafana.example/");

@@ -1,9 +1,11 @@
 //! Imports from another `pd`.
 
+use pd_kit::office::assert_contains_all;
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
-use super::{assert_contains, incident, run, run_expecting, start};
+use crate::support::server::{incident, start};
+use crate::support::shell::{run, run_expecting};
 
 /// Returns a configuration that uses `pd`-only features in every kind of object.
 fn account() -> Value {
@@ -57,7 +59,7 @@ fn everything_is_imported_and_only_real_losses_are_listed() {
     from.apply(&account());
     run(&from, "pd trigger 'cart is slow' --severity critical; pd trigger 'disk is full'");
     incident(&from, 2);
-    assert_contains(&run(&to, &import(&from)), &["routing matches for 2 of the last 2 alerts"]);
+    assert_contains_all(&run(&to, &import(&from)), &["routing matches for 2 of the last 2 alerts"]);
     let exported = |rig: &Rig| {
         let mut config = rig.get("/configuration").json()["configuration"].take();
         // Skip these two services, because they also keep the integrations from the target server's first start.
@@ -73,7 +75,7 @@ fn everything_is_imported_and_only_real_losses_are_listed() {
         "team_channels": [{"name": "list", "type": "email", "address": "ops@example.org"}],
         "event_rules": [],
     }));
-    assert_contains(
+    assert_contains_all(
         &run_expecting(&to, 7, &format!("{} --dry-run", import(&from))),
         &[
             "team channels: `list`",

@@ -1,10 +1,13 @@
 //! What PagerDuty's clients and agents rely on.
 
 use pd_kit::mocks::http::Server;
+use pd_kit::office::assert_contains_all;
 use pd_kit::rig::event;
 use serde_json::json;
 
-use super::{LIMIT, assert_contains, incident, run, start};
+use crate::support::LIMIT;
+use crate::support::server::{incident, start};
+use crate::support::shell::run;
 
 #[test]
 fn clients_get_pagerduty_compatible_responses() {
@@ -17,7 +20,7 @@ fn clients_get_pagerduty_compatible_responses() {
     assert_eq!(changed["incident"]["status"], "acknowledged");
     let sorted = rig.get("/incidents?sort_by=urgency:asc,created_at:desc").json();
     assert_eq!([0, 1, 2].map(|n| sorted["incidents"][n]["incident_number"].clone()), [3, 1, 2]);
-    assert_contains(
+    assert_contains_all(
         &run(&rig, "pd maintenance create move --service default --for 1h; pd service show default"),
         &["maintenance, escalation policy"],
     );
@@ -106,7 +109,7 @@ fn agent_sees_untrusted_text_marked_and_cannot_acknowledge() {
             "{path}: {response}"
         );
     }
-    assert_contains(
+    assert_contains_all(
         &run(&rig, &format!("{as_agent} ! pd ack 1")),
         &["agent tokens cannot perform this action"],
     );

@@ -7,8 +7,8 @@ use pd_kit::rig::paging::user;
 use pd_kit::rig::{Rig, event};
 use serde_json::json;
 
-/// A generous limit: the machine may be busy with other tests.
-const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::support::LIMIT;
+
 const AHEAD_BY: Duration = Duration::from_hours(3);
 
 #[test]
@@ -41,7 +41,7 @@ fn check_correction(correct_clock: impl FnOnce(&mut Rig)) {
         "services": [{"name": "shop", "escalation_policy": "shop", "integrations": [{"name": "events", "key": key}]}],
     }));
     assert_eq!(rig.post_event(&event(&key, "trigger", "db")).status, 202);
-    rig.wait_until("level 1 is paged", TIMEOUT, || !first.requests().is_empty());
+    rig.wait_until("level 1 is paged", LIMIT, || !first.requests().is_empty());
     rig.wait_until_idle();
     pass_minutes(&rig, 30);
 
@@ -50,11 +50,11 @@ fn check_correction(correct_clock: impl FnOnce(&mut Rig)) {
     pass_minutes(&rig, 8);
     assert!(delayed.requests().is_empty(), "the second notification is early");
     pass_minutes(&rig, 4);
-    rig.wait_until("the second notification is sent", TIMEOUT, || !delayed.requests().is_empty());
+    rig.wait_until("the second notification is sent", LIMIT, || !delayed.requests().is_empty());
     pass_minutes(&rig, 16);
     assert!(second_level.requests().is_empty(), "the escalation is early");
     pass_minutes(&rig, 4);
-    rig.wait_until("level 2 is paged", TIMEOUT, || !second_level.requests().is_empty());
+    rig.wait_until("level 2 is paged", LIMIT, || !second_level.requests().is_empty());
 }
 
 /// Advances the clock and waits until both stages have seen the new time. Creating a team makes them run without

@@ -2,7 +2,7 @@
 
 use pd_kit::office::{assert_contains_all, signed_in};
 
-use crate::configuration::changes::office;
+use crate::support::office::office;
 
 #[test]
 fn regained_shift_notice_states_the_actual_end() {

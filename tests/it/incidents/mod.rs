@@ -6,5 +6,5 @@ mod event_details;
 mod exact_text;
 mod major_incident;
 mod messages;
-pub(crate) mod paging;
+mod paging;
 mod severity;

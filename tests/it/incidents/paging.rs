@@ -3,16 +3,15 @@
 
 use std::time::Duration;
 
-use hmac::{Hmac, KeyInit as _, Mac as _};
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::time::Timestamp;
 use pd_kit::mocks::relay::{RelayKind, Restriction};
 use pd_kit::mocks::smtp::{Behavior, Email, Phase};
 use pd_kit::rig::http::Connection;
 use pd_pipeline::keyring::links::LinkGrant;
-use sha2::Sha256;
 
 use crate::support::fixture::{ContactMethod, Fixture, SOON, TIMEOUT};
+use crate::support::webhook::signature;
 
 /// An escalation delay of 3 s, which is short enough for a test to wait for.
 const SHORT_DELAY_MINUTES: f64 = 0.05;
@@ -310,12 +309,4 @@ fn link(email: &Email) -> String {
     let start = text[..at].rfind("http://").unwrap();
     let end = text[start..].find(|c: char| c.is_whitespace() || "\"<>)&".contains(c)).unwrap();
     text[start..start + end].to_owned()
-}
-
-/// Computes a webhook signature in PagerDuty's format.
-pub(crate) fn signature(secret: &str, body: &[u8]) -> String {
-    let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).unwrap();
-    mac.update(body);
-    let hex: String = mac.finalize().into_bytes().iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("v1={hex}")
 }

@@ -1,10 +1,13 @@
 //! Event forwarding: formats, ordering, failures and loops.
 
 use pd_kit::mocks::http::{Reply, Server};
+use pd_kit::office::assert_contains_all;
 use pd_kit::rig::{Rig, event};
 use serde_json::{Value, json};
 
-use crate::import::{LIMIT, assert_contains, incident, run, run_expecting, start};
+use crate::support::LIMIT;
+use crate::support::server::{incident, start};
+use crate::support::shell::{run, run_expecting};
 
 fn forward(rig: &Rig, to: &str, url: &str, key: &str) {
     run(rig, &format!("echo {key} | pd forward create default {to} {url} --key-file -"));
@@ -31,9 +34,9 @@ fn incident_lifecycle_is_forwarded_to_pagerduty_and_opsgenie() {
     }
     assert_eq!(incident(&other, 2)["title"], "disk of db/1 ü is full");
     let file = run(&rig, "pd export | tee all.toml; pd apply -f all.toml");
-    assert_contains(&file, &["[[forwards]]", "nothing to do"]);
+    assert_contains_all(&file, &["[[forwards]]", "nothing to do"]);
     assert!(!file.contains(&opsgenie_key));
-    assert_contains(
+    assert_contains_all(
         &run_expecting(&rig, 1, "sed s,/v2/alerts,/mine, all.toml | pd apply -f -"),
         &["must be provided again when the URL changes"],
     );
@@ -87,7 +90,7 @@ fn poison_events_block_only_their_own_keys() {
     resolve("good");
     let forward = wait_for(&rig, "sent", 2);
     assert_eq!(forward["waiting"], 10);
-    assert_contains(forward["problem"].as_str().unwrap(), &["events are queued", "500"]);
+    assert_contains_all(forward["problem"].as_str().unwrap(), &["events are queued", "500"]);
     let overtakes = |body: Value| body["dedup_key"] == "poison-0" && body["event_action"] == "resolve";
     assert!(!receiver.requests().iter().any(|request| overtakes(request.json())));
     receiver.reply_with(Reply::Normal);
@@ -103,7 +106,7 @@ fn rejected_event_is_reported_and_skipped() {
     rig.trigger("a");
     rig.post_event(&event(&rig.context().routing_key, "resolve", "a"));
     assert_eq!(wait_for(&rig, "sent", 1)["skipped"], 1);
-    assert_contains(&run(&rig, "pd check || true"), &["forward default-url", "400"]);
+    assert_contains_all(&run(&rig, "pd check || true"), &["forward default-url", "400"]);
     run(&rig, "pd forward delete default-url");
 }
 

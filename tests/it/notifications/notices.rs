@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
+use pd_kit::office::LIMIT;
 use serde_json::{Value, json};
 
 use super::clock;
-use super::paging::SOON;
 use pd_kit::mocks::{slack, smtp, twilio};
 use pd_kit::rig::Rig;
 
@@ -49,13 +49,13 @@ fn channel_post_does_not_page_and_tracks_incident_status() {
     assert!(rig.ok(&["policy", "show", "default"]).contains("posts to ops"));
 
     rig.trigger("db");
-    rig.wait_until("it is posted", SOON, || !chat.messages().is_empty());
-    rig.wait_until("nobody is reached", SOON, || {
+    rig.wait_until("it is posted", LIMIT, || !chat.messages().is_empty());
+    rig.wait_until("nobody is reached", LIMIT, || {
         let shown = rig.ok(&["log", "1"]);
         shown.contains("Posted to ops via Slack") && shown.contains("Level 1 reached nobody")
     });
     rig.ok(&["ack", "1"]);
-    rig.wait_until("the post changes", SOON, || {
+    rig.wait_until("the post changes", LIMIT, || {
         chat.messages()[0].to_string().contains("acknowledged by ann")
     });
     let [post] = &chat.messages()[..] else { panic!("{:?}", chat.messages()) };
@@ -90,11 +90,11 @@ fn short_email_page_is_followed_by_resolution_email() {
     assert_export_changes_nothing(&rig);
     assert!(rig.ok(&["user", "show", "bob"]).contains("high urgency, when resolved: email bob@example.com"));
     rig.trigger("db");
-    let page = relay.wait_for(1, SOON).remove(0);
+    let page = relay.wait_for(1, LIMIT).remove(0);
     let text = page.raw.split_once("\r\n\r\n").unwrap().1;
     assert!(text.starts_with("#1 disk of db is full") && text.len() < 180, "{text}");
     rig.ok(&["resolve", "1"]);
-    let email = relay.wait_for(2, SOON).remove(1);
+    let email = relay.wait_for(2, LIMIT).remove(1);
     assert_eq!(
         (email.subject().as_str(), email.to[0].as_str()),
         ("[#1] Resolved: disk of db is full", "bob@example.com")
@@ -116,7 +116,7 @@ fn upcoming_shift_sends_test_page_and_handoff_notice() {
         ]}],
         "escalation_policies": [{"name": "default", "levels": [{"delay": "30m", "targets": [{"schedule": "primary"}]}]}],
     }));
-    let test = phones.wait_for(BOB, 1, SOON);
+    let test = phones.wait_for(BOB, 1, LIMIT);
     assert!(test.get("Body").starts_with("Test page: you are on call for primary from to"), "{test:?}");
     let report = check(&rig);
     let is_about_test =
@@ -132,7 +132,7 @@ fn upcoming_shift_sends_test_page_and_handoff_notice() {
         "handoff_type": "oncall", "notify_advance_in_minutes": 1440, "contact_method": bob["contact_methods"][0],
     }});
     rig.rest("POST", &list("oncall_handoff_notification_rules"), Some(&rule));
-    let notice = phones.wait_for(BOB, 2, SOON);
+    let notice = phones.wait_for(BOB, 2, LIMIT);
     assert!(notice.get("Body").starts_with("You are on call for primary from to"), "{notice:?}");
     let rules = |name| -> Vec<Value> { rig.list(&list(name), name) };
     assert_eq!((rules("notification_rules").len(), rules("oncall_handoff_notification_rules").len()), (2, 1));

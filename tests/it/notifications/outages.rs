@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use pd_domain::user::channel::Channel;
 use pd_kit::mocks::every_channel::{CHANNELS, Failure, Providers};
-use pd_kit::mocks::{http, twilio};
+use pd_kit::mocks::{channel_timeout, http, twilio};
 use pd_kit::rig::paging::user;
 use pd_kit::rig::{Rig, event, poll};
 use serde_json::{Value, json};
@@ -114,7 +114,7 @@ impl Case {
     fn start(failure: Failure) -> Self {
         let providers = Providers::start(failure);
         let mut rig = Rig::prepare("");
-        let config = providers.config(&rig, super::timeout(failure == Failure::Hangs));
+        let config = providers.config(&rig, channel_timeout(failure == Failure::Hangs));
         rig.configure(&config);
         rig.control_clock();
         rig.up();

@@ -1,16 +1,9 @@
 //! Helpers that page a user through a single contact method and inspect the outcome.
 
-use std::time::Duration;
-
-use pd_base::config::Reader;
-use pd_channels::{Settings, Transports};
+use pd_kit::office::LIMIT;
 use serde_json::{Value, json};
 
-use super::clock;
 use pd_kit::rig::Rig;
-
-/// How long a normally instant operation may take on a busy machine.
-pub(super) const SOON: Duration = Duration::from_secs(90);
 
 /// Creates a user who is notified immediately at `address`, and makes them the escalation policy's only target.
 /// `kind` is the contact method type. Returns the user's ID.
@@ -29,7 +22,7 @@ pub(super) fn page_by(rig: &Rig, kind: &str, name: &str, address: &str, secret: 
     // Retry, because the channel can be used only after the store has upgraded to the new format, shortly after the
     // first start.
     let body = method.to_string().into_bytes();
-    rig.wait_until("the contact method is created", SOON, || {
+    rig.wait_until("the contact method is created", LIMIT, || {
         rig.request("POST", &path, Some(&body)).is_ok_and(|response| response.status == 201)
     });
     let method = rig.list(&path, "contact_methods")[0]["id"].clone();
@@ -66,12 +59,4 @@ pub(super) fn outcomes(rig: &Rig, channel: &str, number: u64) -> Vec<(String, St
         .filter(|notification| notification["type"] == channel);
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     sent.map(|notification| (text(&notification["status"]), text(&notification["detail"]))).collect()
-}
-
-/// Builds the transports for the given configuration text.
-pub(super) fn transports(config: &str) -> Transports {
-    let settings = Reader::new("pd.toml", config)
-        .read(|top| Settings::read(&mut top.section("deliver"), None))
-        .unwrap_or_else(|error| panic!("{error}"));
-    Transports::new(&settings, &clock()).unwrap()
 }

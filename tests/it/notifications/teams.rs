@@ -1,68 +1,10 @@
 //! Microsoft Teams: how workflow responses are interpreted, and that a page is posted only once.
 
-use std::time::Duration;
-
-use pd_domain::user::channel::Channel;
-use pd_kit::mocks::teams::{Failure, Server};
+use pd_kit::mocks::teams::{CONFIG, Failure, Server};
+use pd_kit::office::LIMIT;
 use pd_kit::rig::Rig;
-use pd_pipeline::notify::fixture;
-use pd_pipeline::notify::transport::Outcome;
 
-use super::outcome_text;
-use super::paging::{SOON, outcomes, page_by, transports};
-
-const CONFIG: &str = "[deliver.teams]\nallow = [\"127.0.0.0/8\"]\n";
-
-#[tokio::test]
-async fn workflow_response_determines_outcome() {
-    for (failure, expected, part) in [
-        (None, "sent", "202 Accepted by the workflow"),
-        (Some(Failure::TooMany(7)), "retry", "429"),
-        (Some(Failure::Disabled), "permanent", "turned off"),
-        (Some(Failure::Forbidden), "permanent", "allow anyone to trigger the workflow"),
-        (Some(Failure::Deleted), "permanent", "create a new one"),
-        (Some(Failure::PostedAndFailed), "unknown", "502"),
-        (Some(Failure::PostedAndReset), "unknown", ""),
-        (Some(Failure::Hang), "unknown", ""),
-    ] {
-        let server = Server::start();
-        failure.into_iter().for_each(|failure| server.fail_once(failure));
-        let transports =
-            transports(&(CONFIG.to_owned() + &super::timeout_setting(failure == Some(Failure::Hang))));
-        let message = fixture::message_to(server.url());
-        let outcome = transports.by_channel[&Channel::Teams].send(&message).await;
-        let (outcome_kind, detail) = outcome_text(&outcome);
-        assert_eq!(outcome_kind, expected, "{failure:?}: {detail}");
-        assert!(detail.contains(part) && !detail.contains("sig="), "{failure:?}: {detail}");
-        if let Outcome::Retry { after, .. } = outcome {
-            assert_eq!(after, Some(Duration::from_secs(7)));
-        }
-    }
-}
-
-#[tokio::test]
-async fn long_card_is_truncated_to_fit_size_limit() {
-    let server = Server::start();
-    let long = "💥\"".repeat(1_000);
-    let mut message = fixture::message_about((1..=6).map(|n| fixture::about(n, &long)).collect());
-    message.to.address = server.url();
-    for about in message.about_mut() {
-        about.service_name = long.as_str().into();
-        about.explanation = Some(long.clone());
-    }
-    transports(CONFIG).by_channel[&Channel::Teams].send(&message).await;
-    assert!(server.cards()[0].to_string().contains("more: run `pd list`"));
-}
-
-#[tokio::test]
-async fn shared_room_gets_no_action_links() {
-    let server = Server::start();
-    let message = fixture::message_to(server.url() + "#shared");
-    transports(CONFIG).by_channel[&Channel::Teams].send(&message).await;
-    let card = server.cards().remove(0);
-    assert_eq!(card["actions"][0]["url"], message.about()[0].html_url);
-    assert!(!card.to_string().contains("/a/"), "{card}");
-}
+use super::paging::{outcomes, page_by};
 
 #[test]
 fn a_page_is_posted_once() {
@@ -75,7 +17,7 @@ fn a_page_is_posted_once() {
         let address = format!("{}&n={n}", server.url());
         page_by(&rig, "teams_contact_method", &format!("user-{n}"), &address, None);
         assert_eq!(rig.trigger(&n.to_string()).status, 202);
-        rig.wait_until("the outcome is known", SOON, || outcomes(&rig, "teams", n).len() == 1);
+        rig.wait_until("the outcome is known", LIMIT, || outcomes(&rig, "teams", n).len() == 1);
         assert_eq!(outcomes(&rig, "teams", n)[0].0, status);
     }
     let cards = server.cards();

@@ -1,108 +1,27 @@
 //! Telegram: messages with buttons, who may press them, and how the messages are updated afterward.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use pd_base::time::Timestamp;
-use pd_channels::Transports;
-use pd_channels::replies::{Awaited, Poll, Received};
-use pd_domain::id::IncidentNumber;
-use pd_domain::incident::Status;
-use pd_domain::notification::reply::ReplyGrant;
-use pd_domain::user::channel::Channel;
-use pd_kit::mocks::telegram::{BLOCKED, Failure, GROUP, MOVED, OTHER_TOKEN, Server, TOKEN};
+use pd_kit::mocks::telegram::{Server, TOKEN};
+use pd_kit::office::LIMIT;
 use pd_kit::rig::Rig;
-use pd_pipeline::keyring::Keyring;
-use pd_pipeline::notify::fixture;
-use pd_pipeline::notify::transport::{Message, Outcome};
 use serde_json::json;
 
-use super::outcome_text;
-use super::paging::{SOON, outcomes, page_by, status, transports};
+use super::paging::{outcomes, page_by, status};
 
 const ANN: i64 = 5_000_000_042;
-
-fn config(server: &Server, token: &std::path::Path, more: &str) -> String {
-    format!("[deliver.telegram]\nurl = \"{}\"\ntoken_file = \"{}\"\n{more}", server.url(), token.display())
-}
-
-fn bot(server: &Server, token: &str) -> Transports {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("token");
-    std::fs::write(&file, token).unwrap();
-    transports(&config(server, &file, ""))
-}
-
-async fn poll(bot: &Transports, position: Option<&str>) -> Poll {
-    bot.polled[0].next(&Awaited { position, messages: &Vec::new }).await
-}
 
 /// Starts a server that pages Ann through this bot, and waits until the first incident has been sent to her.
 fn paging_ann(server: &Server) -> Rig {
     let mut rig = Rig::prepare("");
     let token = rig.secret_file("telegram-token", TOKEN);
-    rig.configure(&config(server, token.as_ref(), ""));
+    rig.configure(&server.config(token.as_ref(), ""));
     rig.control_clock();
     rig.up();
     page_by(&rig, "telegram_contact_method", "ann", &ANN.to_string(), None);
     assert_eq!(rig.trigger("first").status, 202);
-    rig.wait_until("it is sent", SOON, || outcomes(&rig, "telegram", 1).len() == 1);
+    rig.wait_until("it is sent", LIMIT, || outcomes(&rig, "telegram", 1).len() == 1);
     rig
-}
-
-#[tokio::test]
-async fn telegram_response_determines_outcome() {
-    let folder = tempfile::tempdir().unwrap();
-    let [right, wrong] = [("right", TOKEN), ("wrong", "1:wrong")].map(|(name, token)| {
-        let file = folder.path().join(name);
-        std::fs::write(&file, token).unwrap();
-        file
-    });
-    for (failure, token, chat, expected, after) in [
-        (None, &right, ANN, "sent", None),
-        (None, &right, GROUP, "sent", None),
-        (None, &right, BLOCKED, "permanent", None),
-        (None, &wrong, ANN, "retry", None),
-        (Some(Failure::TooMany(7)), &right, ANN, "retry", Some(7)),
-        (Some(Failure::SentAndFailed), &right, ANN, "unknown", None),
-        (Some(Failure::SentAndReset), &right, ANN, "unknown", None),
-        (Some(Failure::Hang), &right, ANN, "unknown", None),
-    ] {
-        let server = Server::start();
-        failure.into_iter().for_each(|failure| server.fail_once(failure));
-        let transports =
-            transports(&config(&server, token, &super::timeout_setting(failure == Some(Failure::Hang))));
-        let message = fixture::message_to(chat.to_string());
-        let outcome = transports.by_channel[&Channel::Telegram].send(&message).await;
-        let (outcome_kind, detail) = outcome_text(&outcome);
-        assert_eq!(outcome_kind, expected, "{failure:?}: {detail}");
-        if let (Outcome::Retry { after: got, .. }, Some(seconds)) = (&outcome, after) {
-            assert_eq!(*got, Some(Duration::from_secs(seconds)));
-        }
-        if chat == GROUP {
-            assert_eq!(server.messages()[0]["chat"]["id"], MOVED);
-        }
-    }
-}
-
-#[tokio::test]
-async fn buttons_are_sent_for_any_incident_number() {
-    let server = Server::start();
-    let transports = bot(&server, TOKEN);
-    for (n, number) in [1, 12_345, (1 << 38) - 1].into_iter().enumerate() {
-        let grant = ReplyGrant {
-            contact_method: "PZZZZZZ".parse().unwrap(),
-            incidents: vec![IncidentNumber::new(number)],
-            sent_at: Timestamp::from_millis(4_200_000_000_000),
-            epoch: Some(100_000),
-        };
-        let token = Some(Keyring::new([7; 32]).sign_reply_token(&grant));
-        let message = Message { token, ..fixture::message_to(ANN.to_string()) };
-        let outcome = transports.by_channel[&Channel::Telegram].send(&message).await;
-        assert_eq!(outcome_text(&outcome).0, "sent", "{number}");
-        let rows = server.messages()[n]["reply_markup"]["inline_keyboard"].clone();
-        assert_eq!(rows[0][0]["text"], "Acknowledge", "{number}");
-    }
 }
 
 #[test]
@@ -111,37 +30,37 @@ fn a_button_acknowledges() {
     let mut rig = Rig::prepare("");
     let token = rig.home().join("telegram-token");
     std::fs::write(&token, TOKEN).unwrap();
-    rig.configure(&config(&server, &token, ""));
+    rig.configure(&server.config(&token, ""));
     rig.set_env("PD_LOG", "trace");
     rig.up();
     // The bot replies with the chat ID to use as the contact address.
     server.write(ANN, "/start");
-    rig.wait_until("the bot answers", SOON, || server.messages().len() == 1);
+    rig.wait_until("the bot answers", LIMIT, || server.messages().len() == 1);
     assert!(server.messages()[0]["text"].as_str().unwrap().contains(&ANN.to_string()));
 
     page_by(&rig, "telegram_contact_method", "ann", &ANN.to_string(), None);
     assert_eq!(rig.trigger("first").status, 202);
-    rig.wait_until("it is sent", SOON, || outcomes(&rig, "telegram", 1).len() == 1);
+    rig.wait_until("it is sent", LIMIT, || outcomes(&rig, "telegram", 1).len() == 1);
     assert_eq!(outcomes(&rig, "telegram", 1)[0].0, "success");
     server.press(ANN + 1, 1, "Acknowledge");
-    rig.wait_until("a stranger is refused", SOON, || server.notices().len() == 1);
+    rig.wait_until("a stranger is refused", LIMIT, || server.notices().len() == 1);
     assert_eq!(status(&rig, 1), "triggered");
 
     server.press(ANN, 1, "Acknowledge");
-    rig.wait_until("it is acknowledged", SOON, || status(&rig, 1) == "acknowledged");
-    rig.wait_until("its user is told", SOON, || server.notices().len() == 2);
+    rig.wait_until("it is acknowledged", LIMIT, || status(&rig, 1) == "acknowledged");
+    rig.wait_until("its user is told", LIMIT, || server.notices().len() == 2);
     assert!(server.notices()[1].contains("by you"), "{:?}", server.notices());
     let shown = || server.messages()[1].to_string();
-    rig.wait_until("the message shows it", SOON, || shown().contains("cknowledged by ann"));
+    rig.wait_until("the message shows it", LIMIT, || shown().contains("cknowledged by ann"));
     assert!(!shown().contains("Acknowledge\""), "{}", shown());
-    rig.wait_until("all is confirmed", SOON, || server.unconfirmed() == 0);
+    rig.wait_until("all is confirmed", LIMIT, || server.unconfirmed() == 0);
 
     // A button pressed while the server is down is not lost, and nothing is processed twice.
     rig.kill9();
     server.press(ANN, 1, "Resolve");
     rig.up();
-    rig.wait_until("it is resolved", SOON, || status(&rig, 1) == "resolved");
-    rig.wait_until("all is confirmed", SOON, || server.unconfirmed() == 0);
+    rig.wait_until("it is resolved", LIMIT, || status(&rig, 1) == "resolved");
+    rig.wait_until("all is confirmed", LIMIT, || server.unconfirmed() == 0);
     assert_eq!(server.messages().len(), 2);
     assert_eq!(rig.output().lines().find(|line| line.contains(TOKEN)), None);
 }
@@ -154,9 +73,9 @@ fn reply_applies_to_incident_of_quoted_message() {
     rig.advance_clock(Duration::from_secs(60));
     server.advance_clock(Duration::from_secs(62));
     assert_eq!(rig.trigger("second").status, 202);
-    rig.wait_until("it is sent", SOON, || outcomes(&rig, "telegram", 2).len() == 1);
+    rig.wait_until("it is sent", LIMIT, || outcomes(&rig, "telegram", 2).len() == 1);
     server.reply(ANN, 0, "resolve");
-    rig.wait_until("the bot replies", SOON, || server.messages().len() == 3);
+    rig.wait_until("the bot replies", LIMIT, || server.messages().len() == 3);
     assert_eq!([status(&rig, 1), status(&rig, 2)], ["resolved", "triggered"]);
     let reply = server.messages()[2]["text"].as_str().unwrap().to_owned();
     assert!(reply.starts_with("#1 ") && reply.contains("Still unacknowledged: #2"), "{reply}");
@@ -173,20 +92,9 @@ fn flood_from_strangers_does_not_block_replies() {
     }
     server.write(ANN, "ack");
     rig.up();
-    rig.wait_until("all is confirmed", SOON, || server.unconfirmed() == 0);
+    rig.wait_until("all is confirmed", LIMIT, || server.unconfirmed() == 0);
     assert_eq!(status(&rig, 1), "acknowledged");
     assert_eq!(server.messages().iter().filter(|message| message["chat"]["id"] != ANN).count(), 3);
-}
-
-#[tokio::test]
-async fn malformed_poll_response_counts_as_failure() {
-    let has_failed = async |body| {
-        let server = Server::start();
-        server.garble_updates(body);
-        poll(&bot(&server, TOKEN), None).await.has_failed
-    };
-    let bodies = [json!("<html>"), json!({"ok": true}), json!({"ok": true, "result": [{}]})];
-    assert_eq!(futures_util::future::join_all(bodies.map(has_failed)).await, [true; 3]);
 }
 
 #[test]
@@ -195,56 +103,8 @@ fn status_reports_malformed_poll_response() {
     server.garble_updates(json!({"ok": true}));
     let rig = paging_ann(&server);
     let line = "provider telegram (answers): the response is not a list of updates";
-    rig.wait_until("the status shows it", SOON, || rig.ok(&["status"]).contains(line));
+    rig.wait_until("the status shows it", LIMIT, || rig.ok(&["status"]).contains(line));
     assert!(rig.ok(&["status"]).contains("provider telegram: ok"));
-}
-
-#[tokio::test]
-async fn switching_bots_resets_offset_and_message_ids() {
-    let server = Server::start();
-    let old = bot(&server, TOKEN);
-    let new = bot(&server, OTHER_TOKEN);
-    let page = fixture::message_to(ANN.to_string());
-    let (_, receipt) = outcome_text(&old.by_channel[&Channel::Telegram].send(&page).await);
-    server.write(ANN, "ack");
-    let first = poll(&old, None).await;
-
-    // The old bot's offset would delete this message unread, and the old ID would make it look like a duplicate.
-    server.reset_update_queue();
-    server.write(ANN, "resolve");
-    let second = poll(&new, first.position.as_deref()).await;
-    let ([Received::Text { id: old_id, .. }], [Received::Text { id, text, .. }]) =
-        (&first.received[..], &second.received[..])
-    else {
-        panic!("{first:?} {second:?}")
-    };
-    assert!(text == "resolve" && id != old_id, "{second:?}");
-
-    // With the new bot, the old message ID refers to a different message, which must not be edited.
-    new.by_channel[&Channel::Telegram].update(&receipt, &acknowledged(page)).await;
-    assert!(!server.messages()[0]["text"].as_str().unwrap().contains("acknowledged"));
-}
-
-fn acknowledged(mut message: Message) -> Message {
-    Arc::make_mut(&mut message.about_mut()[0].incident).status = Status::Acknowledged;
-    message
-}
-
-#[tokio::test]
-async fn posts_in_topics_and_in_moved_groups_follow_their_incident() {
-    for (address, topic) in
-        [(GROUP.to_string(), None), (format!("{MOVED}/15"), Some(15)), (format!("{MOVED}/1"), None)]
-    {
-        let server = Server::start();
-        let telegram = Arc::clone(&bot(&server, TOKEN).by_channel[&Channel::Telegram]);
-        let message = fixture::message_to(&address);
-        let (outcome_kind, receipt) = outcome_text(&telegram.send(&message).await);
-        assert_eq!(outcome_kind, "sent", "{address}: {receipt}");
-        telegram.update(&receipt, &acknowledged(message)).await;
-        let post = server.messages().remove(0);
-        assert_eq!((post["chat"]["id"].as_i64(), post["message_thread_id"].as_i64()), (Some(MOVED), topic));
-        assert!(post["text"].as_str().unwrap().contains("acknowledged"), "{address}: {post}");
-    }
 }
 
 #[test]

@@ -2,25 +2,13 @@
 
 mod polling;
 
-use std::time::Duration;
-
-use pd_channels::Transports;
 use pd_domain::query::replies::plan::NOOP_REPLIES_MAX;
-use pd_domain::user::channel::Channel;
-use pd_kit::mocks::twilio::{
-    ACCOUNT, Failure, LANDLINE, NUMBER, Server, TOKEN, UNSUBSCRIBED, post_inbound_sms, press, report,
-};
+use pd_kit::mocks::twilio::{ACCOUNT, Failure, NUMBER, Server, TOKEN, post_inbound_sms, press, report};
 use pd_kit::rig::Rig;
 use pd_kit::rig::paging::{ANN, entries, incident, open, open_and_page, outcomes, user};
-use pd_pipeline::notify::fixture;
-use pd_pipeline::notify::transport::Outcome;
-use pd_server::config::Config;
 use serde_json::{Value, json};
 
-use super::{clock, outcome_text};
-
-/// How long a normally instant operation may take on a busy machine.
-const SOON: Duration = Duration::from_secs(60);
+use crate::support::LIMIT;
 
 const BOB: &str = "+4917012345672";
 
@@ -54,47 +42,6 @@ fn statuses<const N: usize>(rig: &Rig, numbers: [u64; N]) -> [Value; N] {
     numbers.map(|number| incident(rig, number)["status"].clone())
 }
 
-#[tokio::test]
-async fn twilio_response_determines_outcome() {
-    let folder = tempfile::tempdir().unwrap();
-    let token_file = folder.path().join("token");
-    std::fs::write(&token_file, TOKEN).unwrap();
-    for (channel, to, failure, expected, expected_text) in [
-        (Channel::Sms, ANN, None, "sent", "SM0"),
-        (Channel::Phone, ANN, None, "sent", "CA0"),
-        (Channel::Sms, ANN, Some(Failure::Reject(429, 20429)), "retry", "20429"),
-        (Channel::Sms, ANN, Some(Failure::Reject(503, 20503)), "retry", "20503"),
-        (Channel::Sms, ANN, Some(Failure::Reject(403, 20005)), "retry", "20005"),
-        (Channel::Phone, ANN, Some(Failure::Reject(400, 21215)), "retry", "21215"),
-        (Channel::Sms, ANN, Some(Failure::AcceptAndFail), "unknown", "20500"),
-        (Channel::Phone, ANN, Some(Failure::AcceptAndReset), "unknown", ""),
-        (Channel::Sms, ANN, Some(Failure::AcceptAndHang), "unknown", "no response"),
-        (Channel::Sms, UNSUBSCRIBED, None, "permanent", "text START"),
-        (Channel::Sms, LANDLINE, None, "permanent", "21614"),
-        (Channel::Phone, "+0", None, "permanent", "21217"),
-        (Channel::Sms, "17012345671", None, "permanent", "no country code"),
-    ] {
-        let server = Server::start();
-        failure.into_iter().for_each(|failure| server.fail_once(failure));
-        let config =
-            config(&server, &token_file, &super::timeout_setting(failure == Some(Failure::AcceptAndHang)));
-        let transports =
-            Transports::new(&Config::parse("pd.toml", &config).unwrap().deliver, &clock()).unwrap();
-        let message = fixture::message_to(to);
-        let outcome = transports.by_channel[&channel].send(&message).await;
-        let (outcome_kind, text) = outcome_text(&outcome);
-        assert_eq!(outcome_kind, expected, "{to} {failure:?}: {text}");
-        assert!(text.contains(expected_text) && !text.contains(to), "{to} {failure:?}: {text}");
-        assert_eq!(server.attempts(), usize::from(to.starts_with('+')), "{to} {failure:?}");
-        if failure == Some(Failure::Reject(429, 20429)) {
-            assert!(matches!(outcome, Outcome::Retry { after: Some(after), .. } if after.as_secs() == 1));
-        }
-        let problem = transports.providers[&channel].statuses().remove(0).problem;
-        let needs_admin_action = matches!(failure, Some(Failure::Reject(400 | 403, _)));
-        assert_eq!(problem.and_then(|problem| problem.todo).is_some(), needs_admin_action, "{failure:?}");
-    }
-}
-
 #[test]
 fn sms_reply_with_digit_acknowledges_incident() {
     let server = Server::start();
@@ -102,10 +49,10 @@ fn sms_reply_with_digit_acknowledges_incident() {
     let ann = user(&rig, "ann", &[("sms", ANN, 0)]);
     page(&rig, &[ann]);
     assert_eq!(rig.trigger("first").status, 202);
-    let sent = server.wait_for(ANN, 1, SOON);
+    let sent = server.wait_for(ANN, 1, LIMIT);
     assert!(sent.get("Body").contains("disk of first is full"), "{sent:?}");
     assert!(sent.get("Body").ends_with("Reply 4 to acknowledge, 6 to resolve"), "{sent:?}");
-    rig.wait_until("it is sent", SOON, || {
+    rig.wait_until("it is sent", LIMIT, || {
         outcomes(&rig, 1).first().is_some_and(|outcome| outcome.0 == "success")
     });
 
@@ -169,9 +116,9 @@ fn escalated_page_says_who_escalated_and_why() {
     let rig = start(&server, "callbacks = true");
     page(&rig, &[user(&rig, "erin", &[("sms", ANN, 0)]), user(&rig, "bob", &[("sms", BOB, 0)])]);
     assert_eq!(rig.trigger("first").status, 202);
-    server.wait_for(ANN, 1, SOON);
+    server.wait_for(ANN, 1, LIMIT);
     assert!(phone(ANN)(&rig, "escalate I am driving").contains("Escalated. Note added."));
-    let page = server.wait_for(BOB, 1, SOON);
+    let page = server.wait_for(BOB, 1, LIMIT);
     assert!(page.get("Body").to_lowercase().contains("erin escalated it (\"i am driving\")"), "{page:?}");
 }
 
@@ -182,7 +129,7 @@ fn reply_works_after_crash_between_sending_and_recording_page() {
     user(&rig, "ann", &[("sms", ANN, 0)]);
     server.fail_once(Failure::AcceptAndHang);
     let number = open(&rig, "ann");
-    server.wait_for(ANN, 1, SOON);
+    server.wait_for(ANN, 1, LIMIT);
     rig.restart();
     let twiml = phone(ANN)(&rig, "4");
     assert_eq!(statuses(&rig, [number]), ["acknowledged"], "{twiml}");
@@ -206,7 +153,7 @@ fn stop_opt_out_warns_user_and_is_reported_until_start() {
     let mut ann = phone(ANN);
     let mut bob = phone(BOB);
     assert!(ann(&rig, "Cancel").ends_with("<Response></Response>"));
-    let call = server.wait_for(ANN, 1, SOON);
+    let call = server.wait_for(ANN, 1, LIMIT);
     assert!(call.get("Twiml").contains("cannot page you by SMS"), "{call:?}");
     assert_eq!(severities(), ["warning"]);
     ann(&rig, "START");
@@ -224,7 +171,7 @@ fn keypress_during_call_acknowledges_incident() {
     let ann = user(&rig, "ann", &[("phone", ANN, 0)]);
     page(&rig, &[ann]);
     assert_eq!(rig.trigger("first").status, 202);
-    let call = server.wait_for(ANN, 1, SOON);
+    let call = server.wait_for(ANN, 1, LIMIT);
     assert!(call.is_call() && call.get("Twiml").matches("disk of first is full").count() == 2, "{call:?}");
     let again = press(&call, call.get("Twiml"), "0");
     assert!(again.contains("not acknowledged"), "{again}");
@@ -243,18 +190,18 @@ fn undelivered_sms_falls_back_to_call_then_next_level() {
     let bob = user(&rig, "bob", &[("sms", BOB, 0)]);
     page(&rig, &[ann, bob]);
     assert_eq!(rig.trigger("first").status, 202);
-    let text = server.wait_for(ANN, 1, SOON);
+    let text = server.wait_for(ANN, 1, LIMIT);
     assert_eq!(report(&text, "sent", None), 200);
     assert_eq!(report(&text, "undelivered", Some(30003)), 200);
     // The call is placed immediately instead of after the rule's ten-minute delay.
-    let call = server.wait_for(ANN, 2, SOON);
+    let call = server.wait_for(ANN, 2, LIMIT);
     assert!(call.is_call(), "{call:?}");
     let recorded = outcomes(&rig, 1);
     let failed = ("undelivered".to_owned(), "not delivered: the phone is off or has no signal".to_owned());
     assert!(recorded.contains(&failed), "{recorded:?}");
     assert_eq!(report(&call, "no-answer", None), 200);
     // The next level is paged immediately instead of after the 30-minute escalation delay.
-    server.wait_for(BOB, 1, SOON);
+    server.wait_for(BOB, 1, LIMIT);
     assert_eq!((server.sent_to(ANN).len(), server.sent_to(BOB).len()), (2, 1));
 }
 
@@ -268,15 +215,15 @@ fn no_message_is_lost_or_repeated() {
     // Twilio definitely did not accept this message, so it is retried and sent exactly once.
     server.fail_once(Failure::Reject(429, 20429));
     assert_eq!(rig.trigger("first").status, 202);
-    server.wait_for(ANN, 1, SOON);
-    rig.wait_until("it is sent", SOON, || {
+    server.wait_for(ANN, 1, LIMIT);
+    rig.wait_until("it is sent", LIMIT, || {
         outcomes(&rig, 1).first().is_some_and(|outcome| outcome.0 == "success")
     });
     // Twilio accepts this message but the response is lost, so the next level is paged instead of retrying.
     server.fail_once(Failure::AcceptAndReset);
     assert_eq!(rig.trigger("second").status, 202);
-    server.wait_for(BOB, 1, SOON);
-    rig.wait_until("both outcomes are known", SOON, || outcomes(&rig, 2).len() >= 2);
+    server.wait_for(BOB, 1, LIMIT);
+    rig.wait_until("both outcomes are known", LIMIT, || outcomes(&rig, 2).len() >= 2);
     let mut statuses: Vec<_> = outcomes(&rig, 2).into_iter().map(|(status, _)| status).collect();
     statuses.sort();
     assert_eq!(statuses, ["success", "unknown"]);

@@ -6,8 +6,8 @@ use pd_kit::mocks::http::{Reply, Request, Server};
 use pd_kit::rig::{Rig, poll};
 use serde_json::Value;
 
-use crate::incidents::paging::signature;
 use crate::support::fixture::SOON;
+use crate::support::webhook::signature;
 
 fn start() -> Rig {
     start_with_timeout(crate::support::fixture::TIMEOUT)

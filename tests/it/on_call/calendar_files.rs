@@ -8,7 +8,7 @@ use pd_kit::rig::Rig;
 use pd_kit::rig::system::IS_LINUX;
 use serde_json::{Value, json};
 
-use crate::configuration::resources::{pd, run};
+use crate::support::command_line::{pd, run};
 
 /// Returns next year. Tests use it because past absences are not kept.
 fn next_year() -> u16 {

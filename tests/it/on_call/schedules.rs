@@ -2,18 +2,13 @@
 
 use std::time::Duration;
 
+use pd_kit::office::assert_contains_all;
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
 /// Runs `pd` with the space-separated arguments in `line`, and asserts that it succeeds.
 fn pd(rig: &Rig, line: &str) -> String {
     rig.ok(&line.split(' ').collect::<Vec<_>>())
-}
-
-fn assert_contains(text: &str, words: &[&str]) {
-    for word in words {
-        assert!(text.contains(word), "no `{word}` in\n{text}");
-    }
 }
 
 /// Creates the users `ann` and `bob`, and the schedule `Primary` with Ann on call. Returns the schedule's ID.
@@ -35,15 +30,15 @@ fn set_up(rig: &Rig) -> String {
 fn schedules_are_shown_and_overridden() {
     let rig = Rig::start();
     set_up(&rig);
-    assert_contains(&pd(&rig, "schedule list"), &["Primary\tEurope/Berlin\tann\tP"]);
-    assert_contains(
+    assert_contains_all(&pd(&rig, "schedule list"), &["Primary\tEurope/Berlin\tann\tP"]);
+    assert_contains_all(
         &pd(&rig, "schedule show prim --since 2026-02-01 --days 2"),
         &[
             "layer Days\t2026-01-31T23:00:00Z\t2026-02-02T23:00:00Z\tann",
             "final\t2026-01-31T23:00:00Z\t2026-02-02T23:00:00Z\tann",
         ],
     );
-    assert_contains(
+    assert_contains_all(
         &pd(&rig, "schedule show Primary --since 2026-01-05 --days 2 --width 60"),
         &[
             "Primary, 79.2% covered, times in Europe/Berlin",
@@ -58,28 +53,28 @@ fn schedules_are_shown_and_overridden() {
     let created: Value =
         serde_json::from_str(&pd(&rig, "override create primary --user bob --for 4h -o json")).unwrap();
     let id = created["id"].as_str().unwrap();
-    assert_contains(&pd(&rig, "override list primary"), &["bob\t", id]);
-    assert_contains(&pd(&rig, "schedule show primary --days 2"), &["overrides\t", "\tbob\n"]);
-    assert_contains(&pd(&rig, &format!("override delete primary {id}")), &["ended the override"]);
+    assert_contains_all(&pd(&rig, "override list primary"), &["bob\t", id]);
+    assert_contains_all(&pd(&rig, "schedule show primary --days 2"), &["overrides\t", "\tbob\n"]);
+    assert_contains_all(&pd(&rig, &format!("override delete primary {id}")), &["ended the override"]);
     let later =
         "override create primary --user ann@example.org --start 2099-01-01T10:00 --end 2099-01-01T11:00 -q";
     let later = pd(&rig, later);
-    assert_contains(
+    assert_contains_all(
         &pd(&rig, "undo --show"),
         &["you created an override for ann in Primary from ", "can be undone until"],
     );
-    assert_contains(
+    assert_contains_all(
         &pd(&rig, &format!("override delete primary {}", later.trim())),
         &["deleted the override"],
     );
-    assert_contains(&pd(&rig, "undo"), &["restored the override: ann in Primary from "]);
+    assert_contains_all(&pd(&rig, "undo"), &["restored the override: ann in Primary from "]);
     let list_command = "override list primary --since 2099-01-01 --until 2099-02-01";
-    assert_contains(
+    assert_contains_all(
         &pd(&rig, list_command),
         &["ann\t2099-01-01T09:00:00Z\t2099-01-01T10:00:00Z", later.trim()],
     );
     pd(&rig, "override create primary --user bob --start 2099-01-02T10:00 --for 1h");
-    assert_contains(&pd(&rig, "undo"), &["deleted the override: bob in Primary from "]);
+    assert_contains_all(&pd(&rig, "undo"), &["deleted the override: bob in Primary from "]);
     assert!(!pd(&rig, list_command).contains("bob"));
     let delete_again = format!("override delete primary {id}");
     for (command, code) in [
@@ -104,17 +99,20 @@ fn on_call_user_is_listed_and_paged() {
     let rig = Rig::start();
     let schedule = set_up(&rig);
     // On-call users are also listed for a schedule that no policy uses.
-    assert_contains(&pd(&rig, "oncall --schedule primary"), &["\t\tann\tPrimary\t2026-01-05T09:00:00Z\t"]);
+    assert_contains_all(
+        &pd(&rig, "oncall --schedule primary"),
+        &["\t\tann\tPrimary\t2026-01-05T09:00:00Z\t"],
+    );
     assert_eq!(pd(&rig, "oncall --schedule primary --user bob"), "");
     let policy = rig.list("/escalation_policies", "escalation_policies").remove(0);
     let rules = json!({"escalation_policy": {"escalation_rules": [{"escalation_delay_in_minutes": 30,
         "targets": [{"id": schedule, "type": "schedule_reference"}]}]}});
     let path = format!("/escalation_policies/{}", policy["id"].as_str().unwrap());
     rig.rest("PUT", &path, Some(&rules));
-    assert_contains(&pd(&rig, "oncall"), &["default\t1\tann\tPrimary\t2026-01-05T09:00:00Z\t"]);
+    assert_contains_all(&pd(&rig, "oncall"), &["default\t1\tann\tPrimary\t2026-01-05T09:00:00Z\t"]);
     assert_eq!(pd(&rig, "oncall --user bob"), "");
     pd(&rig, "override create primary --user bob --for 4h");
-    assert_contains(
+    assert_contains_all(
         &pd(&rig, "oncall --policy default --schedule primary -o json"),
         &["\"summary\": \"bob\""],
     );
@@ -128,5 +126,5 @@ fn on_call_user_is_listed_and_paged() {
     let url = pd(&rig, "feed create --user ann@example.org");
     assert!(url.contains("/ical/") && url.trim().ends_with(".ics"), "{url}");
     let id = pd(&rig, "feed list -q");
-    assert_contains(&pd(&rig, &format!("feed delete {}", id.trim())), &["deleted the feed"]);
+    assert_contains_all(&pd(&rig, &format!("feed delete {}", id.trim())), &["deleted the feed"]);
 }

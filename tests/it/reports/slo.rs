@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use pd_kit::mocks::http;
+use pd_kit::office::{LIMIT, assert_contains_all};
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
-use crate::server::{LIMIT, assert_contains_all, run};
+use crate::support::shell::run;
 
 const WEBHOOKS: &str = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n";
 

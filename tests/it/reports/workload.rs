@@ -1,11 +1,14 @@
 //! Reports, ratings, and testing event rules with `pd rule try` and shadow mode.
 
 use pd_kit::mocks::http::Server;
+use pd_kit::office::assert_contains_all;
 use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
 use serde_json::json;
 
-use crate::import::{LIMIT, assert_contains, incident, run, start, start_with};
+use crate::support::LIMIT;
+use crate::support::server::{incident, start, start_with};
+use crate::support::shell::run;
 
 fn page(rig: &Rig, number: u64, key: &str) {
     rig.trigger(key);
@@ -28,8 +31,8 @@ fn on_call_hours_are_reported_by_month_and_kind() {
     );
     // The month has 21 working days, 8 weekend days (including the hour that repeats when DST ends), and 2
     // holidays.
-    assert_contains(&run(&rig, &report), &["2026-10,Eve,745.0,168.0,193.0,48.0,0,"]);
-    assert_contains(
+    assert_contains_all(&run(&rig, &report), &["2026-10,Eve,745.0,168.0,193.0,48.0,0,"]);
+    assert_contains_all(
         &run(
             &rig,
             &format!("pd export | sed 's/^start = .*/start = \"2026-10-20\"/' | pd apply -f -; {report}"),
@@ -54,7 +57,7 @@ fn holiday_files_share_one_budget() {
     assert_eq!(report(1).status, 200);
     let rejection = report(2_500);
     assert_eq!(rejection.status, 400);
-    assert_contains(&rejection.to_string(), &["holidays", "recurs too often"]);
+    assert_contains_all(&rejection.to_string(), &["holidays", "recurs too often"]);
 }
 
 #[test]
@@ -77,19 +80,19 @@ fn reports_and_rule_trials_include_archived_incidents() {
     rig.wait_until("it is archived", LIMIT, || {
         String::from_utf8_lossy(&rig.pd(&["rename", "1", "x"]).stderr).contains("archived")
     });
-    assert_contains(
+    assert_contains_all(
         &run(&rig, "pd report noise -o csv"),
         &["disk of db-2 is full,default,3,3,1,1,1,1\ndisk of web"],
     );
-    assert_contains(
+    assert_contains_all(
         &run(&rig, "pd report services -o csv; pd report people --since 1h -o json"),
         &["default,4,4,1,0:00:", "\"pages\": 4"],
     );
-    assert_contains(
+    assert_contains_all(
         &run(&rig, "pd rule try --if \"source is startingwith('db')\" --drop"),
         &["dropped", "matching alerts: 3 of 4", "worth a page: 1"],
     );
-    assert_contains(&run(&rig, "! pd rule try --if 'sauce == 1'"), &["sauce"]);
+    assert_contains_all(&run(&rig, "! pd rule try --if 'sauce == 1'"), &["sauce"]);
 }
 
 #[test]
@@ -97,7 +100,7 @@ fn a_shadow_rule_changes_nothing_until_it_is_enabled() {
     let rig = start();
     run(&rig, "pd rule add quiet --drop --stop --shadow; pd rule add later --note reached");
     page(&rig, 1, "a");
-    assert_contains(
+    assert_contains_all(
         &run(&rig, "pd show 1; pd rule list; pd rule try quiet"),
         &["in shadow mode (not applied: dropped)", "note added: reached", "matched: 1", "1 of 1"],
     );

@@ -1,10 +1,12 @@
 //! TLS certificate expiration.
 
+use pd_kit::office::assert_contains_all;
+use pd_kit::production::{own_incident, write_certificate};
 use pd_kit::rig::Rig;
 use pd_kit::rig::system::SECOND_LOOPBACK;
 use rustix::process::Signal;
 
-use super::{assert_contains_all, own_incident, run, write_certificate};
+use crate::support::shell::run;
 
 #[test]
 fn expired_certificate_opens_incident_until_replaced() {

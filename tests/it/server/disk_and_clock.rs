@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use pd_kit::mocks::http;
+use pd_kit::office::{LIMIT, assert_contains_all};
+use pd_kit::production::{own_incident, write_certificate};
 use pd_kit::rig::Rig;
 use pd_kit::rig::system::SECOND_LOOPBACK;
 
-use super::{LIMIT, assert_contains_all, own_incident, run};
+use crate::support::shell::run;
 
 #[test]
 fn full_disk_pages_while_events_are_rejected() {
@@ -62,7 +64,7 @@ fn alert_rules_and_dashboard_use_only_exported_metrics() {
     let mut rig = Rig::prepare("");
     let other = Rig::start();
     let relay = pd_kit::mocks::smtp::Server::start();
-    super::write_certificate(&rig, 4000);
+    write_certificate(&rig, 4000);
     let tls = format!("[tls]\ncert = 'cert.pem'\nkey = 'key.pem'\nlisten = '{SECOND_LOOPBACK}:0'");
     rig.configure(&format!(
         "{}{tls}\n[watch]\nclock_url = '{}'\n[backup]\ndir = '{}/b'",

@@ -11,7 +11,7 @@ use pd_pipeline::stage::Replica;
 use pd_store::journal::{JournalName, JournalStore as _};
 use pd_store::sqlite::journal::{Options, SqliteStore};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::support::LIMIT;
 
 fn post(address: &str, routing_key: &str, dedup_key: &str) -> Option<u16> {
     let body = event(routing_key, "trigger", dedup_key).to_string();
@@ -30,7 +30,7 @@ fn events_are_accepted_during_startup_while_other_requests_wait() {
     rig.spawn();
     let address = rig.context().address.clone();
     let key = rig.context().routing_key.clone();
-    assert!(poll(TIMEOUT, || post(&address, &key, "early") == Some(202)), "{}", rig.output());
+    assert!(poll(LIMIT, || post(&address, &key, "early") == Some(202)), "{}", rig.output());
     assert!(!rig.output().contains("listening on"), "{}", rig.output());
 
     std::thread::scope(|scope| {
@@ -44,7 +44,7 @@ fn events_are_accepted_during_startup_while_other_requests_wait() {
         assert_eq!(unknown_key.join().unwrap(), Some(400));
         assert_eq!(health.join().unwrap().unwrap().status, 200);
     });
-    rig.wait_until("the event is an incident", TIMEOUT, || rig.list("/incidents", "incidents").len() == 1);
+    rig.wait_until("the event is an incident", LIMIT, || rig.list("/incidents", "incidents").len() == 1);
 }
 
 /// Checks that loading only the keys from a stopped server's store gives the same keys as loading the full state.
@@ -91,7 +91,7 @@ fn keys_only_load_matches_full_state() {
 
     // With such a short retention, a snapshot is taken almost immediately.
     rig.configure("[retention]\njournal = \"1s\"\n");
-    assert!(poll(TIMEOUT, || {
+    assert!(poll(LIMIT, || {
         rig.up();
         std::thread::sleep(Duration::from_secs(2));
         rig.term();

@@ -1,9 +1,10 @@
 //! Initial setup, from the first start to the first page that reaches a phone.
 
+use pd_kit::office::{LIMIT, assert_contains_all};
 use pd_kit::rig::Rig;
 use pd_kit::rig::system::IS_LINUX;
 
-use super::{assert_contains_all, run, run_expecting};
+use crate::support::shell::{run, run_expecting};
 
 #[test]
 fn check_warns_until_team_chooses_last_resort() {
@@ -125,7 +126,7 @@ fn the_doctor_names_missing_safeguards() {
         rig.home().display()
     ));
     rig.restart();
-    rig.wait_until("a backup is there", super::LIMIT, || doctor(&rig).contains("created and verified at"));
+    rig.wait_until("a backup is there", LIMIT, || doctor(&rig).contains("created and verified at"));
     let report = doctor(&rig);
     assert!(!report.contains("no external monitor will notice"), "{report}");
     assert!(!report.contains("the server clock is not checked"), "{report}");
@@ -159,7 +160,7 @@ fn setup_converts_first_user_and_routes_self_monitoring_to_them() {
             .iter()
             .any(|request| String::from_utf8_lossy(&request.body).contains("of the server"))
     };
-    rig.wait_until("the telephone rings", super::LIMIT, is_paged);
+    rig.wait_until("the telephone rings", LIMIT, is_paged);
 }
 
 #[test]

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use pd_kit::office::{LIMIT, assert_contains_all};
 use pd_kit::rig::{Rig, event};
 
-use super::{LIMIT, assert_contains_all, run};
+use crate::support::shell::run;
 
 #[test]
 fn rotated_key_works_until_its_overlap_ends() {

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use pd_kit::office::LIMIT;
 use serde_json::{Value, json};
 
 use pd_kit::bench::load::{self, End, Plan};
@@ -10,9 +11,6 @@ use pd_kit::bench::server;
 use pd_kit::mocks::{http, smtp};
 use pd_kit::rig::Rig;
 use pd_kit::rig::disk_faults::DiskFaults;
-
-/// A generous timeout, because the machine may be busy with other tests.
-const TIMEOUT: Duration = Duration::from_secs(90);
 
 struct Fixture {
     rig: Rig,
@@ -91,24 +89,24 @@ fn stalled_stage_stops_heartbeat_sends_outage_alert_and_opens_incident() {
     // The service exists before it is needed, and no alert is sent.
     let services = fixture.rig.list("/services", "services");
     assert!(services.iter().any(|service| service["name"] == "pd"), "{services:?}");
-    fixture.heartbeat_receiver.wait_for(3, TIMEOUT);
+    fixture.heartbeat_receiver.wait_for(3, LIMIT);
     assert!(fixture.hook.requests().is_empty() && fixture.email.emails().is_empty());
 
     // The stages' disk rejects writes, while the intake disk keeps working.
     faults.read_only();
     assert_eq!(fixture.rig.trigger("waits").status, 202);
-    let emails = fixture.email.wait_for(1, TIMEOUT);
+    let emails = fixture.email.wait_for(1, LIMIT);
     assert!(
         emails[0].to == ["ops@example.com"] && emails[0].subject().contains(" cannot page"),
         "{emails:?}"
     );
     assert!(emails[0].raw.replace("=\r\n", "").contains("random delay"), "{emails:?}");
-    let alert = fixture.hook.wait_for(1, TIMEOUT)[0].json();
+    let alert = fixture.hook.wait_for(1, LIMIT)[0].json();
     assert!(alert["event"] == "pd.blind" && text(&alert["text"]).contains("read-only"), "{alert}");
-    fixture.rig.wait_until("the status says why no heartbeat is sent", TIMEOUT, || {
+    fixture.rig.wait_until("the status says why no heartbeat is sent", LIMIT, || {
         fixture.job("heartbeat")["waits_for"].as_str().is_some_and(|reason| reason.contains("withheld"))
     });
-    fixture.rig.wait_until("the health check fails", TIMEOUT, || fixture.rig.get("/health").status == 503);
+    fixture.rig.wait_until("the health check fails", LIMIT, || fixture.rig.get("/health").status == 503);
     assert_eq!(fixture.rig.get("/health?check=intake").status, 200);
     let heartbeats = fixture.heartbeat_receiver.requests().len();
     std::thread::sleep(Duration::from_secs(4));
@@ -119,12 +117,12 @@ fn stalled_stage_stops_heartbeat_sends_outage_alert_and_opens_incident() {
     );
 
     faults.recover();
-    fixture.heartbeat_receiver.wait_for(heartbeats + 1, TIMEOUT);
+    fixture.heartbeat_receiver.wait_for(heartbeats + 1, LIMIT);
     let late = "pd/late/incidents";
-    fixture.rig.wait_until("there is an incident about the late work", TIMEOUT, || {
+    fixture.rig.wait_until("there is an incident about the late work", LIMIT, || {
         !fixture.own_incidents(late).is_empty()
     });
-    fixture.rig.wait_until("it resolves by itself", TIMEOUT, || {
+    fixture.rig.wait_until("it resolves by itself", LIMIT, || {
         fixture.own_incidents(late).iter().all(|(_, open)| !open)
     });
     assert!(
@@ -132,8 +130,8 @@ fn stalled_stage_stops_heartbeat_sends_outage_alert_and_opens_incident() {
         "{:?}",
         fixture.own_incidents(late)
     );
-    assert_eq!(fixture.hook.wait_for(2, TIMEOUT)[1].json()["event"], "pd.recovered");
-    assert!(fixture.email.wait_for(2, TIMEOUT)[1].subject().contains("pd has recovered"));
+    assert_eq!(fixture.hook.wait_for(2, LIMIT)[1].json()["event"], "pd.recovered");
+    assert!(fixture.email.wait_for(2, LIMIT)[1].subject().contains("pd has recovered"));
     assert_eq!(
         (fixture.email.emails().len(), fixture.hook.requests().len()),
         (2, 2),
@@ -159,14 +157,14 @@ fn slow_webhook_opens_incident_even_if_pd_service_was_deleted() {
         every: Duration::ZERO,
     });
 
-    fixture.rig.wait_until("the status names the receiver", TIMEOUT, || {
+    fixture.rig.wait_until("the status names the receiver", LIMIT, || {
         let status = String::from_utf8(fixture.rig.pd(&["status"]).stdout).unwrap();
         status.contains("the webhook of user ann is not keeping up")
     });
-    fixture.rig.wait_until("there is an incident about the late pages", TIMEOUT, || {
+    fixture.rig.wait_until("there is an incident about the late pages", LIMIT, || {
         !fixture.rig.list("/incidents?incident_key=pd/late/notify", "incidents").is_empty()
     });
-    fixture.rig.wait_until("the server is ready", TIMEOUT, || fixture.rig.get("/health").status == 200);
+    fixture.rig.wait_until("the server is ready", LIMIT, || fixture.rig.get("/health").status == 200);
 }
 
 #[test]
@@ -177,9 +175,9 @@ fn the_unreached_hint_prefers_a_users_incident_to_one_about_pd() {
     fixture.hook.reply_with(http::Reply::Status(404));
     let status = || String::from_utf8(fixture.rig.pd(&["status"]).stdout).unwrap();
     assert_eq!(fixture.rig.trigger("disk full").status, 202);
-    fixture.rig.wait_until("the first incident is unreached", TIMEOUT, || status().contains("incident #1"));
+    fixture.rig.wait_until("the first incident is unreached", LIMIT, || status().contains("incident #1"));
     assert_eq!(fixture.rig.trigger("pd/provider/example").status, 202);
-    fixture.rig.wait_until("the hint names the first of several incidents", TIMEOUT, || {
+    fixture.rig.wait_until("the hint names the first of several incidents", LIMIT, || {
         status().contains("nobody could be notified of incident #1 and ")
     });
 }
@@ -201,7 +199,7 @@ fn an_unreached_incident_is_shown_everywhere_and_paged_once_the_receiver_works()
         assert_eq!(has_hint, status.contains("(1 unreached)"), "{status}");
         has_hint
     };
-    fixture.rig.wait_until("the status names the incident", TIMEOUT, names_incident);
+    fixture.rig.wait_until("the status names the incident", LIMIT, names_incident);
     let status = printed("status");
     assert!(status.contains("nobody could be notified of incident #1 ("), "{status}");
     assert!(status.contains("404") && status.contains("1 triggered (1 unreached)"), "{status}");
@@ -213,10 +211,10 @@ fn an_unreached_incident_is_shown_everywhere_and_paged_once_the_receiver_works()
     assert_eq!(fixture.rig.get("/health").status, 200);
 
     fixture.hook.reply_with(http::Reply::Status(200));
-    fixture.rig.wait_until("the page is sent", TIMEOUT, || {
+    fixture.rig.wait_until("the page is sent", LIMIT, || {
         fixture.rig.ok(&["explain", "1"]).contains("webhook notification sent")
     });
-    fixture.rig.wait_until("the hint is gone", TIMEOUT, || !names_incident());
+    fixture.rig.wait_until("the hint is gone", LIMIT, || !names_incident());
 }
 
 #[test]
@@ -232,18 +230,18 @@ fn failing_webhook_opens_incident_with_its_error_until_recovery() {
     let prints = |arguments: &[&str], expected: &str| {
         String::from_utf8(fixture.rig.pd(arguments).stdout).unwrap().contains(expected)
     };
-    fixture.rig.wait_until("the status names the receiver", TIMEOUT, || prints(&["status"], problem));
-    fixture.rig.wait_until("the explanation has the error", TIMEOUT, || {
+    fixture.rig.wait_until("the status names the receiver", LIMIT, || prints(&["status"], problem));
+    fixture.rig.wait_until("the explanation has the error", LIMIT, || {
         prints(&["explain", "1"], "failed and was retried: the endpoint returned 500")
     });
-    fixture.rig.wait_until("there is an incident", TIMEOUT, || !fixture.own_incidents(&key).is_empty());
+    fixture.rig.wait_until("there is an incident", LIMIT, || !fixture.own_incidents(&key).is_empty());
     let (title, _) = fixture.own_incidents(&key).remove(0);
     assert!(title.starts_with(problem) && title.contains("the endpoint returned 500"), "{title}");
 
     fixture.hook.reply_with(http::Reply::Status(200));
     // Acknowledging cancels the queued retries, which could otherwise wait for a minute or two.
     fixture.rig.ok(&["ack", "1", "2"]);
-    fixture.rig.wait_until("the incident is resolved", TIMEOUT, || {
+    fixture.rig.wait_until("the incident is resolved", LIMIT, || {
         fixture.own_incidents(&key).iter().all(|(_, is_open)| !is_open)
     });
 }
@@ -259,15 +257,15 @@ fn unresponsive_provider_opens_incident_until_it_recovers() {
     }
     let key = "pd/provider/e-mail";
     let opened = || fixture.own_incidents(key).iter().any(|(_, open)| *open);
-    fixture.rig.wait_until("the incident opens", TIMEOUT, opened);
+    fixture.rig.wait_until("the incident opens", LIMIT, opened);
     assert!(
         fixture.own_incidents(key)[0].0.contains("email delivery is failing"),
         "{:?}",
         fixture.own_incidents(key)
     );
     fixture.email.accept_all();
-    fixture.email.wait_for(2, TIMEOUT);
-    fixture.rig.wait_until("it is resolved", TIMEOUT, || !opened());
+    fixture.email.wait_for(2, LIMIT);
+    fixture.rig.wait_until("it is resolved", LIMIT, || !opened());
     assert_eq!(fixture.own_incidents(key).len(), 1, "it flapped: {:?}", fixture.own_incidents(key));
     assert_eq!(fixture.rig.term(), Some(0));
 }
@@ -283,14 +281,14 @@ fn the_heartbeat_stops_while_the_only_channel_is_failing() {
         assert_eq!(fixture.rig.trigger(&format!("unheard-{n}")).status, 202);
     }
     let reason = "every notification channel is failing (email)";
-    fixture.rig.wait_until("the heartbeat is withheld", TIMEOUT, || {
+    fixture.rig.wait_until("the heartbeat is withheld", LIMIT, || {
         fixture.rig.get("/status").to_string().contains(&format!("withheld: {reason}"))
     });
     assert_eq!(fixture.rig.get("/health").status, 503);
     assert_eq!(fixture.rig.get("/health?check=intake").status, 200);
-    assert!(text(&fixture.hook.wait_for(1, TIMEOUT)[0].json()["text"]).contains(reason));
+    assert!(text(&fixture.hook.wait_for(1, LIMIT)[0].json()["text"]).contains(reason));
 
     let heartbeats = fixture.heartbeat_receiver.requests().len();
     fixture.email.accept_all();
-    fixture.heartbeat_receiver.wait_for(heartbeats + 1, TIMEOUT);
+    fixture.heartbeat_receiver.wait_for(heartbeats + 1, LIMIT);
 }

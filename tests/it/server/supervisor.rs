@@ -6,12 +6,12 @@ use std::os::unix::net::UnixDatagram;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use pd_kit::office::{LIMIT, assert_contains_all};
+use pd_kit::production::Running;
 use pd_kit::rig::Rig;
 use pd_kit::rig::disk_faults::DiskFaults;
 use pd_kit::rig::load::Load;
 use rustix::process::{Pid, Signal, kill_process};
-
-use super::{LIMIT, assert_contains_all};
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
@@ -42,12 +42,12 @@ fn readiness_is_reported_and_watchdog_pings_survive_store_failure() {
 }
 
 /// Starts a server that inherits `socket`, as with systemd socket activation.
-fn activate(rig: &Rig, socket: &TcpListener, listen: &str) -> super::Running {
+fn activate(rig: &Rig, socket: &TcpListener, listen: &str) -> Running {
     let mut command = Command::new("bash");
     command.args(["-c", r#"exec 3<&0 0</dev/null; LISTEN_PID=$$ LISTEN_FDS=1 exec "$@" 2> log"#, "-"]);
     command.arg(rig.command().get_program()).args(["serve", "--data", "data", "--listen", listen]);
     command.current_dir(rig.home()).stdin(OwnedFd::from(socket.try_clone().unwrap())).stdout(Stdio::null());
-    super::Running(command.spawn().unwrap())
+    Running(command.spawn().unwrap())
 }
 
 #[test]

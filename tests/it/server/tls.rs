@@ -4,12 +4,11 @@ use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Child, Stdio};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use pd_kit::rig::{Rig, poll};
 use reqwest::Certificate;
 
-const SOON: Duration = Duration::from_secs(40);
+use crate::support::fixture::SOON;
 
 /// A server process that is killed on drop.
 struct Server(Child);

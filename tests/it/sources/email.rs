@@ -8,7 +8,8 @@ use pd_kit::rig::Rig;
 use pd_kit::rig::disk_faults::DiskFaults;
 use pd_kit::rig::smtp::{CONFIG, Client};
 
-use super::{SOON, add_team, expect_incidents, expect_ingest_records, expect_output, path};
+use super::{add_team, expect_incidents, expect_ingest_records, expect_output, path};
+use crate::support::LIMIT;
 
 const DB: &str = "db@pd.example.org";
 
@@ -155,7 +156,7 @@ fn email_that_cannot_be_stored_is_deferred() {
     expect("451", client.send(DB, email("1", "sent")));
     assert_eq!(pipe("--retry 1s"), 75);
     disk.recover();
-    rig.wait_until("it is accepted", SOON, || {
+    rig.wait_until("it is accepted", LIMIT, || {
         Client::connect(&rig).0.send(DB, email("1", "sent")).starts_with("250")
     });
     assert_eq!([pipe(""), pipe(""), pipe("--to other@example.org"), pipe("--context none")], [0, 0, 65, 75]);
@@ -216,7 +217,7 @@ fn email_reply_acts_as_the_paged_user() {
     add_team(&rig);
     rig.add_integration(&["email", "--address", DB]);
     rig.trigger("db");
-    let page = relay.wait_for(1, SOON).remove(0);
+    let page = relay.wait_for(1, LIMIT).remove(0);
     let to = page.header("Reply-To").unwrap();
     let reply = |head: &str, text: &str| {
         format!("From: bob@example.org\r\nMessage-ID: <1@x>\r\n{head}\r\n{text}\r\n\r\n> resolve")

@@ -4,14 +4,11 @@ use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use pd_kit::rig::Rig;
 
-use crate::configuration::resources::pd;
-
-/// Timeout that is generous enough for a busy machine.
-const LONG: Duration = Duration::from_secs(60);
+use crate::support::LIMIT;
+use crate::support::command_line::pd;
 
 /// A proxy between a client and the server that drops responses while `drops_responses` is set.
 struct DroppingProxy {
@@ -69,7 +66,7 @@ fn retried_trigger_does_not_reopen_resolved_incident() {
     };
     let (code, stderr) = run_via_proxy(&["trigger", "disk full", "-k", "disk"]);
     assert_eq!(code, Some(8), "{stderr}");
-    rig.wait_until("it is there all the same", LONG, || pd(&rig, "list -q").lines().count() == 1);
+    rig.wait_until("it is there all the same", LIMIT, || pd(&rig, "list -q").lines().count() == 1);
     pd(&rig, "resolve disk");
 
     proxy.drops_responses.store(false, Ordering::SeqCst);
@@ -77,7 +74,7 @@ fn retried_trigger_does_not_reopen_resolved_incident() {
     assert!(code == Some(0) && stderr.contains("sent 1 event"), "{stderr}");
     // Events from one intake are processed in order, so once this one is visible, the retry has been processed.
     rig.trigger("after it");
-    rig.wait_until("the one after it is there", LONG, || pd(&rig, "list -q").lines().count() == 1);
+    rig.wait_until("the one after it is there", LIMIT, || pd(&rig, "list -q").lines().count() == 1);
     assert_eq!(pd(&rig, "list --all --columns status,title").lines().count(), 2);
     assert!(pd(&rig, "show disk --jq .status").contains("resolved"));
 }

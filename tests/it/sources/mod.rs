@@ -11,12 +11,10 @@ mod pagerduty;
 mod rules_and_heartbeats;
 mod webhooks;
 
-use std::time::Duration;
-
 use pd_kit::rig::http::{Connection, Response};
 use pd_kit::rig::{Rig, poll};
 
-const SOON: Duration = Duration::from_secs(60);
+use crate::support::LIMIT;
 
 fn path(file: &str) -> String {
     format!("{}/{file}", env!("CARGO_MANIFEST_DIR"))
@@ -35,7 +33,7 @@ fn post(rig: &Rig, path: &str, headers: &str, body: &str) -> Response {
 #[track_caller]
 fn expect_incidents(rig: &Rig, expected: &[&str]) {
     let mut seen: Vec<String> = Vec::new();
-    poll(SOON, || {
+    poll(LIMIT, || {
         let all = rig.list("/incidents?date_range=all&sort_by=incident_number:asc", "incidents");
         let all = all.iter().filter(|incident| incident["service"]["summary"] != "pd");
         seen = all
@@ -52,7 +50,7 @@ fn expect_incidents(rig: &Rig, expected: &[&str]) {
 #[track_caller]
 fn expect_output(rig: &Rig, command: &str, texts: &[&str]) -> String {
     let mut stdout = String::new();
-    let found = poll(SOON, || {
+    let found = poll(LIMIT, || {
         stdout =
             String::from_utf8_lossy(&rig.pd(&command.split(' ').collect::<Vec<_>>()).stdout).into_owned();
         texts.iter().all(|text| stdout.contains(text))

@@ -1,12 +1,11 @@
 //! Event rules, maintenance windows, heartbeats and `pd exec`, with the real binary.
 
 use std::process::Stdio;
-use std::time::Duration;
 
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
-const LONG: Duration = Duration::from_secs(60);
+use crate::support::LIMIT;
 
 fn parse_json(text: &str) -> Value {
     serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
@@ -48,7 +47,7 @@ fn event_rules_can_be_tested_applied_and_replaced() {
     for (source, env) in [("test-1", ""), ("db-1", "lab"), ("db-2", "prod")] {
         assert_eq!(rig.post_event(&event(source, env)).status, 202);
     }
-    rig.wait_until("the events are decided", LONG, || {
+    rig.wait_until("the events are decided", LIMIT, || {
         parse_json(&rig.ok(&["list", "-o", "json"])).as_array().is_some_and(|list| list.len() == 1)
     });
     let held = parse_json(&rig.ok(&["list", "--held", "-o", "json"]));
@@ -84,11 +83,11 @@ fn maintenance_window_holds_incidents_until_ended_manually() {
     ]));
     let id = created["id"].as_str().unwrap().to_owned();
     rig.trigger("db1");
-    rig.wait_until("the incident is held", LONG, || rig.ok(&["list", "--held"]).contains("db1"));
+    rig.wait_until("the incident is held", LIMIT, || rig.ok(&["list", "--held"]).contains("db1"));
     assert!(rig.ok(&["list", "--status", "held"]).contains("db1"));
     assert!(rig.ok(&["maintenance", "list"]).contains("upgrade"));
     rig.ok(&["maintenance", "end", &id]);
-    rig.wait_until("it pages now", LONG, || rig.ok(&["log", "1"]).contains("Level 1 paged"));
+    rig.wait_until("it pages now", LIMIT, || rig.ok(&["log", "1"]).contains("Level 1 paged"));
     assert!(rig.ok(&["maintenance", "list", "--all"]).contains("past"));
     let again = rig.pd(&["maintenance", "end", &id]);
     assert_eq!(again.status.code(), Some(1));
@@ -112,18 +111,18 @@ fn exec_wraps_a_job_and_pings_its_heartbeat() {
         let response = rig.request("POST", &format!("/heartbeat/{path}"), None).unwrap();
         assert_eq!(response.status, expected, "{path}");
     }
-    rig.wait_until("it is up", LONG, || status(&rig)["status"] == "up");
+    rig.wait_until("it is up", LIMIT, || status(&rig)["status"] == "up");
     assert_eq!(status(&rig)["last_ping"]["detail"], "all is well");
 
     // The command's output and exit code are passed through, and a failure opens an incident.
     let output = rig.pd(&["exec", "--heartbeat", &key, "--", "sh", "-c", "echo out; echo err >&2; exit 3"]);
     assert_eq!((output.status.code(), output.stdout.as_slice()), (Some(3), b"out\n".as_slice()));
     assert_eq!(String::from_utf8_lossy(&output.stderr), "err\n");
-    rig.wait_until("an incident is open", LONG, || {
+    rig.wait_until("an incident is open", LIMIT, || {
         rig.ok(&["list"]).contains("heartbeat job failed with exit status 3")
     });
     assert_eq!(rig.pd(&["exec", "--heartbeat", &key, "--", "true"]).status.code(), Some(0));
-    rig.wait_until("it is resolved", LONG, || {
+    rig.wait_until("it is resolved", LIMIT, || {
         status(&rig)["status"] == "up" && !rig.ok(&["list"]).contains("job")
     });
     let timed_out = rig.pd(&["exec", "--heartbeat", &key, "--limit", "1s", "--", "sleep", "600"]);
@@ -142,7 +141,7 @@ fn exec_wraps_a_job_and_pings_its_heartbeat() {
     assert_eq!(line, "ready\n");
     // Wait for the signal handlers to be installed. Any earlier, the signal would kill `pd` itself.
     let pid = rustix::process::Pid::from_raw(i32::try_from(child.id()).unwrap()).unwrap();
-    rig.wait_until("it handles signals", LONG, || {
+    rig.wait_until("it handles signals", LIMIT, || {
         let status = std::fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap();
         let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:")).unwrap();
         // Signal numbers start at 1, and SIGUSR2 is the last signal that `pd` installs a handler for.
@@ -169,7 +168,7 @@ fn exec_wraps_a_job_and_pings_its_heartbeat() {
     );
     assert!(rig.shell(&spool).status.success());
     rig.ok(&["spool", "flush"]);
-    rig.wait_until("the ping arrived", LONG, || status(&rig)["last_ping"]["exit_status"] == 4);
+    rig.wait_until("the ping arrived", LIMIT, || status(&rig)["last_ping"]["exit_status"] == 4);
     assert!(!status(&rig)["due_at"].is_null());
     rig.ok(&["heartbeat", "delete", "job"]);
     // Intake does not wait for the store, so this read makes sure that a second server has seen the deletion.

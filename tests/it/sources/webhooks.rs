@@ -7,7 +7,8 @@ use pd_kit::rig::disk_faults::DiskFaults;
 use pd_kit::rig::{Rig, event};
 use serde_json::{Value, json};
 
-use super::{SOON, expect_incidents, expect_ingest_records, expect_output, path, post};
+use super::{expect_incidents, expect_ingest_records, expect_output, path, post};
+use crate::support::LIMIT;
 
 pub(super) fn body(name: &str) -> String {
     std::fs::read_to_string(path(&format!("tests/payloads/{name}.json"))).unwrap()
@@ -54,7 +55,7 @@ fn alerts_in_one_request_are_stored_atomically() {
     let rejected = post(&rig, &format!("/integration/{key}/enqueue"), "", &group("refused"));
     assert!(rejected.status == 503 && !rejected.header("retry-after").is_empty(), "{rejected}");
     disk.recover();
-    rig.wait_until("it is accepted", SOON, || send(&rig, &key, "", &group("stored")) == 202);
+    rig.wait_until("it is accepted", LIMIT, || send(&rig, &key, "", &group("stored")) == 202);
     let titles: Vec<_> = (0..300).map(|n| format!("triggered stored [n={n}]")).collect();
     expect_incidents(&rig, &titles.iter().map(String::as_str).collect::<Vec<_>>());
     expect_ingest_records(&rig, &["deferred", "opened #300"]);

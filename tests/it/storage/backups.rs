@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use pd_kit::office::{LIMIT, assert_contains_all};
+use pd_kit::production::own_incident;
 use pd_kit::rig::Rig;
 
-use crate::server::{LIMIT, assert_contains_all, own_incident, run, run_expecting};
+use crate::support::shell::{run, run_expecting};
 
 #[test]
 #[ignore = "needs root"]

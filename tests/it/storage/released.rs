@@ -6,13 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use pd_domain::format::{NEWEST, is_legacy};
 use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
+
+use crate::support::LIMIT;
 
 /// Intentional differences from earlier releases. Each entry has the first format with the change, the route (with
 /// `*` for IDs), the path within the response (with `*` for list items), and the reason.
@@ -92,9 +93,6 @@ fn is_corrected_explanation(response: &Value, old: &Value, new: &Value) -> bool 
     let cites_low_urgency_rule = old.contains("after 5m") || old.contains("no current notification rule");
     summary.starts_with("#14 ") && cites_low_urgency_rule && new.ends_with("notification sent")
 }
-
-/// How long the server may take for background work.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The retention periods are long enough that none of the golden data is purged.
 const CONFIG: &str = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n\
@@ -235,7 +233,7 @@ fn upgrade(rig: &mut Rig, release: &Release) {
     let partial = rig.data().join(".backup-format-partial");
     fs::create_dir(&partial).unwrap();
     rig.up();
-    rig.wait_until("the data use the newest format", TIMEOUT, || {
+    rig.wait_until("the data use the newest format", LIMIT, || {
         let status = rig.rest("GET", "/status", None)["status"].take();
         status["format"] == NEWEST && status["newest_format"] == NEWEST
     });

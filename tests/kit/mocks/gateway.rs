@@ -74,13 +74,8 @@ pub struct Server {
 impl Server {
     pub fn start(provider: Provider) -> Self {
         let record = Shared::new(Record::default());
-        let shared = record.clone();
-        let running = ServerThread::start(move |stream| {
-            let record = shared.clone();
-            async move {
-                // An I/O error means that the client disconnected, which affects only this connection.
-                let _disconnected = serve(stream, provider, &record).await;
-            }
+        let running = ServerThread::start_recording(&record, move |stream, record| async move {
+            serve(stream, provider, &record).await
         });
         Self { running, record }
     }

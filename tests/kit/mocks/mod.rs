@@ -7,6 +7,7 @@
 pub mod accounts;
 pub mod every_channel;
 pub mod gateway;
+pub mod gateway_examples;
 pub mod http;
 mod json;
 pub mod ntfy;
@@ -22,3 +23,11 @@ pub mod teams;
 pub mod telegram;
 pub mod twilio;
 pub mod web_push;
+
+use std::time::Duration;
+
+/// Returns a channel timeout: a short one if the test expects to hit it, and otherwise the longest that Slack's
+/// channel allows.
+pub fn channel_timeout(hangs: bool) -> Duration {
+    Duration::from_secs(if hangs { 2 } else { 8 })
+}

@@ -51,14 +51,11 @@ pub struct Server {
 impl Server {
     pub fn start() -> Self {
         let record = Shared::new(Record::default());
-        let shared = record.clone();
-        let running = ServerThread::start(move |stream| {
-            let record = shared.clone();
-            async move {
-                // An I/O error means that the client disconnected, which affects only this connection.
-                let _disconnected = serve(stream, &record).await;
-            }
-        });
+        let running =
+            ServerThread::start_recording(
+                &record,
+                |stream, record| async move { serve(stream, &record).await },
+            );
         Self { running, record }
     }
 

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::{BTreeMap, VecDeque};
+use std::path::Path;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
@@ -73,19 +74,21 @@ pub struct Server {
 impl Server {
     pub fn start() -> Self {
         let record = Shared::new(Record::default());
-        let shared = record.clone();
-        let running = ServerThread::start(move |stream| {
-            let record = shared.clone();
-            async move {
-                // An I/O error means that the client disconnected, which affects only this connection.
-                let _disconnected = serve(stream, &record).await;
-            }
-        });
+        let running =
+            ServerThread::start_recording(
+                &record,
+                |stream, record| async move { serve(stream, &record).await },
+            );
         Self { running, record }
     }
 
     pub fn url(&self) -> String {
         format!("http://{}", self.running.address)
+    }
+
+    /// Returns a configuration that reads the token from the file `token`.
+    pub fn config(&self, token: &Path, more: &str) -> String {
+        format!("[deliver.pushover]\nurl = \"{}\"\ntoken_file = \"{}\"\n{more}", self.url(), token.display())
     }
 
     /// Queues a failure that applies to one request.

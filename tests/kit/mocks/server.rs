@@ -29,6 +29,25 @@ impl ServerThread {
         Self::start_at(IpAddr::V4(Ipv4Addr::LOCALHOST), serve)
     }
 
+    /// Serves each connection with `serve`, which also gets the mock's shared `record`.
+    pub(super) fn start_recording<T, F>(
+        record: &Shared<T>,
+        serve: impl Fn(TcpStream, Shared<T>) -> F + Send + 'static,
+    ) -> Self
+    where
+        T: Send + 'static,
+        F: Future<Output = std::io::Result<()>> + Send + 'static,
+    {
+        let record = record.clone();
+        Self::start(move |stream| {
+            let serving = serve(stream, record.clone());
+            async move {
+                // An I/O error means that the client disconnected, which affects only this connection.
+                let _disconnected = serving.await;
+            }
+        })
+    }
+
     /// Like [`start`](Self::start), but listens on the given local address.
     pub(super) fn start_at<F>(ip: IpAddr, serve: impl Fn(TcpStream) -> F + Send + 'static) -> Self
     where

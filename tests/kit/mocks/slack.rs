@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{Read as _, Write as _};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
@@ -76,19 +77,27 @@ pub struct Server {
 impl Server {
     pub fn start() -> Self {
         let record = Shared::new(Record::default());
-        let shared = record.clone();
-        let running = ServerThread::start(move |stream| {
-            let record = shared.clone();
-            async move {
-                // An I/O error means that the client disconnected, which affects only this connection.
-                let _disconnected = serve(stream, &record).await;
-            }
-        });
+        let running =
+            ServerThread::start_recording(
+                &record,
+                |stream, record| async move { serve(stream, &record).await },
+            );
         Self { running, record }
     }
 
     pub fn url(&self) -> String {
         format!("http://{}/api", self.running.address)
+    }
+
+    /// `secrets` lists the settings that refer to a file, each paired with that file's contents.
+    pub fn config(&self, folder: &Path, secrets: &[(&str, &str)]) -> String {
+        let file = |(key, secret): &(&str, &str)| {
+            let path: PathBuf = folder.join(key);
+            std::fs::write(&path, format!("{secret}\n")).unwrap();
+            format!("{key} = \"{}\"\n", path.display())
+        };
+        let secrets: String = secrets.iter().map(file).collect();
+        format!("[deliver.slack]\nurl = \"{}\"\n{secrets}", self.url())
     }
 
     /// Queues a failure that applies to one request.

@@ -10,6 +10,9 @@ use super::http::{Request, read_request};
 use super::json;
 use super::server::{ServerThread, Shared};
 
+/// The configuration that lets the Teams channel reach this mock.
+pub const CONFIG: &str = "[deliver.teams]\nallow = [\"127.0.0.0/8\"]\n";
+
 /// Maximum card size. Teams rejects a larger card only after the workflow has accepted it.
 const BYTES_MAX: usize = 28 * 1024;
 
@@ -46,14 +49,11 @@ pub struct Server {
 impl Server {
     pub fn start() -> Self {
         let record = Shared::new(Record::default());
-        let shared = record.clone();
-        let running = ServerThread::start(move |stream| {
-            let record = shared.clone();
-            async move {
-                // An I/O error means that the client disconnected, which affects only this connection.
-                let _disconnected = serve(stream, &record).await;
-            }
-        });
+        let running =
+            ServerThread::start_recording(
+                &record,
+                |stream, record| async move { serve(stream, &record).await },
+            );
         Self { running, record }
     }
 

@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::{BTreeMap, VecDeque};
+use std::path::Path;
 use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
@@ -59,19 +60,20 @@ pub struct Server {
 impl Server {
     pub fn start() -> Self {
         let record = Shared::new(Record::default());
-        let shared = record.clone();
-        let running = ServerThread::start(move |stream| {
-            let record = shared.clone();
-            async move {
-                // An I/O error means that the client disconnected, which affects only this connection.
-                let _disconnected = serve(stream, &record).await;
-            }
-        });
+        let running =
+            ServerThread::start_recording(
+                &record,
+                |stream, record| async move { serve(stream, &record).await },
+            );
         Self { running, record }
     }
 
     pub fn url(&self) -> String {
         format!("http://{}", self.running.address)
+    }
+
+    pub fn config(&self, token: &Path, more: &str) -> String {
+        format!("[deliver.telegram]\nurl = \"{}\"\ntoken_file = \"{}\"\n{more}", self.url(), token.display())
     }
 
     /// Queues a failure that applies to one request.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use pd_base::details::one_line;
+use pd_base::text::count_of;
 use pd_domain::user::User;
 use pd_domain::user::subscription::WeeklyReport;
 
@@ -26,13 +27,13 @@ impl Writer<'_> {
             };
             let times = median("acknowledged", service.median_to_acknowledge)
                 + &median("resolved", service.median_to_resolve);
-            format!("{}: {}{times}", service.name, pluralize(service.incidents, "incident"))
+            format!("{}: {}{times}", service.name, count_of(service.incidents, "incident"))
         });
         let people = people.iter().map(|responder| {
             format!(
                 "{}: {}, {} at night",
                 self.name::<User>(responder.user),
-                pluralize(responder.interruptions as u64, "interruption"),
+                count_of(responder.interruptions, "interruption"),
                 responder.at_night
             )
         });
@@ -45,7 +46,7 @@ impl Writer<'_> {
         );
         let monday = self.to.zone.civil(week.start).strftime("%-d %B");
         NoticeText {
-            headline: format!("Week of {monday}: {}", pluralize(*incidents, "incident")),
+            headline: format!("Week of {monday}: {}", count_of(*incidents, "incident")),
             lines,
             url: None,
         }
@@ -56,10 +57,6 @@ impl Writer<'_> {
 fn section(heading: &str, rows: impl Iterator<Item = String>) -> Vec<String> {
     let rows: Vec<_> = rows.map(|row| format!("- {}", one_line(&row))).collect();
     if rows.is_empty() { rows } else { [vec![heading.to_owned()], rows, vec![String::new()]].concat() }
-}
-
-fn pluralize(count: u64, noun: &str) -> String {
-    if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
 fn format_duration(time: Duration) -> String {

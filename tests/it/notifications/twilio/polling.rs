@@ -6,7 +6,8 @@ use std::time::Duration;
 use pd_kit::mocks::twilio::{NUMBER, SERVICE, Server, TOKEN, report};
 use pd_kit::rig::Rig;
 
-use super::{ANN, BOB, SOON, open_and_page, outcomes, start, statuses, user};
+use super::{ANN, BOB, open_and_page, outcomes, start, statuses, user};
+use crate::support::LIMIT;
 
 /// Sleeps into the next second, because Twilio's timestamps have one-second resolution.
 fn next_second() {
@@ -20,7 +21,7 @@ fn polled_reply_applies_once_and_only_to_earlier_pages() {
     user(&rig, "ann", &[("sms", ANN, 0), ("phone", ANN, 10)]);
     user(&rig, "bob", &[("sms", BOB, 0)]);
     let [first, late] = ["ann", "bob"].map(|user| open_and_page(&rig, user));
-    assert_eq!(server.wait_for(ANN, 1, SOON).get("StatusCallback"), "");
+    assert_eq!(server.wait_for(ANN, 1, LIMIT).get("StatusCallback"), "");
     rig.ok(&["resolve", &late.to_string()]);
     let mut second = 0;
     server.between_polls(|| {
@@ -29,20 +30,20 @@ fn polled_reply_applies_once_and_only_to_earlier_pages() {
         server.receive(BOB, "6");
         second = open_and_page(&rig, "ann");
     });
-    let reply = server.wait_for(ANN, 3, SOON);
+    let reply = server.wait_for(ANN, 3, LIMIT);
     assert!(reply.get("Body").contains("resolved by you"), "{reply:?}");
-    assert!(server.wait_for(BOB, 2, SOON).get("Body").starts_with("Nothing changed."));
+    assert!(server.wait_for(BOB, 2, LIMIT).get("Body").starts_with("Nothing changed."));
     assert_eq!(statuses(&rig, [first, second]), ["resolved", "triggered"]);
 
     rig.restart();
     let new = open_and_page(&rig, "bob");
-    server.set_final_status(&server.wait_for(ANN, 2, SOON).sid, "undelivered", Some(30005));
+    server.set_final_status(&server.wait_for(ANN, 2, LIMIT).sid, "undelivered", Some(30005));
     // The call is placed immediately instead of after the rule's ten-minute delay.
-    let call = server.wait_for(ANN, 4, SOON);
+    let call = server.wait_for(ANN, 4, LIMIT);
     assert!(call.is_call() && !call.get("Twiml").contains("<Gather"), "{call:?}");
     // By the time this SMS gets a reply, all earlier ones have been read again.
     server.receive(BOB, "what?");
-    assert!(server.wait_for(BOB, 4, SOON).get("Body").contains("Reply 4 to acknowledge"));
+    assert!(server.wait_for(BOB, 4, LIMIT).get("Body").contains("Reply 4 to acknowledge"));
     assert_eq!(statuses(&rig, [second, new]), ["triggered"; 2]);
     assert_eq!([ANN, BOB].map(|to| server.sent_to(to).len()), [4; 2]);
 }
@@ -54,7 +55,7 @@ fn status_callbacks_lost_during_a_restart_are_polled_and_count_once() {
     user(&rig, "ann", &[("sms", ANN, 0), ("phone", ANN, 10)]);
     user(&rig, "bob", &[("phone", BOB, 0), ("sms", BOB, 10)]);
     let numbers = ["ann", "bob"].map(|user| open_and_page(&rig, user));
-    let [text, call] = [ANN, BOB].map(|to| server.wait_for(to, 1, SOON));
+    let [text, call] = [ANN, BOB].map(|to| server.wait_for(to, 1, LIMIT));
 
     rig.keep_address();
     rig.kill9();
@@ -62,8 +63,8 @@ fn status_callbacks_lost_during_a_restart_are_polled_and_count_once() {
     server.set_final_status(&call.sid, "no-answer", None);
     rig.up();
     // The next contact methods are used now, not after ten minutes.
-    assert!(server.wait_for(ANN, 2, SOON).is_call());
-    assert!(!server.wait_for(BOB, 2, SOON).is_call());
+    assert!(server.wait_for(ANN, 2, LIMIT).is_call());
+    assert!(!server.wait_for(BOB, 2, LIMIT).is_call());
 
     // Callbacks that arrive late after all change nothing.
     assert_eq!(report(&text, "undelivered", Some(30005)), 200);
@@ -90,6 +91,6 @@ fn unrelated_account_messages_do_not_hide_replies() {
         // Each page of these messages is almost half a megabyte.
         (0..450).for_each(|_| server.send_from_other_app(&"語".repeat(1_600)));
     });
-    let reply = server.wait_for(ANN, 2, SOON);
+    let reply = server.wait_for(ANN, 2, LIMIT);
     assert_eq!(statuses(&rig, [number]), ["acknowledged"], "{reply:?}");
 }

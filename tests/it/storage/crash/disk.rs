@@ -1,7 +1,6 @@
 //! A full disk and a read-only disk, on a small separate file system.
 
 use std::path::Path;
-use std::time::Duration;
 
 use base64::Engine as _;
 use pd_kit::conformance::stores::noise;
@@ -12,10 +11,10 @@ use pd_kit::rig::load::SentEvent;
 use serde_json::json;
 
 use super::fixture::Fixture;
+use crate::support::LIMIT;
 
 /// The disk space that intake reserves for the stages.
 const FREE_DISK: &str = "[limits]\nfree_disk = \"8MiB\"\n";
-const LIMIT: Duration = Duration::from_secs(60);
 
 fn fixture_on(disk: &Path) -> Fixture {
     let mut fixture = Fixture::prepare(FREE_DISK);

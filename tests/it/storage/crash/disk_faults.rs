@@ -13,8 +13,8 @@ use pd_kit::rig::{event, poll};
 use serde_json::{Value, json};
 
 use super::fixture::Fixture;
+use crate::support::LIMIT;
 
-const LIMIT: Duration = Duration::from_secs(60);
 /// The delay between a client's events.
 const PAUSE: Duration = Duration::from_millis(25);
 const CLIENTS: usize = 3;

@@ -3,14 +3,14 @@
 use std::fs;
 
 use pd_kit::mocks::gateway::{Provider, SECRET, Server};
+use pd_kit::mocks::gateway_examples::{example, program};
+use pd_kit::office::LIMIT;
 use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
 use serde_json::{Value, json};
 use url::form_urlencoded;
 
-use super::super::paging::{SOON, outcomes, page_by, status};
-use super::example;
-use super::programs::program;
+use super::paging::{outcomes, page_by, status};
 
 /// Posts a form to `url` as the provider would, and returns the status and the response text.
 fn call(rig: &Rig, url: &str, form: &[(&str, &str)]) -> (u16, String) {
@@ -39,7 +39,7 @@ fn gateway_page_is_sent_once_and_accepts_replies_and_reports() {
 
     page_by(&rig, "sms_contact_method", "ann", "+46700000001", None);
     assert_eq!(rig.trigger("first").status, 202);
-    rig.wait_until("it is sent", SOON, || {
+    rig.wait_until("it is sent", LIMIT, || {
         outcomes(&rig, "sms", 1) == [("success".to_owned(), elks.receipt.to_owned())]
     });
     let reply_path = format!("/answers/gateway?name=46elks&secret={SECRET}");
@@ -61,7 +61,7 @@ fn gateway_page_is_sent_once_and_accepts_replies_and_reports() {
     // The provider reports a failed delivery to the callback URL that was in the request.
     page_by(&rig, "sms_contact_method", "bob", "+46700000002", None);
     assert_eq!(rig.trigger("second").status, 202);
-    rig.wait_until("it is sent", SOON, || !outcomes(&rig, "sms", 2).is_empty());
+    rig.wait_until("it is sent", LIMIT, || !outcomes(&rig, "sms", 2).is_empty());
     let request = server.requests().pop().unwrap();
     let form: Vec<(String, String)> = form_urlencoded::parse(&request.body).into_owned().collect();
     let report = form.into_iter().find(|(name, _)| name == "whendelivered").unwrap().1;
@@ -69,13 +69,13 @@ fn gateway_page_is_sent_once_and_accepts_replies_and_reports() {
     assert_eq!(call(&rig, &report, &[("id", "of a second part"), ("status", "failed")]).0, 200);
     assert_eq!(outcomes(&rig, "sms", 2).len(), 1);
     assert_eq!(call(&rig, &report, &[("id", elks.receipt), ("status", "failed")]).0, 200);
-    rig.wait_until("the report is recorded", SOON, || {
+    rig.wait_until("the report is recorded", LIMIT, || {
         outcomes(&rig, "sms", 2).iter().any(|(status, _)| status == "undelivered")
     });
 
     page_by(&rig, "gateway_contact_method", "cid", "own:cids-pager", None);
     assert_eq!(rig.trigger("third").status, 202);
-    rig.wait_until("it is sent", SOON, || {
+    rig.wait_until("it is sent", LIMIT, || {
         outcomes(&rig, "gateway", 3) == [("success".to_owned(), "done".to_owned())]
     });
     let page: Value = serde_json::from_slice(&fs::read(rig.home().join("page")).unwrap()).unwrap();
@@ -83,7 +83,7 @@ fn gateway_page_is_sent_once_and_accepts_replies_and_reports() {
     // The callback URL identifies the message, so the request does not need a sender.
     let callback = page["callback_url"].as_str().unwrap();
     assert_eq!(call(&rig, callback, &[("failed", "done")]).0, 200);
-    rig.wait_until("the report is recorded", SOON, || {
+    rig.wait_until("the report is recorded", LIMIT, || {
         outcomes(&rig, "gateway", 3).iter().any(|(status, _)| status == "undelivered")
     });
     assert_eq!(call(&rig, callback, &[("id", "k1"), ("text", "ack, on my way")]).0, 200);

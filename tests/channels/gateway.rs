@@ -1,147 +1,22 @@
 //! Tests the example gateway configurations against mocks of their providers' APIs.
 
-mod programs;
-mod replies;
-
 use std::fs;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_channels::replies::{Callback, Received};
 use pd_domain::user::channel::Channel;
-use pd_kit::mocks::gateway::{Failure, Provider, SECRET, Server, UNKNOWN, UNKNOWN_NUMBER};
+use pd_kit::mocks::gateway::{Failure, Provider, SECRET, Server};
+use pd_kit::mocks::gateway_examples::{EXAMPLES, NUMBER, example, program, read_example};
+use pd_kit::office::LIMIT;
+use pd_kit::rig::poll;
+use pd_kit::rig::system::process_state;
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::{Message, MessageKind, Outcome};
+use serde_json::{Value, json};
 
-use super::outcome_text;
-use super::paging::transports;
-
-const NUMBER: &str = "+447700900123";
-
-struct Example {
-    /// The name of the example file, and of the gateway that it defines.
-    name: &'static str,
-    provider: Provider,
-    /// The provider URL in the file, which tests replace with the mock server's URL.
-    host: &'static str,
-    secret: &'static str,
-    to: &'static str,
-    /// A recipient address that the provider rejects with a provider-specific error, if there is one.
-    unknown: Option<&'static str>,
-    receipt: &'static str,
-}
-
-const EXAMPLES: [Example; 9] = [
-    Example {
-        name: "discord",
-        provider: Provider::Discord,
-        host: "https://discord.com",
-        secret: "1234/SECRET",
-        to: "80351110224678912",
-        unknown: Some(UNKNOWN),
-        receipt: "1100000000000000001",
-    },
-    Example {
-        name: "matrix",
-        provider: Provider::Matrix,
-        host: "https://matrix.example.org",
-        secret: "SECRET",
-        to: "!room:example.org",
-        unknown: Some(UNKNOWN),
-        receipt: "$event",
-    },
-    Example {
-        name: "mattermost",
-        provider: Provider::Mattermost,
-        host: "https://mattermost.example.com",
-        secret: "SECRET",
-        to: "ann",
-        unknown: None,
-        receipt: "200 OK",
-    },
-    Example {
-        name: "rocketchat",
-        provider: Provider::RocketChat,
-        host: "https://rocketchat.example.com",
-        secret: "1234/SECRET",
-        to: "ann",
-        unknown: Some(UNKNOWN),
-        receipt: "200 OK",
-    },
-    Example {
-        name: "google-chat",
-        provider: Provider::GoogleChat,
-        host: "",
-        secret: "HOST/v1/spaces/AAA/messages?key=k&token=SECRET",
-        to: "117115148395241733899",
-        unknown: None,
-        receipt: "spaces/AAA/messages/m1",
-    },
-    Example {
-        name: "gotify",
-        provider: Provider::Gotify,
-        host: "https://gotify.example.com",
-        secret: "",
-        to: "AnnsToken.1",
-        unknown: Some(UNKNOWN),
-        receipt: "25",
-    },
-    Example {
-        name: "vonage",
-        provider: Provider::Vonage,
-        host: "https://rest.nexmo.com",
-        secret: "SECRET",
-        to: NUMBER,
-        unknown: Some(UNKNOWN_NUMBER),
-        receipt: "0C000000217B7F02",
-    },
-    Example {
-        name: "sinch",
-        provider: Provider::Sinch,
-        host: "https://eu.sms.api.sinch.com",
-        secret: "SECRET",
-        to: NUMBER,
-        unknown: None,
-        receipt: "01FC66621XXXXX119Z8PMV1QPQ",
-    },
-    Example {
-        name: "46elks",
-        provider: Provider::Elks,
-        host: "https://api.46elks.com",
-        secret: "SECRET",
-        to: NUMBER,
-        unknown: None,
-        receipt: "s70df59406a1b4643b96f3f91e0bfb7b0",
-    },
-];
-
-fn read_example(name: &str) -> String {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("docs/gateways/{name}.toml"));
-    fs::read_to_string(file).unwrap()
-}
-
-impl Example {
-    /// Returns the example configuration, changing only the provider's URL and the directory of its secret files.
-    fn config(&self, url: &str, folder: &Path) -> String {
-        let text = read_example(self.name);
-        let text = if self.host.is_empty() { text } else { text.replace(self.host, url) };
-        for path in text.split('"').filter_map(|part| part.strip_prefix("/etc/pd/")) {
-            let secret = self.secret.replace("HOST", url).replace("SECRET", SECRET);
-            fs::write(folder.join(path), format!("{secret}\n")).unwrap();
-        }
-        text.replace("/etc/pd/", &format!("{}/", folder.display()))
-    }
-
-    fn address(&self, to: &str) -> (Channel, String) {
-        if to.starts_with('+') {
-            (Channel::Sms, to.to_owned())
-        } else {
-            (Channel::Gateway, format!("{}:{to}", self.name))
-        }
-    }
-}
+use crate::{outcome_text, transports};
 
 /// Returns a message whose title contains every kind of character that a template must escape.
 fn message(address: &str) -> Message {
@@ -212,10 +87,6 @@ async fn each_example_works_with_its_provider_api() {
         let (outcome_kind, detail, _) = send(example.to).await;
         assert_eq!(outcome_kind, "unknown", "{name}: {detail}");
     }
-}
-
-fn example(name: &str) -> &'static Example {
-    EXAMPLES.iter().find(|example| example.name == name).unwrap()
 }
 
 /// Sends the message through an example gateway, after applying `changes` to its configuration. Returns the request
@@ -361,4 +232,91 @@ async fn misconfigured_gateway_status_suggests_a_fix() {
         assert!(found.is_some(), "{address}: {statuses:?}");
     }
     drop(folder);
+}
+
+#[tokio::test]
+async fn program_receives_message_and_exit_code_determines_outcome() {
+    let folder = tempfile::tempdir().unwrap();
+    let out = folder.path().join("out");
+    let script = format!(
+        "cat > {out}; env >> {out}.env; echo \"id $1\"; echo noise; echo \"no $1\" >&2; exit ${{1#code-}}\n",
+        out = out.display()
+    );
+    let transports = transports(&program(folder.path(), &script, "timeout = \"20s\""));
+    let send = async |to: &str| {
+        let message = message(&format!("own:{to}"));
+        outcome_text(&transports.by_channel[&Channel::Gateway].send(&message).await)
+    };
+    for (code, expected) in
+        [(0, "sent"), (75, "retry"), (65, "permanent"), (67, "permanent"), (68, "permanent"), (1, "retry")]
+    {
+        let (outcome_kind, detail) = send(&format!("code-{code}")).await;
+        assert_eq!(outcome_kind, expected, "{code}: {detail}");
+        assert_eq!(detail == "id code-0", code == 0, "{code}: {detail}");
+    }
+    let got: Value = serde_json::from_slice(&fs::read(&out).unwrap()).unwrap();
+    assert_eq!((&got["to"], &got["number"], &got["urgency"]), (&json!("code-1"), &json!(7), &json!("high")));
+    assert_eq!(got["incidents"][0]["link"], "https://pd.example.com/a/tokenofone");
+    assert!(got["short"].as_str().unwrap().contains("C:\\"), "{got}");
+    let environment = fs::read_to_string(format!("{}.env", out.display())).unwrap();
+    let names = environment.lines().filter_map(|line| line.split_once('=')).map(|(name, _)| name);
+    let allowed = ["PATH", "LANG", "PWD", "OLDPWD", "SHLVL", "_"];
+    assert_eq!(names.filter(|name| !allowed.contains(name)).collect::<Vec<_>>(), Vec::<&str>::new());
+    // An address must not be interpreted as a command-line option.
+    let (outcome_kind, detail) = send("--help").await;
+    assert!(outcome_kind == "retry" && detail.contains("hyphen"), "{outcome_kind} {detail}");
+}
+
+#[tokio::test]
+async fn timed_out_program_is_killed_with_its_children() {
+    let folder = tempfile::tempdir().unwrap();
+    let pids = folder.path().join("pids");
+    let script = format!("sleep 1000 & echo $! $$ > {}; wait\n", pids.display());
+    let transports = transports(&program(folder.path(), &script, "timeout = \"2s\"\nprocesses = 1"));
+    let message = message("own:x");
+    let (outcome_kind, detail) = outcome_text(&transports.by_channel[&Channel::Gateway].send(&message).await);
+    assert!(outcome_kind == "unknown" && detail.contains("after 2 s"), "{outcome_kind} {detail}");
+    for pid in fs::read_to_string(pids).unwrap().split_whitespace() {
+        // A killed process can remain a zombie until its parent reaps it.
+        let is_alive = || process_state(pid.parse().unwrap()).is_some_and(|state| state != 'Z');
+        assert!(poll(LIMIT, || !is_alive()), "{pid} still runs");
+    }
+}
+
+/// The stub scripts mimic the Gammu programs, based on their source code.
+#[tokio::test]
+async fn modem_example_queues_sms_only_if_daemon_has_a_modem() {
+    for (processes, status, expected) in [
+        ("exit 1", "echo 'Failed to get status'; exit 3", "retry"),
+        ("exit 1", "echo 'Gammu;;999999999999999;994299429942994;0;0;0;100;42'", "retry"),
+        ("echo 7", "echo 'Gammu;;;;0;0;0;0;0'", "retry"),
+        ("echo 7", "echo 'Gammu;;999999999999999;994299429942994;0;0;0;100;42'", "sent"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let queue = folder.path().join("queue");
+        let inject = format!(
+            "[ \"$*\" = 'TEXT {NUMBER} -unicode -len 400' ] && cat > {} && echo 400 / 0 && echo Written message with ID 7",
+            queue.display()
+        );
+        for (name, script) in
+            [("pgrep", processes), ("gammu-smsd-monitor", status), ("gammu-smsd-inject", &inject)]
+        {
+            fs::write(folder.path().join(name), script).unwrap();
+        }
+        let config =
+            read_example("modem").replace("/usr/bin/", &format!("/bin/sh {}/", folder.path().display()));
+        let (outcome_kind, detail) =
+            outcome_text(&transports(&config).by_channel[&Channel::Sms].send(&message(NUMBER)).await);
+        assert_eq!(outcome_kind, expected, "{status}: {detail}");
+        assert!(
+            detail.ends_with(if outcome_kind == "sent" { "with ID 7" } else { "has found no modem" }),
+            "{detail}"
+        );
+        let queued = fs::read_to_string(queue).unwrap_or_default();
+        assert_eq!(
+            queued.contains("https://pd.example.com/a/tokenofone"),
+            outcome_kind == "sent",
+            "{queued}"
+        );
+    }
 }
