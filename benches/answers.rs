@@ -1,8 +1,8 @@
 //! Measures how long it takes to decide one user's reply while another user has few or many open incidents.
 //!
-//! `cargo bench --bench answers` prints one line for a text reply and one for a button press. Each has the time in
-//! microseconds with 1,000 and with 100,000 open incidents, and the ratio of the two. The exit code is 1 if a ratio
-//! is above 3.
+//! `cargo bench --bench answers` prints one line for a text reply and one for a button press. Each line shows the
+//! time in microseconds with 1,000 and with 100,000 open incidents, and the ratio of the two times. The exit code
+//! is 1 if a ratio is above 3.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::process::ExitCode;
@@ -24,8 +24,8 @@ use pd_kit::bench::rules::{NOW, command, event, installation, median, submit, us
 use uuid::Uuid;
 
 const OPEN_INCIDENT_COUNTS: [usize; 2] = [1_000, 100_000];
-/// Maximum slowdown with 100 times as many incidents. The state's trees are only two-thirds deeper, whereas a scan
-/// of all incidents would take 100 times as long.
+/// Maximum allowed slowdown with 100 times as many incidents. Lookups slow down only slightly, because the state's
+/// trees get just two-thirds deeper, whereas a scan of all incidents would take 100 times as long.
 const RATIO_MAX: f64 = 3.0;
 const ROUNDS: usize = 1_001;
 

@@ -164,7 +164,7 @@ fn time_storm(bench: &Bench, rig: &Rig, pager: &Server) -> bool {
     passed
 }
 
-/// Returns the latency from an event to its page, and the latency of the request that acknowledges it.
+/// Returns the latency from an event to its page, and the latency of the request that acknowledges the incident.
 fn probe(rig: &Rig, pager: &Server) -> (Duration, Duration) {
     let before = pager.requests().len();
     let sent_at = SystemClock::new().now();

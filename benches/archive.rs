@@ -1,8 +1,8 @@
 //! Measures the latency of the deepest page of each kind of list, in an archive of a million incidents.
 //!
 //! `cargo bench --bench archive [-- COUNT]` fills a temporary archive, then prints one line per query with the
-//! median and the slowest of several runs. The deepest page has offset 9,900 and limit 100, and includes the rows
-//! of open incidents that may be merged into it.
+//! median and the slowest of several runs. The deepest page has offset 9,900 and limit 100. The query also fetches
+//! extra rows to allow for open incidents that may be merged into the page.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::path::Path;
@@ -56,7 +56,8 @@ async fn run(count: u64) {
     println!("slowest median: {slowest:.1?} (aim: under 50 ms)");
 }
 
-/// Measures counting with this filter, and listing in each sort order and direction. Returns the slowest median.
+/// Measures a count query with this filter, and a list query in each sort order and direction. Returns the slowest
+/// median.
 async fn measure_filter(
     archive: &SqliteArchive,
     clock: &SystemClock,

@@ -5,7 +5,7 @@
 //! scenario, and runs all scenarios by default.
 //!
 //! - `--rate` is the number of events per second for each server.
-//! - `--drills SECONDS` runs each `pd drill` for that long instead, and prints its report.
+//! - `--drills SECONDS` runs each `pd drill` for that long instead of the scenarios, and prints its report.
 //! - `--store postgres` runs two servers on three Patroni nodes instead. It kills a server, switches the primary
 //!   over, and then kills the primary's node.
 //! - `--buffer` enables the outage buffer.
@@ -63,7 +63,7 @@ fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    // Otherwise the first scenario would also measure the nodes' JIT compilers.
+    // Warm up first. Otherwise the first scenario would also measure JIT compilation on the Cassandra nodes.
     warm_up(&cluster, WARM_UP_ROUND);
     let mut installation = Installation::start_configured(&cluster, config);
     let mut passed = true;

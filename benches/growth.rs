@@ -20,12 +20,12 @@ const USERS: usize = 1_000;
 /// The largest permitted ratio.
 const RATIO_MAX: f64 = 15.0;
 const ROUNDS: usize = 5;
-/// Minimum CPU time to spend on a repeatable operation, because the kernel counts CPU time in hundredths of a
+/// Minimum CPU time to spend repeating an operation, because the kernel reports CPU time only in hundredths of a
 /// second. Operations that cannot be repeated, such as the first `pd apply`, are measured once per round.
 const DURATION_MIN: Duration = Duration::from_millis(300);
 const TICK: Duration = Duration::from_millis(10);
-/// Number of services that group alerts. The grouping operation runs only once, so it needs enough work to take
-/// several ticks.
+/// Number of services that group alerts. The grouping operation runs only once, so it needs enough work to span
+/// several CPU clock ticks.
 const GROUPED: usize = 5;
 /// Maximum page size for lists.
 const PAGE: usize = 100;
@@ -164,7 +164,7 @@ impl Installation {
         });
     }
 
-    /// Email is not configured, so the check reports a problem for every user.
+    /// Measures `pd check`. Email is not configured, so the check reports a problem for every user.
     fn check(&mut self) {
         self.repeat("pd check", |installation| {
             let found = installation.rig.rest("GET", "/check?weeks=4", None);
@@ -172,7 +172,7 @@ impl Installation {
         });
     }
 
-    /// Each user is in several calendars.
+    /// Measures creating time-off calendars. Each user belongs to several of them.
     fn calendars(&mut self) {
         let users = self.list("/users", "users", self.users);
         let now = SystemClock::new().now();
@@ -225,8 +225,8 @@ impl Installation {
             ));
             assert_eq!(sent.status, 202, "{sent}");
         }
-        // An event that was accepted before a command is decided no later than in the same batch, so it has been
-        // decided once a second command completes.
+        // Send two commands to flush the events. An event accepted before the first command is decided in that
+        // command's batch or earlier, so all events have been decided by the time the second command completes.
         for description in ["once", "twice"] {
             let change = json!({"service": { "description": description }});
             self.rig.rest("PUT", &format!("/services/{}", self.service(0)), Some(&change));

@@ -1,8 +1,9 @@
-//! Imports an account with 2,800 users, 1,200 schedules and 1,000 services twice from a mock server for each
-//! supported product.
+//! Measures importing an account with 2,800 users, 1,200 schedules and 1,000 services. The account is imported
+//! twice from each supported product, using a mock server.
 //!
-//! Before that, an initial attempt loses its connection and has to be resumed. The benchmark fails if the imported
-//! shifts differ from the source, if the second import changes anything, or if an import takes longer than `MAX`.
+//! Before these imports, an initial attempt loses its connection and has to be resumed. The benchmark fails if the
+//! imported shifts differ from the source, if the second import changes anything, or if an import takes longer than
+//! `MAX`.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::time::Duration;
@@ -54,7 +55,8 @@ fn import_twice(rig: &Rig, kind: &str, command: &str) {
             line("overrides created"),
             line("90 days")
         );
-        // The mock servers deliberately include alerts whose routing differs, so ignore those lines.
+        // The mock servers deliberately include alerts that are routed differently after the import, so ignore the
+        // lines that report routing differences.
         let shifts_differ =
             stdout.lines().any(|line| line.contains(" in the source, ") && !line.contains(", such as `"));
         assert!(took < MAX && !shifts_differ, "{stdout}");

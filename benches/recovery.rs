@@ -1,9 +1,10 @@
 //! Measures how soon paging resumes after a failure, with 100,000 open incidents and full bundles in flight on
 //! every channel.
 //!
-//! `cargo bench --bench recovery [-- kill|freeze|database…]` runs the named scenarios, or all of them. The server is killed or
-//! frozen on SQLite, and loses its database on PostgreSQL. The exit code is 1 if a bound is exceeded, and 2 if a scenario is
-//! unknown. `PD_BENCH_LOGS=1` prints the server's log.
+//! `cargo bench --bench recovery [-- kill|freeze|database…]` runs the named scenarios, or all of them. `kill` and
+//! `freeze` kill or freeze a server that runs on SQLite, and `database` crashes the server's PostgreSQL database.
+//! The exit code is 1 if a bound is exceeded, and 2 if a scenario is unknown. `PD_BENCH_LOGS=1` prints the server's
+//! log.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::collections::BTreeMap;
@@ -122,7 +123,7 @@ impl Installation {
         Self { rig, providers, database, responders, probes }
     }
 
-    /// Opens the bulk of the incidents, and pages them by webhook.
+    /// Opens most of the incidents, and waits until their pages have been sent by webhook.
     fn open_incidents(&self) {
         let receiver = http::Server::start();
         let routing_key = add_responder(&self.rig, 0, Channel::Webhook, &receiver.url());
@@ -131,15 +132,15 @@ impl Installation {
         wait_done(&self.rig, TIMEOUT).expect("the incidents are paged");
     }
 
-    /// Sets up every channel to be sending full bundles to a provider that hangs.
+    /// Puts every channel into a state where it is sending full bundles to a provider that hangs.
     fn fill_bundles(&self) {
         let trigger_each = |count: u64, includes: &dyn Fn(Channel) -> bool| {
             for responder in self.responders.iter().filter(|responder| includes(responder.channel)) {
                 self.trigger(&responder.routing_key, count);
             }
         };
-        // A first page starts each user's bundle window. Phone windows are twice as long, so start them earlier to
-        // make all windows end together.
+        // The first page to a user starts their bundle window. Phone windows are twice as long, so start them
+        // earlier to make all windows end together.
         trigger_each(1, &|channel| channel == Channel::Phone);
         sleep(BUNDLE_WINDOW);
         let clock = SystemClock::new();
@@ -151,10 +152,13 @@ impl Installation {
         trigger_each(BUNDLE_SIZE, &|channel| !channel.spec().bundles);
         sleep(Duration::from_secs(2));
         let is_sending = |channel: &Channel| self.providers.connections(*channel) > 0;
-        assert!(poll(PROVIDER_TIMEOUT / 2, || CHANNELS.iter().all(is_sending)), "a channel is not sending");
+        assert!(
+            poll(PROVIDER_TIMEOUT / 2, || CHANNELS.iter().all(is_sending)),
+            "every channel should be sending"
+        );
     }
 
-    /// Opens this many incidents.
+    /// Opens `count` incidents on the service with this routing key.
     fn trigger(&self, routing_key: &str, count: u64) {
         let address = self.rig.context().address.clone();
         load::run(&Plan {
@@ -162,7 +166,8 @@ impl Installation {
             address,
             connections: count.min(32) as usize,
             end: End::Accepted(count),
-            // The two batches sent to a service have different sizes, so this gives them distinct dedup keys.
+            // Each service receives two batches of different sizes, so deriving the offset from `count` gives the
+            // batches distinct dedup keys.
             keys_from: Some(count * 10),
             pause: Duration::from_millis(50),
             every: Duration::ZERO,
@@ -222,8 +227,8 @@ impl Installation {
     }
 
     /// Returns the time at which the last unreached incident was paged, or `None` on timeout. Incidents in the
-    /// bundles that were in flight count as unreached only after their claims expire, so the count must stay at
-    /// zero for a while.
+    /// bundles that were in flight count as unreached only after their claims expire, so a single reading of zero
+    /// is not enough: the unreached count must stay at zero for a while.
     fn wait_until_caught_up(&self, clock: &SystemClock) -> Option<Duration> {
         let mut unreached_at = clock.monotonic();
         let has_caught_up = poll(TIMEOUT, || {
@@ -237,7 +242,7 @@ impl Installation {
     }
 }
 
-/// Returns the routing key of the responder's service.
+/// Creates a responder and a service that pages them. Returns the service's routing key.
 fn add_responder(rig: &Rig, number: usize, channel: Channel, address: &str) -> String {
     let name = format!("responder{number}");
     let routing_key = format!("{number:a>32}");

@@ -4,8 +4,8 @@
 //! `cargo bench --bench replay [-- jobs|overload|repair…] [--seconds N]` measures the capacity, sends events at 70%
 //! of it, and then adds one of these loads:
 //!
-//! - `jobs`: a day's worth of scheduled jobs. This runs first without overload protection, which must cause harm
-//!   for the replay to prove anything, and then with it.
+//! - `jobs`: a day's worth of scheduled jobs. This runs first without overload protection, and then with it. The
+//!   unprotected run must cause harm, or the replay proves nothing.
 //! - `overload`: three times the capacity.
 //! - `repair`: a load like that of a Cassandra repair.
 //!
@@ -14,8 +14,8 @@
 //! late after 60 s. Recovery may take up to 60 s of real time. The exit code is 1 if a bound was exceeded or the
 //! unprotected run caused no harm, and 2 for an unknown argument.
 //!
-//! `--against PROGRAM` skips the replay and only compares the capacity with that of another release. It can be
-//! repeated.
+//! `--against PROGRAM` skips the replay and only compares the capacity with that of another release. The option can
+//! be given more than once.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::process::ExitCode;
@@ -70,8 +70,8 @@ fn main() -> ExitCode {
     for (_, trouble) in
         SCENARIOS.iter().filter(|(_, trouble)| requested.is_empty() || requested.contains(trouble))
     {
-        // Only the jobs caused the real outage. The other scenarios just check that overload protection stays
-        // within its bounds.
+        // The real outage was caused by the jobs, so only that scenario also runs unprotected. The other scenarios
+        // just check that overload protection stays within its bounds.
         if *trouble == OverloadCause::Jobs {
             let result = replay(&cluster, ReplayParams { cause: *trouble, controls: false, phase_duration });
             println!("{result}");
@@ -90,8 +90,8 @@ fn main() -> ExitCode {
     if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Measures the capacity of each binary in interleaved rounds. Prints each one's median, and the ratio of the first
-/// binary's median to it.
+/// Measures the capacity of each binary in interleaved rounds. For each binary, prints its median and the ratio of
+/// the first binary's median to that value.
 fn compare(cluster: &Cluster, programs: &[String], phase_duration: Duration) {
     let mut rates = vec![Vec::new(); programs.len()];
     for _ in 0..ROUNDS {

@@ -18,13 +18,14 @@ use serde_json::{Value, json};
 
 const SERVICES: usize = 50;
 const PEOPLE: usize = 20;
-/// Number of alerts per service. Every fifth alert is critical, so each critical alert arrives behind minor ones.
+/// Number of alerts per service. Every fifth alert is critical, so each critical alert arrives after several
+/// warnings.
 const ALERTS: usize = 20;
 const REPEATS: usize = 5;
 /// The time between one service failing and the next.
 const PACE: Duration = Duration::from_millis(500);
 const FIRST_PAGE_MAX: Duration = Duration::from_secs(5);
-/// Maximum time until every incident must have been mentioned in a message.
+/// The deadline by which every incident must have been mentioned in a message.
 const TIMEOUT: Duration = Duration::from_secs(150);
 /// How long high-urgency pages are delayed once the cap is reached.
 const CAPPED_WAIT: Duration = Duration::from_secs(300);
@@ -117,8 +118,9 @@ struct Capped {
     not_mentioned_once: usize,
 }
 
-/// Fails all services for one person. Each service's first page is a separate message until the cap is reached.
-/// This uses a separate server, because a controllable clock is slower to read.
+/// Triggers incidents on all services, with one person on call for all of them. Each service's first page is a
+/// separate message until the hourly SMS cap is reached. This phase uses a separate server, because it needs a
+/// controllable clock, which is slower to read.
 fn beyond_the_cap() -> Capped {
     let sms = twilio::Server::start();
     let mut rig = Rig::prepare("");
@@ -140,7 +142,7 @@ fn beyond_the_cap() -> Capped {
     rig.wait_until_idle();
     let texts_immediate = texts();
     rig.advance_clock(CAPPED_WAIT);
-    // Timers that have become due fire with the next input.
+    // Overdue timers fire only when the next input arrives, so send an event.
     rig.post_event(&rig::event(&routing_key(0), "trigger", "s00"));
     let (unmentioned, mentioned_twice) = mentions(&rig, SERVICES);
     Capped {

@@ -22,7 +22,7 @@ use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use serde_json::json;
 
-/// The same allocator as `pd` uses. Filtering is mostly memory-bound, so the heap layout affects the result.
+/// The allocator that `pd` uses. Filtering is mostly memory-bound, so the heap layout affects the result.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

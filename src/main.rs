@@ -2,13 +2,14 @@
 
 use std::process::ExitCode;
 
-/// The stages often free memory that another thread allocated, which is slow with the system allocator.
+/// Replaces the system allocator, which is slow when one thread frees memory that another allocated, as the stages
+/// often do.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    // Install the crypto provider before any TLS is used, because several providers may be compiled in. This can
-    // only fail if one is already installed, which is not the case here.
+    // Several crypto providers may be compiled in, so select one before TLS is first used. This fails only if a
+    // provider is already installed, which cannot be the case yet.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     pd_cli::main(std::env::args_os())
 }

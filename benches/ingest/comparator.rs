@@ -1,5 +1,6 @@
-//! Baselines to compare the server against: its HTTP stack alone, and its HTTP stack in front of a minimal store.
-//! Each runs as a separate process, which is this benchmark's binary started with a special argument.
+//! Baselines, called comparators, to measure the server against: its HTTP stack alone, and its HTTP stack in front
+//! of a minimal store. Each runs in a separate process, by starting this benchmark's binary with a special
+//! argument.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
@@ -21,7 +22,7 @@ use rusqlite::Connection;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
-/// The argument that turns this program into a comparator.
+/// The argument that makes this binary run as a comparator.
 pub(crate) const ARGUMENT: &str = "--comparator";
 
 /// The comparator's response body, which matches the server's except for the dedup key.

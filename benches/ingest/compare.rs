@@ -106,7 +106,8 @@ fn accepting(program: &str, options: &Options) -> Figures {
     in_maintenance.ok(&["maintenance", "create", "--service", "default", "--for", "1h"]);
     [
         measure("no pages", in_maintenance, Some(1)),
-        // Without a terminal, each page fails immediately and the incident escalates to the next level.
+        // Without a terminal for console notifications, each page fails immediately and the incident escalates to
+        // the next level.
         measure("two levels", start(prepare(program, "")), Some(1)),
         measure("one key", start(prepare(program, "")), None),
     ]

@@ -172,8 +172,8 @@ fn plan(connections: usize, address: &str, template: Template, end: End) -> Plan
     }
 }
 
-/// The results of one round, for a comparator that stores nothing, a comparator that stores one row per event, and
-/// the server.
+/// The results of one round for three targets: a comparator that stores nothing, a comparator that stores one row
+/// per event, and the server.
 struct Round {
     stack: Load,
     store: Load,
@@ -233,9 +233,10 @@ fn round(options: &Options) -> Round {
     }
 }
 
-/// The name of one of a round's loads, and its getter.
+/// A display name and a getter for one of a round's loads.
 type NamedLoad = (&'static str, fn(&Round) -> &Load);
-/// The name of one of a round's durations, and its getter. The getter returns `None` if the server did not finish.
+/// A display name and a getter for one of a round's durations. The getter returns `None` if the server did not
+/// finish.
 type NamedTime = (&'static str, fn(&Round) -> Option<Duration>);
 
 fn accept(options: &Options) {

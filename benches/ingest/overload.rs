@@ -1,6 +1,6 @@
-//! Offers the server several times its capacity. Most of the load comes from one noisy alert source that ignores
-//! `Retry-After`, and the rest from a few quiet ones. Measures whether the quiet sources are affected, how much is
-//! accepted, and how quickly the rest is rejected.
+//! Sends the server several times as many events as it can handle. Most of the load comes from one noisy alert
+//! source that ignores `Retry-After`, and the rest from a few quiet sources. Measures whether the quiet sources are
+//! affected, how many events are accepted, and how quickly the others are rejected.
 
 use std::time::Duration;
 
@@ -23,8 +23,8 @@ const NOISY_CONNECTIONS: usize = 256;
 /// Number of quiet sources. Each has its own routing key and sends one event every `QUIET_EVERY`.
 const QUIET_SOURCES: usize = 4;
 const QUIET_EVERY: Duration = Duration::from_millis(50);
-/// How long the noisy source pauses after a rejection, regardless of `Retry-After`. Without a pause, its own CPU
-/// use would be mistaken for server load.
+/// How long the noisy source pauses after a rejection, regardless of `Retry-After`. Without a pause, the load
+/// generator's own CPU use would be mistaken for server load.
 const NOISY_PAUSE: Duration = Duration::from_millis(100);
 
 const GOODPUT: f64 = 0.9;

@@ -13,8 +13,8 @@ use pd_kit::rig::Rig;
 use crate::quorum::{print_load, start_intake_only};
 use crate::{Options, TIMEOUT, figure, median, plan};
 
-/// The length of a simulated day in the disk space measurement. Journal retention is set to one such day, to mirror
-/// the default.
+/// The length of a simulated day in the disk space measurement. Journal retention is set to one simulated day, to
+/// mirror the default.
 const DAY: Duration = Duration::from_secs(20);
 const DAYS: u32 = 7;
 
@@ -40,8 +40,8 @@ pub(crate) fn run(options: &Options) -> bool {
         server::wait_done(&rig, TIMEOUT);
         let paged = run(&rig, Some(1));
         rig.kill9();
-        // Nothing listens at this address, so the stages have no store. `--without-controls` keeps their backlog
-        // from limiting intake.
+        // Nothing listens at the default store's address, so the stages have no store. `--without-controls` keeps
+        // the resulting backlog from throttling the intake.
         let intakes = url(&[primary.address], &schema);
         rig.configure(&format!("[store]\ndefault = \"postgres://127.0.0.1:1/nowhere\"\ndoors = {intakes:?}"));
         rig.add_arguments(&["--without-controls"]);
@@ -99,7 +99,7 @@ fn start(primary: &Server, extra_config: &str) -> (Rig, String) {
     (rig, schema)
 }
 
-/// Measures prepared inserts, one per transaction, from as many connections as the server is tested with.
+/// Measures prepared inserts, one per transaction, using the same number of connections as the server's load test.
 fn inserts(primary: &Server, body: &[u8], options: &Options) -> Load {
     let table = format!("{}.bodies", primary.new_schema());
     primary
@@ -129,8 +129,9 @@ fn inserts(primary: &Server, body: &[u8], options: &Options) -> Load {
     })
 }
 
-/// Returns the largest end-of-day ratio of the size of the tables and their indexes to the size of their live rows.
-/// Autovacuum runs once a second, which in simulated time is about 70 times less often than the default.
+/// Measures table bloat at the end of each simulated day, and returns the highest value. Bloat is the size of the
+/// tables and their indexes divided by the size of the live rows. Autovacuum runs once a second, which in simulated
+/// time is about 70 times less often than the default.
 fn space(primary: &Server) -> f64 {
     primary.set("autovacuum_naptime", "1s");
     let (rig, schema) = start(primary, &format!("[retention]\njournal = \"{}s\"\n", DAY.as_secs()));

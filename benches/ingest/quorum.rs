@@ -23,7 +23,8 @@ use tokio::runtime::Runtime;
 
 use crate::{Options, TIMEOUT, figure, millis, plan};
 
-/// The time between events on each connection, at the lower of the two loads for which statements are counted.
+/// The time between events on each connection under the light load. Statements are counted under both the light and
+/// the full load.
 const SLOW_INTERVAL: Duration = Duration::from_secs(1);
 /// How long each load runs before it is measured.
 const WARM_UP: Duration = Duration::from_secs(40);
@@ -58,8 +59,8 @@ pub(crate) fn run(options: &Options) {
     idle(&driver, &cluster, options.idle);
 }
 
-/// Warms up the nodes. Their JIT compilers need several minutes, and an earlier measurement would mostly reflect
-/// compilation.
+/// Warms up the nodes. JIT compilation takes several minutes, and would dominate any measurement taken before it
+/// finishes.
 fn warm_up(driver: &Driver, installation: &Installation, options: &Options) {
     driver.inserts(installation, options.connections, WARM_UP);
     let rig = &installation.servers[0];
@@ -122,7 +123,7 @@ fn accepting_alone(cluster: &Cluster, installation: &mut Installation, options: 
 /// Starts a server that can store events but not process them. It never becomes ready to page.
 pub(crate) fn start_intake_only(rig: &mut Rig) {
     rig.listen().unwrap();
-    // The first event waits until the journal is open, which must not count toward the measurement.
+    // The first event blocks until the journal is open. Send it now, so that the delay is not measured.
     load::run(&plan(1, &rig.context().address, server::template(rig), End::Accepted(1)));
 }
 
@@ -171,7 +172,7 @@ impl Driver {
         Self { runtime, session }
     }
 
-    /// Measures plain inserts at the same concurrency as the server is tested with.
+    /// Measures plain inserts, at the same concurrency as the server's load test.
     fn inserts(&self, installation: &Installation, connections: usize, seconds: Duration) -> Load {
         let table = format!("{}_plain.bodies", installation.keyspace);
         let (keyspace, _) = table.split_once('.').expect("just made");

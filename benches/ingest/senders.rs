@@ -30,8 +30,9 @@ fn body(name: &str, key_at: &str) -> String {
     body.to_string()
 }
 
-/// Returns whether all endpoints are fast enough. Each request opens an incident, except for change events and SNS.
-/// SNS repeats one signed message, which is verified and stored every time.
+/// Measures the throughput of each endpoint, and returns whether all of them are fast enough. Each request opens an
+/// incident, except for change events and SNS. The SNS case repeats one signed message, which is verified and
+/// stored every time.
 pub(crate) fn endpoints(options: &Options) -> bool {
     let summary = "the disk of the database is nearly full: 97 % of 512 GB are used";
     let templates = format!("webhook --settings={}/docs/senders/pingdom.toml", env!("CARGO_MANIFEST_DIR"));
@@ -93,7 +94,8 @@ pub(crate) fn endpoints(options: &Options) -> bool {
     ratios.iter().all(|ratio| *ratio >= RATIO_MIN)
 }
 
-/// Returns whether every accepted email opened an incident and memory use stayed within its bound.
+/// Measures email ingestion. Returns whether every accepted email opened an incident and memory use stayed within
+/// its bound.
 pub(crate) fn email() -> bool {
     let lines = |kind: &str, bytes: usize| {
         format!("--b\r\nContent-Type: {kind}\r\n\r\n{}", format!("{}\r\n", "A".repeat(78)).repeat(bytes / 80))

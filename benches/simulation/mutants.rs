@@ -7,11 +7,11 @@ use std::thread;
 use pd_base::mutants::{self, Mutant};
 use pd_simulator::{Mode, Report, run};
 
-/// Number of failing seeds to compare for each mutant. The test tier should use the one with the shortest run.
+/// Number of failing seeds to compare for each mutant. The test suite should use the seed with the shortest run.
 const CANDIDATES: usize = 8;
 
-/// For each mutant, tries up to `seeds` seeds starting at `from`, and prints the one that detects it in the fewest
-/// steps. If `restored` is set, only seeds that restore a backup are run.
+/// For each mutant, tries up to `seeds` seeds starting at `from`, and prints the seed that detects the mutant in
+/// the fewest steps. If `restored` is set, only seeds that restore a backup are run.
 pub(super) fn search(from: u64, seeds: u64, modes: &[Mode], only: Option<&str>, restored: bool) -> ExitCode {
     let is_selected = |mutant: &&Mutant| only.is_none_or(|only| format!("{mutant:?}") == only);
     let remaining: Mutex<Vec<_>> =

@@ -32,7 +32,7 @@ const ABILITIES: [&str; 9] = [
     "urgencies",
 ];
 
-/// PagerDuty's other abilities, which return 402 rather than 404.
+/// The PagerDuty abilities that `pd` lacks. Requesting one returns 402 rather than 404.
 const MISSING_ABILITIES: [&str; 6] = [
     "advanced_reports",
     "invisible_teams",
@@ -70,7 +70,8 @@ pub(super) fn routes() -> Routes {
         .add(endpoints::GET_PRIORITY, priority)
         .add(endpoints::LIST_VENDORS, vendors)
         .add(endpoints::GET_VENDOR, vendor);
-    // These have no declaration, so that the OpenAPI document does not advertise features that pd lacks.
+    // These routes have no endpoint declarations, so that the OpenAPI document does not advertise features that pd
+    // lacks.
     EMPTY_LISTS.into_iter().fold(routes, |routes, (path, name)| {
         routes.get(path, Observe, move |cx: RequestContext| async move { empty_list(&cx, name) })
     })

@@ -1,4 +1,4 @@
-//! What the API needs from the rest of the process.
+//! The dependencies that the rest of the process provides to the API.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -51,7 +51,7 @@ pub struct Deps {
     /// The routes that accept events.
     pub event_routes: Router,
     pub sources: Arc<dyn AlertSources>,
-    /// Opens and seals contact data, and signs links.
+    /// Encrypts and decrypts contact data, and signs links.
     pub keyring: Arc<Keyring>,
     /// Generates tokens, routing keys and request IDs.
     pub ids: SharedIds,
@@ -86,8 +86,8 @@ impl std::fmt::Debug for Deps {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Settings {
-    /// The URL at which clients reach this installation. Responses to requests for the same host use its scheme in
-    /// links, and it is the prefix of `html_url`.
+    /// The URL at which clients reach this installation, which is also the prefix of `html_url`. If a request is
+    /// for the same host, links in the response use this URL's scheme.
     pub public_url: Option<Url>,
     /// Overrides the prefix of `html_url`, for clients that require a particular format.
     pub html_origin: Option<Url>,
@@ -144,9 +144,9 @@ pub trait EventSource: Send + Sync + 'static {
 }
 
 pub trait Commands: Send + Sync + 'static {
-    /// Stores the command durably, and returns its result once the replica in [`Deps::incidents`] includes it, so that
-    /// the caller reads its own write. An idempotency key that this actor's token has used before returns the earlier
-    /// result.
+    /// Stores the command durably, and returns its result once the replica in [`Deps::incidents`] includes it, so
+    /// that the caller reads its own write. If the actor's token has already used the idempotency key, the earlier
+    /// result is returned.
     fn submit(
         &self,
         actor: Actor,
@@ -199,12 +199,12 @@ impl AlertSources for Inbound {
     }
 }
 
-/// Failures that this process injects into itself.
+/// Runs drills, which are failures that this process injects into itself.
 pub trait Drills: Send + Sync + 'static {
     /// All recorded drills, oldest first.
     fn all(&self) -> Vec<Drill>;
 
-    /// Returns the kinds of drills, with the reason for each kind that cannot be started.
+    /// Returns every kind of drill, along with the reason if that kind cannot be started.
     fn kinds(&self) -> BoxFuture<'_, Result<Vec<DrillKind>, DrillRequestError>>;
 
     /// Starts a drill, and returns once it is recorded.

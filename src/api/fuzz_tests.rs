@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-/// Random sequences of these fragments, with some arbitrary text between them.
+/// Generates random sequences of `fragments`, with some arbitrary text between them.
 fn text_from(fragments: &'static [&'static str]) -> impl Strategy<Value = String> {
     let piece = prop_oneof![9 => prop::sample::select(fragments).prop_map(str::to_owned), 1 => "\\PC{0,4}"];
     prop::collection::vec(piece, 0..60).prop_map(|pieces| pieces.concat())
@@ -55,7 +55,7 @@ mod calendars {
 
     proptest! {
         #[test]
-        fn any_file_yields_valid_absences_or_an_error(text in text_from(FRAGMENTS)) {
+        fn arbitrary_ical_file_never_yields_an_empty_time_span(text in text_from(FRAGMENTS)) {
             let zone = Zone::named_or_utc("Pacific/Apia");
             let now = Timestamp::from_millis(1_772_323_200_000);
             if let Ok(file) = pd_ical::read(&format!("BEGIN:VCALENDAR\nBEGIN:VEVENT{text}"), &zone, now) {
@@ -94,7 +94,7 @@ mod forms {
 
     proptest! {
         #[test]
-        fn any_form_gives_values_or_a_short_error(text in text_from(FRAGMENTS)) {
+        fn arbitrary_query_string_yields_values_or_a_short_error(text in text_from(FRAGMENTS)) {
             let form = Query::parse(&text);
             let errors = [form.page().err(), form.time("since").err(), form.parse_all::<u64>("n", "a number").err()];
             for error in errors.into_iter().flatten() {

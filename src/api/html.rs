@@ -69,7 +69,8 @@ pub struct Notice {
     pub(crate) text: String,
     /// The button's label, and the form fields that it submits.
     pub(crate) button: Option<(&'static str, Vec<(&'static str, String)>)>,
-    /// The label and URL of a link to continue to, because an installed web app has no back button.
+    /// The label and URL of a link that leaves the page. It is needed because an installed web app has no back
+    /// button.
     pub(crate) way_on: Option<Box<(&'static str, String)>>,
 }
 

@@ -81,7 +81,7 @@ const FEED: &str = "/ical/{file}";
 const REPLY_PAGE: &str = "/a/{token}";
 const COVER: &str = "/cover/{token}";
 
-/// Path parameters with these names are secrets, here and in the web app.
+/// The names of path parameters that hold secrets, both in the API and in the web app.
 const SECRET_PARAMETERS: [&str; 3] = ["{token}", "{secret}", "{file}"];
 
 /// Returns the state shared by all requests, and the routes that require a token.
@@ -113,17 +113,17 @@ pub fn router(api: &Arc<Api>, routes: Router<Arc<Api>>) -> Router {
         .with_state(Arc::clone(api))
 }
 
-/// All routes that need a token.
+/// Returns all routes that require a token.
 pub fn table() -> Vec<Route> {
     routes_with_token().table
 }
 
-/// All routes that need no token. Their `access` is unused.
+/// Returns all routes that require no token. Their `access` field is unused.
 pub fn public_table() -> Vec<Route> {
     public_routes().table
 }
 
-/// The OpenAPI document, including the endpoints that the event intake and the web app serve.
+/// Returns the OpenAPI document, which includes the endpoints that the event intake and the web app serve.
 pub fn openapi() -> serde_json::Value {
     let others = [
         endpoints::SEND_EVENT.route,

@@ -9,7 +9,7 @@ use pd_base::time::Timestamp;
 use pd_domain::id::TokenId;
 use pd_domain::state::State;
 
-/// A use is stored only if the stored one is older than this, so that a polling client does not keep the disk busy.
+/// A token's last use is persisted at most this often, so that a polling client does not keep the disk busy.
 const STORED_EVERY: Duration = Duration::from_secs(60 * 60);
 
 #[derive(Default)]
@@ -30,7 +30,7 @@ impl TokenUses {
         self.0.lock().insert(token, now);
     }
 
-    /// The latest use that this process knows of.
+    /// Returns when the token was last used, as far as this process knows.
     pub(crate) fn latest(&self, state: &State, token: TokenId) -> Option<Timestamp> {
         self.0.lock().get(&token).copied().max(state.ledger.token_uses.get(&token).copied())
     }

@@ -1,4 +1,4 @@
-//! Shifts, overrides and time off, listed by day in the viewer's time zone. Unlike a chart, this is readable on a
+//! Shifts, overrides and time off, listed by day in the viewer's time zone. Unlike a chart, a list is readable on a
 //! phone.
 
 use askama::Template;

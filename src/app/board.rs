@@ -27,7 +27,7 @@ use super::manual_page::on_call_now;
 use super::row::Row;
 use crate::sign_in::browser::Browser;
 
-/// The parameter must be named `secret`, so that the request log redacts it.
+/// The wallboard's route. The parameter must be named `secret`, so that the request log redacts it.
 pub(crate) const PATH: &str = "/board/{secret}";
 
 /// Limits that make the board fit on one screen.

@@ -37,8 +37,8 @@ pub(crate) const SERVICES: Section =
 pub(crate) const REPORTS: Section = section("reports", "Reports", '4', "M5 20v-8M12 20V5M19 20V9");
 pub(crate) const ME: Section = section("me", "Me", '5', "M4 21a8 7 0 0 1 16 0M12 3a4 4 0 1 0 .1 0");
 
-/// The navigation bars, as (CSS class, label, sections). On a phone, the first is at the bottom, within thumb
-/// reach.
+/// The navigation bars, as (CSS class, label, sections). On a phone, the first bar is at the bottom of the screen,
+/// within thumb reach.
 pub(crate) const NAVIGATION: [(&str, &str, &[Section]); 2] =
     [("near", "Main", &[NOW, INCIDENTS, ON_CALL, PAGE]), ("far", "More", &[SERVICES, REPORTS, ME])];
 
@@ -57,7 +57,7 @@ pub(crate) struct Frame {
     pub(crate) may_respond: bool,
     pub(crate) can_page: bool,
     pub(crate) outage: Option<Outage>,
-    /// The newest incident that has reached nobody, and how many others there are.
+    /// The newest incident that has reached nobody, and the number of other such incidents.
     pub(crate) unreached: Option<(IncidentNumber, usize)>,
 }
 

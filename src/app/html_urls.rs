@@ -1,6 +1,6 @@
 //! Redirects a browser from an object's `html_url` to its page.
 //!
-//! As in PagerDuty, `html_url` has the object's API path, and other tools have stored these URLs.
+//! As in PagerDuty, `html_url` uses the same path as the object's API URL, and other tools have stored these URLs.
 
 use std::sync::Arc;
 

@@ -25,7 +25,8 @@ use super::incident_details::{self, Alerts, Reasons, Timeline};
 use super::row::{Row, name_some};
 
 const NAMES_MAX: usize = 6;
-/// The heading shows three lines on a phone. A longer title is repeated in full further down.
+/// Maximum length of the heading, which is about three lines on a phone. A longer title is repeated in full further
+/// down.
 const HEADING_CHARS_MAX: usize = 60;
 /// Length limits for excerpts. The timeline has the full text.
 const REQUEST_BYTES_MAX: usize = 160;
@@ -40,7 +41,7 @@ pub(crate) fn routes() -> Routes {
 struct IncidentPage<'a> {
     frame: &'a Frame,
     row: Row,
-    /// Who acknowledged or resolved it and when, in a sentence.
+    /// A sentence that says who acknowledged or resolved the incident, and when.
     status: String,
     /// Who is waiting for the reader's help, and why.
     request: Option<String>,
@@ -61,7 +62,7 @@ struct IncidentPage<'a> {
 struct Related {
     text: String,
     href: Option<String>,
-    /// May be empty.
+    /// The item's description, which may be empty.
     description: String,
 }
 

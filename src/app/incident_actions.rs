@@ -43,7 +43,7 @@ pub(crate) enum Act {
     Bridge,
     /// Merges the selected incidents into the oldest of them.
     Merge,
-    /// Merges the incidents whose numbers were typed into this one.
+    /// Merges the incidents whose numbers the user entered into the current incident.
     MergeHere,
     Note,
     Update,
@@ -101,7 +101,7 @@ async fn act(mut cx: AppContext, body: String) -> ApiResult {
     if numbers.len() > 1 && field("text").len() + field("value").len() > BULK_TEXT_BYTES_MAX {
         return Err(Error::too_large("the text is too long to apply to multiple incidents"));
     }
-    // Without JavaScript, "Select all" and a row's checkbox can both name an incident.
+    // Without JavaScript, the same incident can be submitted by both "Select all" and its row's checkbox.
     numbers.dedup();
     cx.form_id = fields.get("form").map(str::to_owned);
     let form =

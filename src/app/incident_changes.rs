@@ -28,12 +28,12 @@ use super::outcome::Outcome;
 use super::row::name_some;
 
 const SNOOZE_MINUTES: u64 = 60;
-/// Maximum number of items that a message lists by name. Beyond that, it gives a count.
+/// Maximum number of items that a message lists by name. Further items are only counted.
 const NAMED_MAX: usize = 3;
 
 pub(crate) async fn perform(cx: &mut AppContext, form: &Form) -> Result<Outcome, Error> {
     let before = Arc::clone(&cx.cx.state);
-    let mut change = Change { visit: cx, form, before, number: form.numbers[0] };
+    let mut change = Change { cx, form, before, number: form.numbers[0] };
     match form.act {
         Act::Acknowledge => change.acknowledge().await,
         Act::Snooze => change.snooze().await,
@@ -41,7 +41,7 @@ pub(crate) async fn perform(cx: &mut AppContext, form: &Form) -> Result<Outcome,
         Act::Unacknowledge => change.unacknowledge().await,
         Act::Escalate => change.escalate().await,
         Act::Assign => change.assign(change.target()).await,
-        Act::TakeOver => change.assign(change.visit.user_reference()).await,
+        Act::TakeOver => change.assign(change.cx.user_reference()).await,
         Act::Raise => change.set_urgency(Urgency::High).await,
         Act::Lower => change.set_urgency(Urgency::Low).await,
         Act::Priority => change.set_priority().await,
@@ -67,11 +67,12 @@ pub(crate) async fn perform(cx: &mut AppContext, form: &Form) -> Result<Outcome,
 }
 
 struct Change<'a> {
-    visit: &'a mut AppContext,
+    cx: &'a mut AppContext,
     form: &'a Form,
-    /// The state before the change. The API treats a change that is already in effect as a success.
+    /// The state before the change. It is needed to tell what changed, because the API also reports success for a
+    /// change that was already in effect.
     before: Arc<State>,
-    /// The first selected incident. Most actions apply only to this one.
+    /// The first selected incident. Most actions apply only to this incident.
     number: u64,
 }
 
@@ -85,10 +86,10 @@ impl Change<'_> {
         let duration = self.form.value.parse().unwrap_or(SNOOZE_MINUTES).saturating_mul(60);
         let snooze =
             BulkSnooze { duration, until: None, incidents: references(&self.form.numbers), if_open: true };
-        let incidents = self.visit.call(endpoints::SNOOZE_INCIDENTS.send(snooze)).await?.items;
+        let incidents = self.cx.call(endpoints::SNOOZE_INCIDENTS.send(snooze)).await?.items;
         Ok(report_open(&incidents, |open| {
             let end = open.iter().find_map(|incident| incident.snoozed_until.as_deref());
-            let until = end.map(|end| format!(" until {}", self.visit.time_of(end))).unwrap_or_default();
+            let until = end.map(|end| format!(" until {}", self.cx.time_of(end))).unwrap_or_default();
             format!("Snoozed {}{until}.", name_incidents(open))
         }))
     }
@@ -175,7 +176,7 @@ impl Change<'_> {
         else {
             return Ok(Outcome::new(format!("#{number} now has no lead.")));
         };
-        if lead.id == self.visit.user.id.as_str() {
+        if lead.id == self.cx.user.id.as_str() {
             return Ok(Outcome::new(format!("You are now the lead of #{number}.")));
         }
         let earlier =
@@ -196,7 +197,7 @@ impl Change<'_> {
     async fn set_bridge(&self) -> Result<Outcome, Error> {
         let mut bridge = None;
         if self.form.value != "remove" {
-            let One(current) = self.visit.call(endpoints::GET_INCIDENT.call_at(&self.id())).await?;
+            let One(current) = self.cx.call(endpoints::GET_INCIDENT.call_at(&self.id())).await?;
             let typed =
                 ConferenceBridgeUpdate::from_typed(current.conference_bridge.as_ref(), &self.form.text);
             bridge = Some(typed.map_err(Error::invalid)?);
@@ -213,7 +214,7 @@ impl Change<'_> {
             return Err(Error::invalid("select at least two incidents to merge"));
         }
         let merge = Merge { source_incidents: references(sources) };
-        let One(target) = self.visit.call(endpoints::MERGE_INCIDENTS.send_to(&self.id(), merge)).await?;
+        let One(target) = self.cx.call(endpoints::MERGE_INCIDENTS.send_to(&self.id(), merge)).await?;
         let sources = Vec::from_iter(sources.iter().map(|number| format!("#{number}")));
         let priority = target.priority.map(|priority| format!("{} ", priority.name)).unwrap_or_default();
         let alerts = count_of(target.alert_counts.all, "alert");
@@ -227,21 +228,21 @@ impl Change<'_> {
 
     async fn add_note(&self) -> Result<Outcome, Error> {
         let note = One(NoteCreate { content: self.form.text.clone() });
-        self.visit.send(endpoints::CREATE_NOTE.send_to(&self.id(), note)).await?;
+        self.cx.send(endpoints::CREATE_NOTE.send_to(&self.id(), note)).await?;
         Ok(Outcome::new(format!("Note added to #{}.", self.number)))
     }
 
     async fn add_link(&self) -> Result<Outcome, Error> {
         let link = One(LinkCreate { href: self.form.value.clone(), text: self.form.text.clone() });
-        self.visit.send(endpoints::CREATE_LINK.send_to(&self.id(), link)).await?;
+        self.cx.send(endpoints::CREATE_LINK.send_to(&self.id(), link)).await?;
         Ok(Outcome::new(format!("Link added to #{}.", self.number)))
     }
 
     async fn send_update(&self) -> Result<Outcome, Error> {
         let update = StatusUpdateCreate { message: self.form.text.clone(), subject: None };
-        let One(sent) = self.visit.call(endpoints::CREATE_STATUS_UPDATE.send_to(&self.id(), update)).await?;
+        let One(sent) = self.cx.call(endpoints::CREATE_STATUS_UPDATE.send_to(&self.id(), update)).await?;
         let outcome = Outcome::new(format!("Status update posted on #{}.", self.number));
-        // During a rolling upgrade, recipients are not recorded yet.
+        // Recipients are not recorded until a rolling upgrade has finished.
         Ok(match &sent.recipients {
             Some(recipients) => outcome.notifying(recipients),
             None => outcome,
@@ -254,7 +255,7 @@ impl Change<'_> {
             message: Some(self.form.text.clone()),
             responder_request_targets: vec![NewTarget { responder_request_target: self.target() }],
         };
-        self.visit.send(endpoints::REQUEST_RESPONDERS.send_to(&self.id(), request)).await?;
+        self.cx.send(endpoints::REQUEST_RESPONDERS.send_to(&self.id(), request)).await?;
         let paged = self.newly_paged()?;
         if paged == Recipients::default() {
             return Ok(
@@ -266,14 +267,14 @@ impl Change<'_> {
 
     async fn reply(&self, state: &str, report: &str) -> Result<Outcome, Error> {
         let reply = RequestReply { state: state.to_owned() };
-        self.visit.send(endpoints::REPLY_TO_RESPONDER_REQUEST.send_to(&self.id(), reply)).await?;
+        self.cx.send(endpoints::REPLY_TO_RESPONDER_REQUEST.send_to(&self.id(), reply)).await?;
         Ok(Outcome::new(format!("{report} #{}.", self.number)))
     }
 
     async fn subscribe(&self) -> Result<Outcome, Error> {
-        self.visit.send(endpoints::ADD_SUBSCRIBERS.send_to(&self.id(), self.reader_as_subscriber())).await?;
-        let urgency = self.visit.cx.find(&self.id()).await?.incident().urgency;
-        let recipients = self.visit.cx.view()?.paged_recipients([self.visit.user.id], urgency);
+        self.cx.send(endpoints::ADD_SUBSCRIBERS.send_to(&self.id(), self.reader_as_subscriber())).await?;
+        let urgency = self.cx.cx.find(&self.id()).await?.incident().urgency;
+        let recipients = self.cx.cx.view()?.paged_recipients([self.cx.user.id], urgency);
         let outcome = Outcome::new(format!("Subscribed to #{}.", self.number));
         Ok(match recipients.users.first() {
             Some(reader) => outcome.and(&format!("Status updates will go to {reader}.")),
@@ -283,7 +284,7 @@ impl Change<'_> {
 
     async fn unsubscribe(&self) -> Result<Outcome, Error> {
         let call = endpoints::REMOVE_SUBSCRIBERS.send_to(&self.id(), self.reader_as_subscriber());
-        if self.visit.call(call).await?.deleted_count == 0 {
+        if self.cx.call(call).await?.deleted_count == 0 {
             return Ok(Outcome::default().warn(&format!("You were not subscribed to #{}.", self.number)));
         }
         Ok(Outcome::new(format!("Unsubscribed from #{}.", self.number)))
@@ -291,7 +292,7 @@ impl Change<'_> {
 
     async fn rate(&self) -> Result<Outcome, Error> {
         let rating = One(Rating { worth_it: self.form.value == "yes" });
-        let One(saved) = self.visit.call(endpoints::RATE_INCIDENT.send_to(&self.id(), rating)).await?;
+        let One(saved) = self.cx.call(endpoints::RATE_INCIDENT.send_to(&self.id(), rating)).await?;
         let verdict = if saved.worth_it { "worth" } else { "not worth" };
         Ok(Outcome::new(format!("You rated #{} as {verdict} a page.", self.number)))
     }
@@ -300,20 +301,19 @@ impl Change<'_> {
     async fn update(&self, fields: IncidentUpdate) -> Result<Vec<Incident>, Error> {
         let with_id = |number: &u64| IncidentUpdate { id: Some(number.to_string()), ..fields.clone() };
         let updates = Many(self.form.numbers.iter().map(with_id).collect());
-        Ok(self.visit.call(endpoints::UPDATE_INCIDENTS.send(updates)).await?.items)
+        Ok(self.cx.call(endpoints::UPDATE_INCIDENTS.send(updates)).await?.items)
     }
 
     async fn update_one(&self, fields: IncidentUpdate) -> Result<Incident, Error> {
-        let One(incident) =
-            self.visit.call(endpoints::UPDATE_INCIDENT.send_to(&self.id(), One(fields))).await?;
+        let One(incident) = self.cx.call(endpoints::UPDATE_INCIDENT.send_to(&self.id(), One(fields))).await?;
         Ok(incident)
     }
 
     /// Returns the users paged by the timeline entries that this change added, with their destinations.
     fn newly_paged(&mut self) -> Result<Recipients, Error> {
-        self.visit.reload();
+        self.cx.reload();
         let number = IncidentNumber::new(self.number);
-        let Some(incident) = self.visit.cx.state.incidents.get(&number) else {
+        let Some(incident) = self.cx.cx.state.incidents.get(&number) else {
             return Ok(Recipients::default());
         };
         let first_new = self.before.incidents.get(&number).map_or(0, |earlier| earlier.log_entries_total());
@@ -332,11 +332,11 @@ impl Change<'_> {
                 }
             }
         }
-        Ok(self.visit.cx.view()?.paged_recipients(paged, incident.urgency))
+        Ok(self.cx.cx.view()?.paged_recipients(paged, incident.urgency))
     }
 
-    /// Adds the paged users, if any, to the outcome. Use this for changes that only sometimes page, where paging
-    /// nobody does not deserve a warning.
+    /// Adds the paged users, if any, to the outcome. Use this for changes that do not always page, so that the
+    /// outcome has no warning when nobody is paged.
     fn add_any_pages(&mut self, outcome: Outcome) -> Result<Outcome, Error> {
         let paged = self.newly_paged()?;
         Ok(if paged == Recipients::default() { outcome } else { outcome.paging(&paged) })
@@ -350,7 +350,7 @@ impl Change<'_> {
         id.parse::<UserId>().is_ok_and(|id| self.before.users.contains_key(&id))
     }
 
-    /// The chosen user or escalation policy.
+    /// Returns a reference to the user or escalation policy that was chosen in the form.
     fn target(&self) -> ReferenceInput {
         let kind = if self.is_user(&self.form.value) { Kind::User } else { Kind::Policy };
         ReferenceInput::new(kind, self.form.value.as_str())
@@ -361,7 +361,7 @@ impl Change<'_> {
     }
 
     fn reader_as_subscriber(&self) -> Subscribers {
-        let subscriber_id = self.visit.user.id.to_string();
+        let subscriber_id = self.cx.user.id.to_string();
         Subscribers {
             subscribers: vec![Subscriber {
                 subscriber_id,
@@ -380,7 +380,8 @@ fn references(numbers: &[u64]) -> Vec<ReferenceInput> {
     numbers.iter().map(|number| ReferenceInput::incident(number.to_string())).collect()
 }
 
-/// The API skips resolved incidents without an error, and the message must not claim that they were changed.
+/// Builds an outcome that describes the open incidents and warns about the resolved ones. The API silently skips
+/// resolved incidents, so the message must not claim that they were changed.
 fn report_open(incidents: &[Incident], describe: impl Fn(&[&Incident]) -> String) -> Outcome {
     let (open, resolved): (Vec<_>, Vec<_>) =
         incidents.iter().partition(|incident| incident.resolved_at.is_none());

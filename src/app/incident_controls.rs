@@ -58,7 +58,7 @@ pub(crate) struct Controls<'a> {
     pub(crate) menu: Vec<Control<'a>>,
 }
 
-/// A button, or a disclosure with a form.
+/// A button, or an expandable section that contains a form.
 #[derive(Template)]
 #[template(path = "incident_control.html")]
 pub(crate) struct Control<'a> {
@@ -129,8 +129,8 @@ impl<'a> Controls<'a> {
     }
 }
 
-/// Returns the actions that this user is most likely to want, best first. The first available one becomes the
-/// primary action.
+/// Returns the actions that this user is most likely to want, in order of preference. The first available action
+/// becomes the primary action.
 fn preferences(cx: &AppContext, incident: &Incident) -> &'static [Act] {
     let state = &cx.cx.state;
     let is_major = state.priority_level(incident.priority).is_some_and(|level| level <= MAJOR_PRIORITY);

@@ -30,7 +30,8 @@ const PEOPLE_MAX: usize = 10;
 const REASONS_MAX: usize = 8;
 
 pub(crate) struct Alerts {
-    /// The first group has the incident's first alert, which is the most likely cause.
+    /// The visible alert groups. The first group contains the incident's first alert, which is the most likely
+    /// cause.
     pub(crate) groups: Vec<Group>,
     pub(crate) folded_groups: Vec<Group>,
     pub(crate) omitted_groups: usize,
@@ -92,7 +93,7 @@ pub(crate) struct Timeline {
     /// The entries as (time, text), newest first.
     pub(crate) entries: Vec<(String, String)>,
     pub(crate) is_full: bool,
-    /// How many entries the incident has.
+    /// The total number of entries in the incident's timeline.
     pub(crate) total: usize,
 }
 

@@ -30,9 +30,9 @@ pub(crate) fn routes() -> Routes {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct IncidentFilter {
-    /// Search terms. Each must occur in the number, priority, title, service or assignees.
+    /// Search terms. Each term must occur in the incident's number, priority, title, service or assignees.
     q: String,
-    /// The status to list. If empty, lists all open incidents that are not held.
+    /// The status to filter by. If empty, the list shows all open incidents that are not held.
     status: String,
     /// The owner: `me`, or the ID of a team or a service.
     of: String,

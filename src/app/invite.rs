@@ -59,7 +59,7 @@ async fn show(cx: AppContext) -> ApiResult {
 }
 
 async fn invite(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
-    // The API rejects an invalid address, and explains why.
+    // Pass an invalid address on unchanged, so that the API rejects it with an explanation.
     let email = address::email(&form.email).unwrap_or(form.email);
     let name = match form.name.trim() {
         "" => email.split('@').next().unwrap_or_default(),
@@ -79,7 +79,7 @@ async fn invite(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     if !form.team.is_empty() {
         let membership = Some(Membership { role: Some(team_role.to_owned()) });
         let join = endpoints::ADD_TEAM_MEMBER.send_to((&form.team, &invitation.user.id), membership);
-        // The invitation remains valid even if this fails.
+        // The invitation remains valid even if adding the user to the team fails.
         outcome = match cx.send(join).await {
             Ok(()) => outcome.and("Added them to the team."),
             Err(error) => outcome.warn(&format!("They were not added to the team: {}.", error.text())),

@@ -40,7 +40,8 @@ use axum::routing::get;
 use axum::{Extension, Router};
 
 use pd_api::deps::Deps;
-// The page frame, which this crate shares with `pd-api`, refers to `crate::html`.
+// This import is needed because the page frame template, which this crate shares with `pd-api`, refers to
+// `crate::html`.
 use pd_api::html;
 use pd_api::rest::context::Api;
 use pd_api::routes::Routes;
@@ -52,14 +53,14 @@ pub use self::middleware::SHOWN_HEADER;
 use self::sign_in::browser::{self, Browser};
 pub use self::sign_in::oidc;
 
-/// The trailing slash keeps this path within the scope of the app's service worker.
+/// The path of the home page. The trailing slash keeps it within the scope of the app's service worker.
 pub(crate) const HOME: &str = "/app/";
 pub(crate) const PROFILE_PAGE: &str = "/app/me";
 
 /// State shared by all of the app's requests.
 struct App {
     api: Arc<Api>,
-    /// The REST routes that require a token. The app calls them with the session instead.
+    /// The REST routes that require a token. The app calls them with the user's session in place of a token.
     rest: Router,
     pages: Vec<Route>,
     oidc: Option<Arc<oidc::Provider>>,
@@ -67,7 +68,7 @@ struct App {
     live: middleware::RefreshLimiter,
 }
 
-/// The pages that need a session.
+/// Returns the routes of the pages that require a session.
 fn pages() -> Routes {
     let all = [
         now::routes(),
@@ -88,17 +89,17 @@ fn pages() -> Routes {
     all.into_iter().fold(Routes::default(), Routes::merge)
 }
 
-/// All pages that need a session.
+/// Returns the route table for all pages that require a session.
 pub fn page_table() -> Vec<Route> {
     pages().table
 }
 
-/// All routes that need neither a session nor a token, except static files and boards.
+/// Returns all routes that require neither a session nor a token, except for static files and boards.
 pub fn public_table() -> Vec<Route> {
     [pd_api::public_table(), sign_in::routes().table, vec![endpoints::POLL_CLI_LOGIN.route]].concat()
 }
 
-/// The web app and the REST API.
+/// Builds the router that serves both the web app and the REST API.
 pub fn router(deps: Deps, subscriptions: Subscriptions, oidc: Option<Arc<oidc::Provider>>) -> Router {
     let (api, rest) = pd_api::authenticated_routes(deps, subscriptions);
     let app = App {

@@ -40,7 +40,7 @@ struct PageForm {
     form_id: String,
 }
 
-/// Who is on call now, by policy and level.
+/// Returns the users who are currently on call, by policy and level.
 pub(crate) fn on_call_now(
     view: &View<'_>,
     policies: Vec<PolicyId>,

@@ -28,13 +28,14 @@ use tokio::sync::Semaphore;
 use crate::outcome;
 use crate::sign_in::browser::{Browser, render};
 
-/// Carries the version of the state that a page shows, in both requests and responses. Its presence marks a request
-/// as a refresh.
+/// The header that carries the version of the state that a page shows, in both requests and responses. A request
+/// with this header is a refresh.
 pub const SHOWN_HEADER: &str = "pd-shown";
 
 /// The pause after a refresh, as a multiple of the time that the refresh took.
 const PAUSE_FACTOR: u32 = 19;
-/// Caps the pause, because a slow refresh may have spent most of its time waiting for the store.
+/// Maximum pause after a refresh. The pause is capped because a slow refresh may have spent most of its time
+/// waiting for the store.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(12);
 

@@ -32,7 +32,8 @@ const SCREEN_CARDS: usize = 3;
 /// Display limits. The incident list shows everything.
 const CARDS_MAX: usize = 8;
 const GROUPS_MAX: usize = 8;
-/// The groups share these rows, so that one noisy service does not push the others far down.
+/// The total number of rows, which is divided among the groups so that one noisy service does not push the others
+/// far down the page.
 const ROWS_MAX: usize = 10;
 const GROUP_ROWS_MIN: usize = 3;
 
@@ -86,7 +87,8 @@ async fn show(cx: AppContext) -> ApiResult {
     let One(overview) = cx.call(endpoints::GET_OVERVIEW.call()).await?;
     let view = cx.cx.view()?;
     let reader = cx.user.id;
-    // The overview lists only the first 50, and "Acknowledge all" and the groups need all of them.
+    // Read the incidents from the state, because the overview lists only the first 50, whereas the groups and
+    // "Acknowledge all" need every incident.
     let own = OwnIncidents::new(view.state, reader, cx.now);
     let all = view.state.incidents.values().map(Arc::as_ref);
     let mine = view
@@ -132,7 +134,8 @@ impl Now {
 }
 
 impl Card {
-    /// Changes with the card's buttons, so that a live update disables the old ones.
+    /// Returns the card's HTML ID. The ID changes whenever the card's buttons do, so that a live update disables
+    /// the old buttons.
     fn element_id(&self) -> String {
         let kind = if self.is_request {
             "request"
@@ -184,7 +187,8 @@ fn card(cx: &AppContext, view: &View<'_>, incident: &Incident, involvement: Opti
     }
 }
 
-/// Covers only incidents that are assigned to the reader, so that it never stops an escalation to someone else.
+/// Builds the "Acknowledge all" button. It covers only incidents that are assigned to the reader, so that it never
+/// stops an escalation to someone else.
 fn acknowledge_all(view: &View<'_>, waiting: &[&Incident]) -> Option<AcknowledgeAll> {
     if waiting.len() < 2 {
         return None;

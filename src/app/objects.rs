@@ -57,7 +57,7 @@ struct ObjectPage {
 }
 
 struct Link {
-    /// Empty if the object has no page.
+    /// The link target, or an empty string if the object has no page.
     href: String,
     name: String,
     note: String,
@@ -204,7 +204,7 @@ async fn window(cx: AppContext, Path(id): Path<String>) -> ApiResult {
     page.show()
 }
 
-/// Redirects to the page of the heartbeat's service, which lists it.
+/// Redirects to the page of the heartbeat's service, where the heartbeat is listed.
 async fn heartbeat(cx: AppContext, Path(id): Path<String>) -> ApiResult {
     let heartbeat = cx.cx.object::<Heartbeat>(&id)?;
     Ok(cx.browser.redirect(&format!("/app/services/{}", heartbeat.service)))
@@ -249,7 +249,7 @@ fn link<T: Object>(object: &T) -> Link {
     Link { href, name: object.name().to_owned(), note: String::new() }
 }
 
-/// Skips IDs that are not in the table.
+/// Returns a link for each object, skipping IDs that are not in the table.
 fn links<T: Object>(table: &Table<T>, ids: impl IntoIterator<Item = T::Id>) -> Vec<Link> {
     ids.into_iter().filter_map(|id| table.get(&id)).map(|object| link(&**object)).collect()
 }

@@ -84,7 +84,7 @@ struct OnCall {
     words: String,
     tabs: Vec<Tab>,
     shifts: OwnShifts,
-    /// `None` if the user has too many shifts to render.
+    /// The user's agenda, or `None` if they have too many shifts to render.
     agenda: Option<Agenda>,
     may_invite: bool,
     schedules: Vec<ScheduleCard>,
@@ -104,7 +104,7 @@ pub(crate) struct ScheduleCard {
     end: Option<String>,
     is_own_shift: bool,
     has_own_shifts: bool,
-    /// `None` if the schedule has too many shifts to render.
+    /// The shift chart, or `None` if the schedule has too many shifts to render.
     pub(crate) chart: Option<ShiftChart>,
 }
 
@@ -200,7 +200,7 @@ pub(crate) fn own_shifts(cx: &AppContext, overview: &Overview) -> OwnShifts {
     for shift in &overview.current_shifts {
         let mut text = until(cx, parse_span(&shift.start, shift.end.as_deref()).end);
         if shift.end.is_some() {
-            // The phone may be in another time zone than the user's profile.
+            // Include the time zone, because the device's zone may differ from the one in the user's profile.
             text += &format!(" ({})", cx.reader.zone.label(cx.now));
             text += &format!(", then {}", shift.next_user.as_ref().map_or("nobody", |user| user.name()));
         }
@@ -259,7 +259,7 @@ pub(crate) fn covers(cx: &AppContext, overview: &Overview) -> Vec<CoverRow> {
     rows.collect()
 }
 
-/// Adds to the outcome who is now on call for each shift that the change reassigned.
+/// Extends the outcome with the user who is now on call for each reassigned shift.
 fn report_moves(cx: &AppContext, mut outcome: Outcome, effect: &Effect) -> Outcome {
     let mut covered = Vec::new();
     let mut gaps = Vec::new();

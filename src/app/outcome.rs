@@ -1,7 +1,8 @@
 //! The outcome of a form submission, carried across the redirect that follows it (a flash message).
 //!
-//! The message travels in a cookie, which a link cannot set, so a crafted URL cannot make the app display anything. The
-//! URL has only the cookie's random ID, which keeps addresses out of logs and the message out of other tabs.
+//! The message is stored in a cookie. A link cannot set a cookie, so a crafted URL cannot make the app display
+//! arbitrary text. The URL contains only the cookie's random ID, which keeps addresses out of logs and prevents the
+//! message from appearing in other tabs.
 
 use std::time::Duration;
 
@@ -23,7 +24,8 @@ const COOKIE: &str = "pd-done";
 const PARAMETER: &str = "done";
 const ID_CHARS: usize = 12;
 const LIFETIME: Duration = Duration::from_mins(5);
-/// Limit for the text and for the warning. By default, nginx accepts only 4 KiB of response headers.
+/// Maximum size of the text and of the warning. Both are sent in a cookie, and by default nginx accepts only 4 KiB
+/// of response headers.
 const TEXT_BYTES_MAX: usize = 400;
 const RECIPIENTS_MAX: usize = 3;
 
@@ -52,7 +54,7 @@ impl Outcome {
         Self { warning: format!("{} {sentence}", self.warning), ..self }
     }
 
-    /// Adds who is being paged and where, or a warning if nobody is.
+    /// Adds the users who are being paged and their destinations, or a warning if nobody is being paged.
     pub(crate) fn paging(self, recipients: &Recipients) -> Self {
         self.sending(recipients, "Paging", "Nobody was paged.")
     }
@@ -95,7 +97,7 @@ impl AppContext {
         self.browser.set_cookie(redirect, COOKIE, &format!("{id}.{}", outcome.encode()), LIFETIME)
     }
 
-    /// The outcome of the form that redirected to this page.
+    /// Returns the outcome of the form submission that redirected to this page.
     pub(crate) fn outcome(&self) -> Option<Outcome> {
         let (id, encoded) = self.browser.cookie(COOKIE)?.split_once('.')?;
         if self.cx.query.get(PARAMETER) != Some(id) {
@@ -119,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_longest_outcome_fits_in_a_header() {
+    fn longest_outcome_fits_in_response_header() {
         let long = "\"\u{1}".repeat(10_000);
         assert!(Outcome::new(long.clone()).warn(&long).encode().len() < 2_400);
     }

@@ -88,7 +88,7 @@ async fn show(cx: AppContext, Query(form): Query<Fields>) -> ApiResult {
     if !form.user.is_empty() {
         match make_preview(&cx, &schedule, &form).await {
             Ok(result) => preview = Some(result),
-            // The form is shown again, so that nothing has to be typed twice.
+            // Show the form again with the error, so that the user does not have to retype anything.
             Err(error) if error.status() == StatusCode::BAD_REQUEST => problem = Some(error.text()),
             Err(error) => return Err(error),
         }
@@ -141,7 +141,8 @@ pub(crate) async fn create(
     schedule: ScheduleId,
     new: OverrideCreate,
 ) -> Result<Outcome, Error> {
-    // Warnings are optional: a busy server that throttles the preview must still let someone take over.
+    // The preview only provides warnings, so ignore its errors. A user must be able to take over even if a busy
+    // server throttles the preview.
     let preview = cx.call(endpoints::PREVIEW_OVERRIDES.send_to(schedule.as_str(), single(&new))).await;
     let created = cx.call(endpoints::CREATE_OVERRIDES.send_to(schedule.as_str(), single(&new))).await?;
     let OverridesCreated::One(created) = created else {
@@ -155,8 +156,8 @@ pub(crate) async fn create(
     } else {
         format!("{} is", created.user.name())
     };
-    // The server moves a start time in the past up to its current time, which is later than the start of this
-    // request.
+    // Compare with the current time rather than the start of this request, because the server replaces a start time
+    // in the past with its own current time.
     let text = if span.start <= view.now {
         format!("{who} now on call for {} until {}.", view.name(schedule), cx.time(span.end))
     } else {

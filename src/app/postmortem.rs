@@ -50,7 +50,7 @@ async fn download(cx: AppContext, Path(id): Path<String>) -> ApiResult {
 }
 
 async fn draft(cx: &AppContext, id: &str) -> Result<Postmortem, Error> {
-    // The ID comes from the URL, so only the number of an existing incident goes into the API path.
+    // The ID comes from the URL and is untrusted, so look up the incident and put only its number in the API path.
     let number = cx.cx.find(id).await?.incident().number;
     let call = endpoints::GET_POSTMORTEM.call_at(&number.to_string()).with(TIME_ZONE, cx.reader.zone.name());
     let One(draft) = cx.call(call).await?;

@@ -18,7 +18,7 @@ use strum::{AsRefStr, VariantArray};
 use super::context::AppContext;
 use super::frame::{self, Frame, REPORTS, Tab};
 
-/// Maximum number of rows per chart. The largest are kept; `pd report` shows all of them.
+/// Maximum number of rows per chart. The rows with the largest values are kept; `pd report` shows all rows.
 const ROWS_MAX: usize = 25;
 
 pub(crate) fn routes() -> Routes {
@@ -149,8 +149,8 @@ async fn show(cx: AppContext, Query(params): Query<ReportQuery>) -> ApiResult {
 
 fn people(report: &Report<PersonRow>) -> Figures {
     const TIMES: &[&str] = &["daytime", "nights", "weekends"];
-    // The report has one row per user and month, so sum them. No holidays were passed in, so there are no holiday
-    // figures to add.
+    // The report has one row per user and month, so sum each user's rows. The request specified no holidays, so
+    // there are no holiday figures to add.
     let mut sums: BTreeMap<(&str, &str), [[f64; 3]; 2]> = BTreeMap::new();
     for row in &report.rows {
         let night = row.night_interruptions as f64;

@@ -10,7 +10,7 @@ use pd_domain::incident::{Incident, ResolveReason, Status};
 use pd_domain::object::{Object, Table};
 use pd_domain::user::Urgency;
 
-/// Maximum number of options per group in a dropdown. The CLI commands accept any object.
+/// Maximum number of options per group in a dropdown. Objects beyond this limit can still be selected with the CLI.
 const CHOICES_MAX: usize = 500;
 
 #[derive(Template)]

@@ -17,7 +17,7 @@ const COLORS: [&str; 9] = ["c0", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8"]
 const LEGIBLE_WIDTH: f64 = 14.0;
 /// Number of agenda days shown in place of a chart whose bars are too narrow to read.
 const AGENDA_DAYS: usize = 3;
-/// Any more bars than this would be too thin to see.
+/// Maximum number of bars. With more than this, they would be too thin to see.
 const BARS_MAX: usize = 400;
 const ABSENT_USERS_MAX: usize = 8;
 /// Offset of the shift bars from the top of the chart, in pixels.
@@ -133,7 +133,7 @@ impl ShiftChart {
 }
 
 /// Assigns a color to each shown user. The color is derived from the user's position among all users, so it is the
-/// same in every chart, unless someone else in this chart already has it.
+/// same in every chart. If another user in this chart already has that color, the next free color is used.
 fn assign_colors<T: Copy + Ord>(
     everyone: impl Iterator<Item = T>,
     shown: &BTreeSet<T>,

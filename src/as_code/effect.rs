@@ -55,7 +55,7 @@ pub fn effects(before: &State, after: ConfigContext<'_>) -> Effects {
         let new = after.state.resolve_schedule(schedule).shifts(range);
         let previous = match old {
             Some(old) => before.resolve_schedule(old).shifts(range),
-            // No one was on call for a schedule that did not exist.
+            // The schedule is new, so it has no previous shifts.
             None => Vec::new(),
         };
         let moves = moves(&previous, &new, range);

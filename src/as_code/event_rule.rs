@@ -94,7 +94,7 @@ impl Reader<'_> {
     }
 }
 
-/// Parses a condition. A blank one is treated as absent.
+/// Parses a condition. Blank text is treated as no condition.
 pub(super) fn condition(text: Option<&str>) -> Option<Condition> {
     text.filter(|text| !text.trim().is_empty()).map(Condition::new)
 }
@@ -108,8 +108,8 @@ fn priority(known: &BTreeMap<String, PriorityId>, name: &str) -> Result<Priority
 /// Parses the `set` action of a rule, which maps field names to templates.
 ///
 /// # Errors
-/// Returns an error if a field cannot be set by a rule. The message ends with `severity`, a hint on how to set the
-/// severity.
+/// Returns an error if `set` names a field that rules cannot set. The `severity` argument, a hint on how to set the
+/// severity, is appended to the message.
 pub fn replaced_fields(
     set: &BTreeMap<String, String>,
     severity: &str,

@@ -57,7 +57,7 @@ impl ConfigObject for Forward {
     }
 }
 
-/// Builds a forward from its settings, with the URL and key encrypted and with placeholder IDs.
+/// Builds a forward from its settings. The URL and key are encrypted, and the IDs are placeholders.
 ///
 /// # Errors
 /// Returns an error that names the invalid field and the reason.
@@ -84,7 +84,8 @@ pub fn requested_forward(
         ..EndpointChange::default()
     };
     let endpoint = keyring.endpoint(old.map(|old| &old.endpoint), change, ids)?;
-    // Otherwise, anyone who may change the URL could obtain the key by pointing it at their own server.
+    // Require the key again when the URL changes. Otherwise, anyone who may edit the URL could obtain the key by
+    // pointing the URL at their own server.
     if settings.key.is_none()
         && old.is_some_and(|old| old.endpoint.secret.is_some() && old.endpoint.address != endpoint.address)
     {

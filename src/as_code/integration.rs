@@ -50,7 +50,8 @@ impl ConfigContext<'_> {
         Vendor::with_id(id, self.state.account.as_ref()?.id_key)
     }
 
-    /// Any well-formed ID is accepted, as in the API, because PagerDuty has hundreds of vendors.
+    /// Resolves a vendor's name or ID to its ID. As in the API, any well-formed ID is accepted, because PagerDuty
+    /// has hundreds of vendors.
     fn vendor_id(self, name: &str) -> Result<ObjectId, String> {
         match Vendor::named(name).zip(self.state.account.as_ref()) {
             Some((vendor, account)) => Ok(vendor.id(account.id_key)),

@@ -1,8 +1,8 @@
 //! Configuration as code: exports the state, reads configuration files, and computes what a file would change.
 //!
-//! Everything here is pure. [`export()`] is a function of a state, [`read()`] of a file and a state, and
-//! [`changes`] of two files. A plan is made by applying the update to a copy of the state with the domain's rules,
-//! and comparing the exports from before and after. It therefore always matches what the update will do.
+//! Everything here is pure. [`export()`] takes a state, [`read()`] takes a file and a state, and [`changes`] takes
+//! two files. To make a plan, the update is applied to a copy of the state using the domain's rules, and the
+//! exports from before and after are compared. A plan therefore always matches what the update will do.
 //!
 //! Each kind of object has its own module here, and an entry in `section`.
 
@@ -86,7 +86,7 @@ pub struct ConfigContext<'a> {
     pub now: Timestamp,
 }
 
-/// Returns how a kind is represented in files, or `None` if files cannot contain it.
+/// Returns the file section for a kind of object, or `None` if that kind cannot appear in files.
 fn section(kind: Kind) -> Option<Section> {
     Some(match kind {
         Kind::User => Section::of::<User>(),
@@ -116,15 +116,15 @@ fn sections() -> impl DoubleEndedIterator<Item = Section> {
 enum Secrets<'a> {
     /// Addresses are redacted for this viewer, and secrets are omitted.
     VisibleTo(&'a Viewer<'a>),
-    /// All addresses are included. Each secret is replaced by a marker, and so is each key in this set.
+    /// All addresses are included. Secrets, and the keys in this set, are replaced by markers.
     Marked(&'a BTreeSet<String>),
 }
 
-/// Exports everything that files can contain, redacted for this viewer. The objects of each kind are sorted by
-/// name, and their parts keep their order.
+/// Exports every object that can appear in a configuration file, redacted for `viewer`. The objects of each kind
+/// are sorted by name, and the parts within an object keep their order.
 ///
-/// Secrets are omitted. Keys are included, because the API redacts them from every response for users who may not
-/// see them.
+/// Secrets are omitted. Keys are not redacted here, because the API already redacts them from every response to a
+/// user who may not see them.
 pub fn export(cx: ConfigContext<'_>, viewer: &Viewer<'_>) -> Configuration {
     export_all(cx, Secrets::VisibleTo(viewer))
 }
@@ -143,7 +143,7 @@ fn export_all(cx: ConfigContext<'_>, secrets: Secrets<'_>) -> Configuration {
     file
 }
 
-/// Reads a configuration file. A redacted value, as found in exports, stands for the existing value.
+/// Reads a configuration file. A redacted value, such as an export contains, means that the existing value is kept.
 ///
 /// # Errors
 /// Returns all errors in the file, each naming the object and the field.
@@ -153,7 +153,7 @@ pub fn read(cx: ConfigContext<'_>, mut file: Configuration) -> Result<DesiredCon
         (section.read)(&mut reader, &mut file);
     }
     let mut unmanaged: Vec<_> = sections().rev().flat_map(|section| (section.unmanaged)(&reader)).collect();
-    // Contact methods come before users, and subteams before their parents.
+    // Delete contact methods before users, and subteams before their parent teams.
     unmanaged.sort_by_cached_key(|object| match object.deletion {
         Deletion::User(_) => (2, Reverse(0)),
         Deletion::Team(id) => (1, Reverse(cx.state.team_lineage(id).count())),

@@ -1,5 +1,5 @@
 //! Logic shared by every kind of object in configuration files: collecting, sorting and matching objects, and
-//! finding those that a file omits.
+//! finding existing objects that a file omits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,12 +17,13 @@ pub(super) trait ConfigObject: InState {
     /// The object's representation in files.
     type File;
     const LIST: List<Self::File>;
-    /// The text that identifies an object in files.
+    /// Returns the name that identifies an object in a file.
     const NAME: fn(&Self::File) -> &str;
     const DELETION: fn(Self::Id) -> Deletion;
     /// Whether several objects may have the same name. They are matched with [`Reader::match_existing`].
-    const MAY_REPEAT: bool = false;
-    /// Whether exports omit the list if it is empty, so that clients of releases without this kind can still read them.
+    const ALLOWS_DUPLICATE_NAMES: bool = false;
+    /// Whether exports omit the list if it is empty. This keeps exports readable by older clients that do not know
+    /// this kind of object.
     const OMIT_IF_EMPTY: bool = false;
 
     fn export(&self, cx: ConfigContext<'_>, secrets: Secrets<'_>) -> Self::File;
@@ -49,7 +50,7 @@ pub(super) trait ConfigObject: InState {
         false
     }
 
-    /// Returns the parts of this object that the file omits, even though it contains the object itself.
+    /// Returns the existing parts of this object that are missing from its definition in the file.
     fn unmanaged_parts(&self, _: &Desired) -> Vec<Unmanaged> {
         Vec::new()
     }
@@ -58,7 +59,8 @@ pub(super) trait ConfigObject: InState {
 /// Selects the list of one kind of object in a file.
 pub(super) type List<T> = fn(&mut Configuration) -> &mut Option<Vec<T>>;
 
-/// An existing object that is missing from a file that lists its kind. Pruning deletes it.
+/// An existing object that a file omits, although the file has a section for that kind of object. Pruning deletes
+/// the object.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Unmanaged {
     /// The kind's label, such as `user` or `contact method`.
@@ -94,7 +96,7 @@ fn read<T: ConfigObject>(reader: &mut Reader<'_>, file: &mut Configuration) {
     let mut seen = BTreeSet::new();
     for (index, object) in all.iter().enumerate() {
         let key = T::file_key(reader, object);
-        if !T::MAY_REPEAT && !seen.insert(key.clone()) {
+        if !T::ALLOWS_DUPLICATE_NAMES && !seen.insert(key.clone()) {
             reader.duplicates.push(path_of(T::KIND, T::NAME(object)));
         }
         let before = reader.config.desired.len();
@@ -108,7 +110,7 @@ fn unmanaged<T: ConfigObject>(reader: &Reader<'_>) -> Vec<Unmanaged> {
     let Some(positions) = reader.positions.get(&T::KIND) else { return Vec::new() };
     let mut found = Vec::new();
     for object in T::table(reader.cx.state).values().filter(|object| !object.has_ended(reader.cx.now)) {
-        let is_in_file = !T::MAY_REPEAT || reader.matched.contains(&object.id().into());
+        let is_in_file = !T::ALLOWS_DUPLICATE_NAMES || reader.matched.contains(&object.id().into());
         let position =
             positions.get(&object.key()).and_then(|matches| matches.first().copied()).filter(|_| is_in_file);
         match position {

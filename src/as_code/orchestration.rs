@@ -1,4 +1,4 @@
-//! Converts service orchestrations to and from the form that files and the REST API share.
+//! Converts service orchestrations to and from the format used by both configuration files and the REST API.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,8 @@ use super::text::parse_enum;
 /// Looks up a priority, by name for files and by ID for the API.
 type FindPriority<'a> = &'a dyn Fn(&str) -> Option<PriorityId>;
 
-/// Translates an orchestration. The domain checks its structure when it is stored.
+/// Translates an orchestration to its domain type. The domain validates the structure later, when the orchestration
+/// is stored.
 ///
 /// # Errors
 /// Returns an error for each condition or action that cannot be translated, with its path and the reason.
@@ -30,7 +31,7 @@ pub fn parse(
     catch_all: Option<&CatchAll>,
     priority: FindPriority<'_>,
 ) -> Result<Orchestration, Vec<String>> {
-    // The domain also checks this, but translating compiles every condition, so reject too many rules up front.
+    // The domain also enforces this limit, but check it up front because translation compiles every condition.
     let count = sets.iter().flat_map(|set| set.rules.iter().flatten()).count();
     if count > RULES_MAX {
         return Err(vec![format!("sets: too many rules: {count} (maximum {RULES_MAX})")]);

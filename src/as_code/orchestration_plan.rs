@@ -35,14 +35,14 @@ pub(super) fn compare(before: Option<&Value>, after: Option<&Value>) -> Vec<Fiel
     for line in old.iter().filter(|line| find(&new, &line.name).is_none()) {
         fields.push(field(&format!("orchestration {}", line.name), Some(&line.text), None));
     }
-    // The first rule that matches wins, so a new order is a change.
+    // The first matching rule wins, so reordering the rules counts as a change.
     let old_order = order(&old, &new);
     let new_order = order(&new, &old);
     if old_order != new_order {
         fields.push(field("orchestration order", Some(&old_order), Some(&new_order)));
     }
-    // Something other than a rule changed, such as an empty set. Report it, because a plan without changes is not
-    // applied.
+    // Something other than a rule changed, such as an empty set. Report it anyway, because the update would not be
+    // applied if the plan listed no changes.
     if fields.is_empty() {
         fields.push(field("orchestration", None, Some("its sets change, but no rule does")));
     }
@@ -68,7 +68,8 @@ fn lines(orchestration: &Orchestration) -> Vec<Line> {
     for set in &orchestration.sets {
         let scope = if set.id == "start" { String::new() } else { format!(" in set {}", set.id) };
         for (index, rule) in set.rules.iter().flatten().enumerate() {
-            // A label identifies a rule even after another one is inserted before it.
+            // Prefer the label to the position, because the label stays the same when another rule is inserted
+            // earlier.
             let by_label = rule.label.as_ref().map(|label| format!("rule \"{label}\"{scope}"));
             let name = by_label
                 .filter(|name| find(&lines, name).is_none())

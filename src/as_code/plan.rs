@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 /// Lists that are shown as a whole, on one line.
 const INLINE_LISTS: [&str; 7] =
     ["depends_on", "users", "members", "teams", "targets", "restrictions", "notification_rules"];
-/// The order in which the fields of an item in such a list are shown.
+/// The order in which fields are shown within an item of an inline list.
 const INLINE_FIELDS: [&str; 9] =
     ["urgency", "delay", "contact_method", "user", "role", "schedule", "day", "start", "duration"];
 /// Maximum length of a displayed value, in characters.
@@ -51,8 +51,8 @@ pub fn changes(before: &Configuration, after: &Configuration) -> Vec<Change> {
         let (old, new) = objects(kind, key);
         let removed = old.iter().filter(|(folded, _)| !new.contains_key(*folded));
         for (_, (name, value)) in removed {
-            // A numeric suffix does not identify which of several objects with the same name is removed, so list
-            // its fields.
+            // If several objects have the same name, the numeric suffix does not tell the reader which object is
+            // being removed, so list its fields as well.
             let mut fields = Vec::new();
             if value[key] != **name {
                 compare("", Some(value), Some(&Value::Object(Map::new())), &mut fields);
@@ -87,8 +87,8 @@ fn change(action: &str, kind: &str, name: &str, fields: Vec<Field>) -> Change {
 /// An object and its display name.
 type Named<'a> = (String, &'a Value);
 
-/// Indexes objects by case-insensitive name. Additional objects with the same name get a numeric suffix. Those that
-/// also appear unchanged in `other` are numbered first, so that they get the same numbers in both lists.
+/// Indexes objects by case-insensitive name, and adds a numeric suffix to duplicate names. Objects that appear
+/// unchanged in `other` are numbered first, so that they get the same numbers in both lists.
 fn by_name<'a>(list: &'a Value, other: &Value, key: &str) -> BTreeMap<String, Named<'a>> {
     let name_of = |item: &'a Value| item[key].as_str().unwrap_or_default();
     let mut groups: BTreeMap<String, Vec<&Value>> = BTreeMap::new();
@@ -146,7 +146,7 @@ fn compare_items(path: &str, old: &[Value], new: &[Value], fields: &mut Vec<Fiel
             types.entry(address).or_default().insert(item["type"].as_str());
         }
     }
-    // One number may be both an SMS and a phone contact method.
+    // A phone number may be used for both SMS and voice calls, so add the type if the address alone is ambiguous.
     let item_name = |item: &Value| match (item["name"].as_str(), item["address"].as_str()) {
         (None, Some(address)) if types[address].len() > 1 => {
             Some(format!("{} {address}", item["type"].as_str().unwrap_or_default()))
@@ -174,7 +174,7 @@ fn compare_items(path: &str, old: &[Value], new: &[Value], fields: &mut Vec<Fiel
     for (name, item) in old_names.iter().zip(old).filter(|(name, _)| !new_names.contains(name)) {
         compare(&format!("{path}{name}"), Some(item), None, fields);
     }
-    // Objects that are in both lists may have changed their order.
+    // Check whether the objects that are in both lists were reordered.
     let kept = |names: &[String], others: &[String]| -> Vec<String> {
         names.iter().filter(|name| others.contains(name)).cloned().collect()
     };
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn change_of_name_case_is_an_update() {
+    fn case_only_rename_is_reported_as_update() {
         let named = |name: &str| json!({"services": [{"name": name, "escalation_policy": "default"}]});
         assert_eq!(describe_changes(named("api"), named("API")), ["update service API name: api > API"]);
     }

@@ -1,5 +1,5 @@
-//! Converts a configuration file into the form that the domain's rules apply. All errors are reported together,
-//! each naming the object and the field.
+//! Converts a configuration file into the desired objects that the domain applies. All errors are reported
+//! together, and each one names the object and the field.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ use pd_wire::configuration as file;
 use super::object::{ConfigObject, Unmanaged};
 use super::{ConfigContext, text};
 
-/// The content of a file, in the form that the domain's rules apply.
+/// The contents of a configuration file, converted into objects that the domain can apply.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct DesiredConfig {
     /// The desired objects, ordered so that each comes after the objects that it refers to.
@@ -37,7 +37,7 @@ pub struct DesiredConfig {
 
 pub(super) struct Reader<'a> {
     pub(super) cx: ConfigContext<'a>,
-    /// The fingerprints of the users in the file.
+    /// The fingerprints of the email addresses of the users in the file.
     users: BTreeSet<Arc<str>>,
     pub(super) config: DesiredConfig,
     /// For each kind in the file, maps object keys to their indexes in `config.desired`.
@@ -83,8 +83,8 @@ impl<'a> Reader<'a> {
         self.cx.state.users.with_unique_key(fingerprint).map(|user| &**user)
     }
 
-    /// Normalizes the email address that identifies a user. An existing user's address is kept even if it is
-    /// invalid, because older releases accepted it.
+    /// Normalizes the email address that identifies a user. An existing user's address is accepted even if it is
+    /// invalid, because older releases allowed such addresses.
     pub(super) fn email<'t>(&self, text: &'t str) -> Result<Cow<'t, str>, AddressError> {
         if self.known_user(&self.cx.keyring.fingerprint(text)).is_some() {
             return Ok(Cow::Borrowed(text.trim()));
@@ -111,9 +111,9 @@ impl<'a> Reader<'a> {
         None
     }
 
-    /// Matches an object in the file with one of the existing objects of the same name, and returns its index among
-    /// them. An index past the end creates a new object. Existing objects are in no useful order, so one that
-    /// satisfies `is_same` is preferred.
+    /// Matches an object in the file to one of the existing objects with the same name, and returns the index of
+    /// the match among those objects. An index past the end means that a new object is created. The existing
+    /// objects have no meaningful order, so an object that satisfies `is_same` is preferred.
     pub(super) fn match_existing<T: ConfigObject>(
         &mut self,
         in_file: &T::File,
@@ -170,7 +170,8 @@ impl<'a> Reader<'a> {
         self.field(path, name, input, text::duration)
     }
 
-    /// Returns the key from the file, or generates one if there is none. The flag is true if the key was generated.
+    /// Returns the key from the file, or generates a key if the file has none. The boolean is true if the key was
+    /// generated.
     pub(super) fn key(&mut self, path: &str, input: Option<&str>) -> Option<(RoutingKey, bool)> {
         if let Some(input) = input {
             let key = match placeholder_id(input) {

@@ -1,4 +1,5 @@
-//! An in-memory installation that contains only a given configuration. Imports use it to test their result.
+//! An in-memory installation that contains only a given configuration. Importers use it to test the configuration
+//! that they produce.
 
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ use serde_json::Value;
 
 use crate::ConfigContext;
 
-/// The email address of the sandbox's first user, who is its last resort.
+/// The email address of the sandbox's first user, who is paged as the last resort.
 const LAST_RESORT: &str = "last-resort@pd.invalid";
 const ID_KEY: IdKey = IdKey::new([1, 2]);
 

@@ -1,4 +1,4 @@
-//! Notes in a plan about side effects of schedule edits that people rarely intend.
+//! Notes in a plan that warn about side effects of schedule edits that are usually unintended.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -65,7 +65,8 @@ impl ConfigObject for Team {
     }
 }
 
-/// All old parents are removed before any new one is set, so that swapping two teams never looks like a cycle.
+/// Reads a team's parent. All old parents are removed before any new parent is set, so that swapping a parent and
+/// its subteam is not rejected as a cycle.
 fn read_parent(reader: &mut Reader<'_>, path: String, team: &file::Team) {
     let teams = &reader.cx.state.teams;
     let old = teams.with_name(&team.name).next().and_then(|existing| teams.get(&existing.parent?));

@@ -8,7 +8,7 @@ use pd_base::ids::SystemIds;
 use pd_wire::configuration;
 
 #[test]
-fn file_sections_match_exported_kinds() {
+fn file_has_one_section_per_exported_object_kind() {
     let listed: Vec<Kind> = configuration::kinds().map(|(kind, _)| kind).collect();
     let exported: Vec<Kind> = Kind::ALL.iter().copied().filter(|kind| section(*kind).is_some()).collect();
     assert_eq!(listed, exported);

@@ -58,28 +58,29 @@ pub(super) fn days(names: &[String]) -> Result<Vec<u8>, String> {
     if days.is_empty() { Err("expected at least one day of the week".to_owned()) } else { Ok(days) }
 }
 
-/// The name of an enum's value in JSON.
+/// Returns the name that an enum variant has in JSON.
 pub fn enum_name<T: Serialize>(value: T) -> String {
     serde_json::to_value(value).ok().and_then(|json| json.as_str().map(str::to_owned)).unwrap_or_default()
 }
 
-/// Returns the names of all of an enum's values, such as `high, low`.
+/// Returns the names of all variants of an enum, such as `high, low`.
 pub(crate) fn enum_names<T: Serialize + VariantArray>() -> String {
     T::VARIANTS.iter().map(enum_name).collect::<Vec<_>>().join(", ")
 }
 
-/// Finds an enum's value by its name in JSON.
+/// Parses an enum variant from its JSON name.
 ///
 /// # Errors
-/// Returns an error that lists the valid names if no value has this name.
+/// Returns an error that lists the valid names if no variant has this name.
 pub(crate) fn parse_enum<T: Serialize + VariantArray + Copy>(name: &str) -> Result<T, String> {
     let found = T::VARIANTS.iter().copied().find(|value| enum_name(value).eq_ignore_ascii_case(name.trim()));
     found.ok_or_else(|| format!("`{name}` is not one of {}", enum_names::<T>()))
 }
 
-/// Parses a time, to the second. Without an offset it is local time in `zone`, and must exist there.
+/// Parses a timestamp, truncated to whole seconds. A time without an offset is interpreted as local time in `zone`,
+/// and must exist in that zone.
 pub(super) fn timestamp(zone: &Zone, text: &str) -> Result<Timestamp, String> {
-    // A date alone is midnight in UTC.
+    // A date without a time means midnight UTC.
     let at = match parse_local(text).filter(|_| text.contains(['T', ' '])) {
         Some(local) => zone.exact(local).map_err(|skipped| format!("{text} in {} {skipped}", zone.name()))?,
         None => Timestamp::parse(text)

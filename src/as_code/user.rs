@@ -39,7 +39,8 @@ impl ConfigObject for User {
             })
         });
         let mut rules: Vec<_> = rules.collect();
-        // Rule order has no meaning. Sort by content so that the export stays the same when a rule is recreated.
+        // The order of rules is not significant. Sort by content so that the export stays the same when a rule is
+        // recreated.
         rules.sort_by_cached_key(|rule| {
             let delay =
                 duration(&rule.delay.clone().or(rule.before.clone()).unwrap_or_default()).unwrap_or_default();
@@ -180,7 +181,8 @@ struct NamedMethod {
 }
 
 impl Reader<'_> {
-    /// Seals a value. An unchanged value keeps its stored form, because sealing it again would look like a change.
+    /// Encrypts a value. An unchanged value keeps its stored ciphertext, because encrypting it again would show up
+    /// as a change.
     fn seal(
         &mut self,
         path: &str,
@@ -199,14 +201,15 @@ impl Reader<'_> {
         self.check(path, sealed.map_err(|error| error.to_string()))
     }
 
-    /// Returns the address from the file, resolving it if it is a redacted placeholder. A placeholder can only
-    /// refer to one of the same user's addresses, so it cannot be used to copy another user's address.
+    /// Returns the address from the file, or the real address if the file has a redacted placeholder. A placeholder
+    /// can only refer to one of the same user's addresses, so it cannot be used to copy another user's address.
     fn plain_address<'t>(&mut self, path: &str, user: Option<&User>, text: &'t str) -> Option<Cow<'t, str>> {
         let Some(id) = placeholder_id(text) else { return Some(Cow::Borrowed(text)) };
         let existing = user.and_then(|user| {
             let method = user.contact_methods.iter().find(|method| method.id.object_id() == id)?;
             let plain = self.cx.open(user, &method.address);
-            // The placeholder shows the URL's origin. If the origin was edited, it refers to a different address.
+            // The placeholder shows the URL's origin. If that origin was edited, the placeholder no longer matches
+            // the stored address.
             (address_placeholder(method, &plain) == text.trim()).then_some(plain)
         });
         if existing.is_none() {
@@ -279,9 +282,9 @@ impl Reader<'_> {
         })
     }
 
-    /// Finds an existing contact method with exactly this address. Its address is kept as it is, so that exports
-    /// from older releases can be applied; `pd check` reports addresses that cannot work. Older releases stored
-    /// phone numbers with the country code included.
+    /// Finds an existing contact method with exactly this address. A matching address is kept unchanged, so that
+    /// exports from older releases can be applied, and `pd check` reports any address that cannot work. Older
+    /// releases stored the country code as part of the phone number.
     fn existing_method<'u>(
         &self,
         existing: Option<&'u User>,
@@ -384,7 +387,8 @@ impl Reader<'_> {
     fn find<'m>(&self, methods: &'m [NamedMethod], named: &str) -> Result<&'m NamedMethod, String> {
         let named = named.trim();
         let has_label = |method: &&NamedMethod| method.label.trim().eq_ignore_ascii_case(named);
-        // A label in the file hides the same label on a contact method that the file leaves out.
+        // If several contact methods have this label, those in the file take precedence over those that the file
+        // omits.
         let is_in_file = methods.iter().filter(has_label).any(|method| method.is_in_file);
         let mut labeled = methods.iter().filter(has_label).filter(|method| method.is_in_file == is_in_file);
         match (labeled.next(), labeled.next()) {

@@ -23,7 +23,7 @@ use super::{ConfigContext, Secrets, secret_mark};
 
 impl ConfigObject for WebhookSubscription {
     type File = WebhookInFile;
-    const MAY_REPEAT: bool = true;
+    const ALLOWS_DUPLICATE_NAMES: bool = true;
 
     const LIST: List<WebhookInFile> = |file| &mut file.webhook_subscriptions;
     const NAME: fn(&WebhookInFile) -> &str = |webhook| &webhook.description;

@@ -20,7 +20,7 @@ use super::{ConfigContext, Secrets};
 
 impl ConfigObject for MaintenanceWindow {
     type File = file::Window;
-    const MAY_REPEAT: bool = true;
+    const ALLOWS_DUPLICATE_NAMES: bool = true;
 
     const LIST: List<file::Window> = |file| &mut file.maintenance_windows;
     const NAME: fn(&file::Window) -> &str = |window| &window.description;
@@ -70,15 +70,16 @@ impl ConfigObject for MaintenanceWindow {
             let same_name = cx.state.windows.with_name(&window.description).map(|existing| &**existing);
             let similar: Vec<&Self> = same_name.filter(|existing| has_same_services(existing)).collect();
             match (earlier_end(&similar, start, end, cx.now), start) {
-                // The user who ended the window wants paging to resume, and applying an unchanged file must not
-                // undo that.
+                // Do not reopen the window. The user who ended it wants paging to resume, and applying an unchanged
+                // file must not suppress pages again.
                 (Some(ended), Some(_)) => {
                     return reader.config.notes.push(format!(
                         "{path}: ignored because it already ended at {}; to run it again, change `start`",
                         ended.to_iso()
                     ));
                 }
-                // Without a start, the file could just as well describe a new window.
+                // Without a start time, the entry cannot be distinguished from a new window, so apply it and add a
+                // note.
                 (Some(ended), None) => reader.config.notes.push(format!(
                     "{path}: ended at {}, but this file starts it again, so new incidents will not page; to keep \
                      it ended, remove it from the file",

@@ -1,5 +1,5 @@
-//! Access levels. Each endpoint requires a level, and `domain` derives the caller's level from a token and its
-//! user.
+//! Access levels. Each endpoint requires a level, and `domain` derives the caller's level from the token and the
+//! user who owns it.
 
 /// An access level. Each level includes all the levels before it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, strum::IntoStaticStr)]

@@ -27,7 +27,8 @@ impl Backoff {
         Self { limit, ..self }
     }
 
-    /// Returns the next pause. Full jitter keeps callers that failed together from retrying together.
+    /// Returns the next pause. It uses full jitter, so that callers that failed at the same time do not retry at
+    /// the same time.
     pub fn next_pause(&mut self, ids: &dyn Ids) -> Duration {
         ids.jitter(self.next_limit())
     }
@@ -50,7 +51,7 @@ mod tests {
     use crate::ids::SystemIds;
 
     #[test]
-    fn limits_double_up_to_the_maximum() {
+    fn delay_doubles_until_capped() {
         let start = Backoff::new(Duration::from_secs(1), Duration::from_secs(5));
         let mut backoff = start;
         let mut limits = |n| (0..n).map(|_| backoff.next_limit().as_secs()).collect::<Vec<_>>();

@@ -19,7 +19,7 @@ use self::alert_group::{Alert, AlertGroup, link_name};
 const DEPTH_MAX: usize = 6;
 /// Maximum length, in characters, of a list that is shown on one line.
 const LIST_CHARS_MAX: usize = 100;
-/// When text is truncated within this many bytes of the start of a word, the whole word is dropped.
+/// Truncation drops the partial word at the end if the cut is within this many bytes of the word's start.
 const WORD_BYTES_MAX: usize = 30;
 const LINKS_MAX: usize = 20;
 
@@ -31,12 +31,12 @@ pub struct Details {
     pub lines: Vec<String>,
     /// Number of lines removed by truncation.
     pub left_out: usize,
-    /// A sentence or a few words about each alert in the group. Empty if the event is not about an alert group.
+    /// A short description of each alert in the group. Empty if the event is not about an alert group.
     pub alerts: Vec<String>,
     /// Links in order of usefulness: runbooks first, then graphs. They also appear in `lines`.
     pub links: Vec<Link>,
     pub images: Vec<Link>,
-    /// The name that the alert source gave for itself. May be empty.
+    /// The name that the alert source reported for itself. May be empty.
     pub source: String,
     /// Number of trailing lines that hold the event's links. Truncation keeps them in preference to other lines.
     link_lines: usize,
@@ -115,7 +115,7 @@ impl Details {
     }
 
     /// Truncates the lines to at most `bytes_max` bytes, including line breaks. The trailing links are kept if they
-    /// take up at most half of that. A partially kept line ends in `…`.
+    /// take up at most half of `bytes_max`. A line that is cut short ends in `…`.
     #[must_use]
     pub fn truncated(mut self, bytes_max: usize) -> Self {
         let size = |lines: &[String]| lines.iter().map(|line| line.len() + 1).sum::<usize>();
@@ -136,7 +136,8 @@ impl Details {
             kept += 1;
         }
         if let Some(line) = self.lines.get(kept) {
-            // Part of a long line is worth showing; a few characters are not.
+            // Keep the start of the first line that does not fit, unless too little of it would remain to be
+            // useful.
             let cut = cut_point(line, remaining.saturating_sub("…\n".len()));
             self.left_out += self.lines.len() - kept;
             if cut >= LIST_CHARS_MAX {
@@ -153,7 +154,7 @@ impl Details {
         self
     }
 
-    /// Removes trailing links that `earlier`, a previous event in the same message, already shows.
+    /// Removes the trailing links that already appear in `earlier`, a previous event in the same message.
     pub fn drop_links_shown_in(&mut self, earlier: &Self) {
         let links = self.lines.split_off(self.lines.len().saturating_sub(self.link_lines));
         let others = self.lines.len();
@@ -378,8 +379,8 @@ fn short_list(items: &[Value]) -> Option<String> {
     (list.chars().count() <= LIST_CHARS_MAX).then_some(list)
 }
 
-/// Splits text into indented lines. Leading and trailing blank lines are removed, and consecutive ones are
-/// collapsed.
+/// Splits text into indented lines. Leading and trailing blank lines are removed, and consecutive blank lines are
+/// collapsed into one.
 fn block(text: &str, depth: usize) -> Vec<String> {
     let text = text.replace("\r\n", "\n").replace(['\r', '\u{85}', '\u{2028}', '\u{2029}'], "\n");
     let indent = "  ".repeat(depth);

@@ -14,8 +14,9 @@ const CHUNK: usize = 1 << 20;
 /// Name of the temporary file that is written to test the disk.
 const PROBE: &str = ".pd-write-probe";
 
-/// Writes a probe file in `folder`, and returns the reason if that fails because the file system is full or
-/// read-only, which may be temporary. Returns `None` if the write succeeds or fails for any other reason.
+/// Checks whether `folder` is writable by writing a probe file. Returns the reason if the file system is full or
+/// read-only, since both conditions may be temporary. Returns `None` if the write succeeds or fails for any other
+/// reason.
 pub fn unwritable_reason(folder: &Path) -> Option<&'static str> {
     let probe = folder.join(PROBE);
     let written = std::fs::write(&probe, [0; 4096]);
@@ -32,7 +33,7 @@ pub fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
 /// Like [`replace`], but the caller names the temporary file, `new`, which must be in the same directory.
 pub fn replace_via(new: &Path, path: &Path, content: &[u8]) -> io::Result<()> {
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(new)?;
-    // A crash may have left this file with other permissions.
+    // The file may be left over from a crash, and may have different permissions.
     file.set_permissions(Permissions::from_mode(0o600))?;
     file.write_all(content)?;
     file.sync_all()?;
@@ -47,9 +48,10 @@ pub fn rename_durably(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Rewrites and syncs the write-ahead log of the database at `path`.
 ///
-/// After a failed sync, the operating system may return bytes that never reached the disk, and entries appended
-/// after them would be lost in a power failure. Call this before opening the database, while holding its lock. The
-/// log exists only after a crash. If the disk is still failing, this function returns the error.
+/// After a failed sync, reads may return cached bytes that never reached the disk. Entries appended after those
+/// bytes would be lost in a power failure. Call this function before opening the database, while holding the
+/// database's lock. At that point, the log exists only if the previous process crashed. If the disk is still
+/// failing, the error is returned.
 pub fn sync_wal(path: &Path) -> io::Result<()> {
     let file = match File::options().read(true).write(true).open(with_suffix(path, "-wal")) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -88,7 +90,7 @@ pub fn sync_dir(path: &Path) -> io::Result<()> {
 pub struct FileSystem {
     pub free_bytes: u64,
     pub total_bytes: u64,
-    /// Whether it is mounted read-only.
+    /// Whether the file system is mounted read-only.
     pub read_only: bool,
 }
 
@@ -136,7 +138,11 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a.db");
         sync_wal(&path).unwrap();
-        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "a log was made");
+        assert_eq!(
+            std::fs::read_dir(folder.path()).unwrap().count(),
+            0,
+            "syncing should not create a WAL file"
+        );
         let log = folder.path().join("a.db-wal");
         for size in [0, 1, CHUNK, 2 * CHUNK + 7] {
             let bytes: Vec<u8> = (0..size).map(|at| at.to_le_bytes()[at % 3]).collect();
@@ -147,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn only_temporary_errors_have_a_reason() {
+    fn only_temporary_disk_errors_are_explained() {
         let reason = |errno: Errno| temporary_reason(&io::Error::from(errno));
         assert_eq!(reason(Errno::NOSPC), Some(FULL));
         assert_eq!(reason(Errno::ROFS), Some(READ_ONLY));

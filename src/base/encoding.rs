@@ -42,8 +42,8 @@ impl fmt::Display for ReadAs {
     }
 }
 
-/// Decodes text that must not be lost, such as an event, and therefore never fails. `charset` is the encoding that
-/// the sender declared.
+/// Decodes text in any encoding. Never fails, so it suits text that must not be lost, such as an event. `charset`
+/// is the encoding that the sender declared.
 pub fn decode<'a>(bytes: &'a [u8], charset: Option<&str>) -> Decoded<'a> {
     if let Some(decoded) = decode_self_describing(bytes) {
         return decoded;
@@ -88,7 +88,7 @@ pub fn decode_strict(mut bytes: Vec<u8>, file: Option<&Path>) -> io::Result<Stri
     })
 }
 
-/// Keeps the beginning and the end of a byte stream, so that a long text needs little memory.
+/// A buffer that keeps only the beginning and the end of a byte stream, to bound its memory use.
 #[derive(Debug)]
 pub struct HeadAndTail {
     bytes: Vec<u8>,
@@ -96,7 +96,7 @@ pub struct HeadAndTail {
 }
 
 impl HeadAndTail {
-    /// Keeps at least `keep` bytes of each end.
+    /// Creates a buffer that keeps at least `keep` bytes at each end.
     pub fn new(keep: usize) -> Self {
         Self { bytes: Vec::new(), keep }
     }
@@ -114,8 +114,8 @@ impl HeadAndTail {
     }
 }
 
-/// Removes the middle of text that is longer than `chars_max` characters, because errors are usually at the
-/// beginning or the end.
+/// Removes the middle of text that is longer than `chars_max` characters. Both ends are kept, because that is where
+/// error messages usually appear.
 pub fn truncate_middle(text: &str, chars_max: usize) -> Cow<'_, str> {
     const MARK: &str = "\n… truncated …\n";
     if text.len() <= chars_max || text.chars().nth(chars_max).is_none() {
@@ -133,8 +133,8 @@ pub fn shell_quote(name: &str) -> String {
     if name.chars().all(plain) { name.to_owned() } else { format!("'{}'", name.replace('\'', r"'\''")) }
 }
 
-/// Decodes text that has a byte-order mark. Also decodes UTF-16 without one, which is recognized by every other
-/// byte of the first characters being zero.
+/// Decodes text that has a byte-order mark. Also decodes UTF-16 without a byte-order mark, which is detected by the
+/// alternating zero bytes at the start of the text.
 fn decode_self_describing(bytes: &[u8]) -> Option<Decoded<'_>> {
     let (encoding, rest, has_bom) = match (Encoding::for_bom(bytes), bytes) {
         (Some((encoding, mark)), _) => (encoding, &bytes[mark..], true),
@@ -226,7 +226,7 @@ mod tests {
             "utf-16be" => text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
             _ => {
                 let (bytes, _, lost) = Encoding::for_label(label.as_bytes()).unwrap().encode(text);
-                assert!(!lost, "{label} has no letters for {text}");
+                assert!(!lost, "{label} cannot encode {text}");
                 bytes.into_owned()
             }
         }
@@ -252,13 +252,13 @@ mod tests {
             assert_eq!(decode(&bytes, None).text, text, "{label}");
             assert_eq!(decode(&bytes, Some("utf-8")).text, text, "{label}");
         }
-        // This text is too short to guess from, so the declared encoding is used.
+        // This text is too short to detect its encoding, so the declared encoding is used.
         let bytes = encoded("iso-8859-7", "μ");
         assert_eq!(decode(&bytes, Some("ISO-8859-7")).text, "μ");
     }
 
     #[test]
-    fn byte_order_marks_and_mixed_encodings_are_handled() {
+    fn decoder_detects_byte_order_marks_and_mixed_encodings() {
         let read = |bytes: &[u8]| {
             let decoded = decode(bytes, None);
             (
@@ -278,7 +278,7 @@ mod tests {
         assert_eq!(
             read(b"\"gr\xc3\xbcn, bl\xc3\xa4ulich, wei\xc3\"").0,
             "\"grün, bläulich, wei\u{fffd}\"",
-            "one cut in half"
+            "a truncated UTF-8 sequence should become a replacement character"
         );
         assert_eq!(read(b""), expected("", ""));
     }

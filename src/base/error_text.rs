@@ -7,11 +7,12 @@ const CHARS_MAX: usize = 1_000;
 /// Maximum number of bytes of a connection string to scan in each direction.
 const VALUE_BYTES_MAX: usize = 4_096;
 const QUOTES: [char; 3] = ['\'', '"', '`'];
-/// Prefixes of email addresses that look like a user name. In `mailto:ann@example.org`, `ann` is not a password.
+/// Words that commonly precede an email address and could be mistaken for a user name. In `mailto:ann@example.org`,
+/// `ann` is not a password.
 const ADDRESS_PREFIXES: [&str; 8] = ["mailto", "email", "sip", "xmpp", "user", "to", "from", "assignee"];
 
-/// Shortens long words, and then the whole text. Only the middle is removed, because an error usually ends with how
-/// to fix it.
+/// Shortens each long word, and then the text as a whole. Only the middle is removed, because an error message
+/// usually ends with the suggested fix.
 pub fn excerpt(text: &str) -> String {
     let words: Vec<_> = text.split(' ').map(|word| shorten(word, WORD_CHARS_MAX)).collect();
     shorten(&words.join(" "), CHARS_MAX)
@@ -51,7 +52,8 @@ pub fn hide_passwords_in_value(value: &str) -> String {
     output.strip_suffix('`').unwrap_or(output).to_owned()
 }
 
-/// In a URL without `@`, anything but a port after a colon is probably a password, as in `smtp://host:25:user:secret`.
+/// Hides a misplaced password in a URL that has no `@`. In such a URL, anything after a colon other than a port is
+/// probably a password, as in `smtp://host:25:user:secret`.
 fn hide_misplaced_password(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://").filter(|_| !url.contains('@')) else {
         return url.to_owned();
@@ -148,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn excerpt_keeps_the_field_and_the_fix() {
+    fn excerpt_keeps_field_name_and_suggested_fix() {
         for value in ["é".repeat(100_000), "a ".repeat(100_000)] {
             let shown = excerpt(&format!("urgency: `{value}` is not one of high, low"));
             assert!(shown.chars().count() <= CHARS_MAX);

@@ -19,7 +19,7 @@ pub trait Ids: Debug + Send + Sync + 'static {
         u64::from_le_bytes(bytes)
     }
 
-    /// A UUID v7, which sorts roughly by time.
+    /// Generates a UUID v7, which sorts roughly by time.
     fn uuid(&self, now: Timestamp) -> Uuid {
         let mut random = [0; 10];
         self.fill(&mut random);
@@ -50,8 +50,8 @@ pub struct SystemIds;
 impl Ids for SystemIds {
     #[expect(clippy::disallowed_methods, reason = "this is the seam")]
     fn fill(&self, bytes: &mut [u8]) {
-        // Ask the kernel directly. The TLS library's generator collects jitter entropy for 30 ms before it returns
-        // anything, which is longer than most commands take.
+        // Ask the kernel directly. The TLS library's generator spends 30 ms collecting jitter entropy before it
+        // returns anything, and most commands finish in less time than that.
         getrandom::fill(bytes).expect("the operating system gives random numbers");
     }
 }

@@ -1,4 +1,4 @@
-//! A sliding window over the latencies of recent operations.
+//! A sliding window of the latencies of recent operations.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -17,7 +17,7 @@ pub struct Lockfile(#[expect(dead_code, reason = "the lock lives as long as the 
 
 #[derive(Debug)]
 pub enum LockError {
-    /// Another process holds the lock. Contains its process ID, if that could be read.
+    /// Another process holds the lock. The value is that process's ID, if it could be read.
     Held(Option<u32>),
     Io(io::Error),
 }

@@ -21,18 +21,17 @@ macro_rules! mutants {
 }
 
 mutants! {
-    /// Cursors are appended in a separate entry, after the entry with the facts that were decided from their
-    /// inputs.
+    /// Cursors are appended in a separate entry after the facts, instead of atomically with them.
     CursorsInSeparateEntry,
     /// Claimed notifications are sent before the claim is durable.
     SendBeforeClaim,
     /// An append whose slot was taken by another entry counts as successful.
     TakenIgnored,
-    /// A read of truncated slots is treated as "nothing new".
+    /// A read of truncated slots is treated as if there were no new entries.
     TruncatedIsNothingNew,
     /// An entry that was seen before but is missing from a later read is treated as lost.
     GapIsLoss,
-    /// A process that has not checked its replica against the journal for a long time skips the check.
+    /// A process skips checking its replica against the journal, even if the last check was long ago.
     CursorCheckSkipped,
     /// The digest of a snapshot is not checked when it is loaded.
     SnapshotWithoutDigest,
@@ -42,7 +41,7 @@ mutants! {
     RemovedHalfDrained,
     /// A stage's journal is truncated based only on its snapshots, regardless of how far the other stage has read.
     OtherStageForgotten,
-    /// An intake responds before it appends.
+    /// An intake responds before it has appended the input.
     RespondBeforeAppend,
     /// When the response to an append is lost, the intake retries with a new entry ID.
     RepeatedWithNewId,
@@ -50,11 +49,12 @@ mutants! {
     IdempotencyForgotten,
     /// Stalled work is never taken over.
     NeverTakesOver,
-    /// An acknowledgment does not stop the escalation timer.
+    /// Clock skew is ignored when deciding whether a stored resolve was accepted after a trigger from another
+    /// intake.
     TimerKeptAfterAck,
     /// A stored resolve is matched to a trigger from another intake by comparing the two clocks with no tolerance.
     NoClockBound,
-    /// A resolve applies to a trigger that was certainly accepted after it.
+    /// A resolve is applied to a trigger that is known to have been accepted later.
     StaleResolveApplies,
     /// A message with an unknown outcome is resent even though the receiver cannot detect duplicates.
     UnknownSentAgain,
@@ -68,7 +68,7 @@ mutants! {
     MissedRoundsCaughtUp,
     /// Overdue work is treated as stalled, even while another process is making progress.
     OverdueByLateness,
-    /// A text reply is dated by when it is read instead of when it was written.
+    /// A text reply is timestamped when it is read instead of when it was written.
     ReplyDatedWhenRead,
     /// A reply to a specific message is handled like any other text reply.
     ReplyToIgnored,
@@ -82,19 +82,19 @@ mutants! {
     TokenOutlivesRestore,
     /// An edit to a schedule also applies to its past.
     PastRewritten,
-    /// Escalation continues by position after an edit to the policy.
+    /// After a policy is edited, escalation picks the next level by its position.
     LevelByPosition,
-    /// A reply that is read a second time is decided a second time.
+    /// A reply that is fetched twice is decided twice.
     ReplyDecidedAgain,
     /// A reply that the replica would reject is confirmed without being stored.
     NoopReplyNotStored,
-    /// Only the first reply from a poll is stored, but the position advances past all of them.
+    /// Only the first reply from a poll is stored, but the polling position advances past all replies.
     PositionSkips,
-    /// Polling stays with its first owner, even after that process has exited.
+    /// Polling is never taken over, even after the process that was polling has exited.
     PollNeverTakenOver,
     /// Delivery reports are requested only in the first few seconds after a message is sent.
     ReportsNotAwaited,
-    /// A failed delivery report is recorded, but the page does not continue.
+    /// A failed delivery is recorded, but paging does not continue.
     FailedDeliveryNotFollowedUp,
     /// An event is forwarded before an earlier event with the same key is recorded as done.
     ForwardOvertakes,
@@ -114,9 +114,9 @@ mutants! {
     RestartExtendsHeartbeats,
     /// A client gets its response before the event is in the outage buffer.
     BufferAnswersEarly,
-    /// A replayed batch with an unknown result is treated as stored.
+    /// A replayed batch whose outcome is unknown is treated as stored.
     ReplayAssumedStored,
-    /// A buffered batch is replayed even though the append that timed out did store it.
+    /// A buffered batch is replayed even though an earlier append that timed out had already stored it.
     UnconfirmedAppendReplayed,
     /// Replayed events are stamped with the time of the replay.
     ReplayRestamps,
@@ -128,7 +128,7 @@ mutants! {
     ConfigurationNotSaved,
     /// An outage page is sent without being recorded first.
     OutagePageNotRecorded,
-    /// A restarted server ignores the outage pages that it has recorded.
+    /// A restarted server ignores the outage pages that it recorded before the restart.
     OutagePagesForgotten,
     /// Outage pages are sent without a pause between them.
     OutagePagesUncapped,
@@ -142,9 +142,9 @@ mutants! {
     FailingProviderAwaited,
     /// Truncated slots are not sealed, so an append to one of them is reported as successful.
     NoSealOnTruncation,
-    /// An intake accepts everything that its store does, no matter how far behind the stages are.
+    /// An intake accepts input as fast as the store can write it, no matter how far behind the stages are.
     BacklogWithoutBound,
-    /// Slow requests are hedged even when everything is slow.
+    /// Slow requests are hedged even when all requests are slow.
     HedgeWhenAllIsSlow,
     /// An append that finds its own entry on PostgreSQL does not wait for the standby.
     SettledWithoutFence,
@@ -152,7 +152,7 @@ mutants! {
     ReadWithoutFence,
     /// A commit on PostgreSQL is treated as successful even though the server warned that it was not replicated.
     WarningIgnored,
-    /// A contact method receives sign-in codes even though a restricted token added it.
+    /// A contact method receives sign-in codes even though it was added with a restricted token.
     AnyTokenAddsSignInMethod,
 }
 

@@ -14,7 +14,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 const IS_MACOS: bool = cfg!(target_os = "macos");
 
-/// How to make this machine trust a certificate. The macOS verifier ignores `SSL_CERT_FILE`.
+/// A hint on how to make this machine trust a certificate. The macOS verifier ignores `SSL_CERT_FILE`.
 pub const TRUST_CERTIFICATE_HINT: &str = if IS_MACOS {
     "add it to the keychain with `security add-trusted-cert`"
 } else {
@@ -54,7 +54,8 @@ pub fn raise_open_file_limit() -> Option<u64> {
     }
 }
 
-/// macOS reports an unlimited hard limit, but enforces `kern.maxfilesperproc`.
+/// Returns the kernel's open file limit on macOS, or `None` on other systems. macOS reports an unlimited hard
+/// limit, but enforces `kern.maxfilesperproc`.
 fn kernel_open_file_limit() -> Option<u64> {
     /// From `<sys/syslimits.h>`.
     const OPEN_MAX: u64 = 10_240;
@@ -70,7 +71,7 @@ fn kernel_open_file_limit() -> Option<u64> {
 pub fn set_thread_user(uid: u32, gid: u32) -> io::Result<()> {
     use rustix::process::{Gid, Uid};
 
-    // Only the system's own lookup knows all supplementary groups, such as `ssl-cert`.
+    // Ask `id`, because only the system's lookup finds all supplementary groups, such as `ssl-cert`.
     let listed = stdout_of("id", &["-G", &uid.to_string()]);
     let groups: Vec<Gid> =
         listed.split_whitespace().filter_map(|id| id.parse().ok().map(Gid::from_raw)).collect();
@@ -79,7 +80,8 @@ pub fn set_thread_user(uid: u32, gid: u32) -> io::Result<()> {
     Ok(rustix::thread::set_thread_uid(Uid::from_raw(uid))?)
 }
 
-/// Always fails: there is no safe API for per-thread credentials, and continuing as root would hide permission errors.
+/// Always fails on this platform, which has no safe API for per-thread credentials. Continuing as root instead
+/// would hide permission errors.
 #[cfg(not(target_os = "linux"))]
 pub fn set_thread_user(uid: u32, _gid: u32) -> io::Result<()> {
     let message =

@@ -7,7 +7,7 @@ const VALUES_MAX: usize = 128;
 
 #[derive(Debug)]
 pub struct Recent<K, V> {
-    /// Oldest first, each with its size in bytes.
+    /// The entries, oldest first, each with its size in bytes.
     values: VecDeque<(K, V, usize)>,
     bytes: usize,
     bytes_max: usize,

@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn count_of_pluralizes_unless_count_is_one() {
+    fn noun_is_pluralized_unless_count_is_one() {
         assert_eq!(count_of(1, "policy"), "1 policy");
         assert_eq!(count_of(0, "policy"), "0 policies");
         assert_eq!(count_of(2, "user"), "2 users");
@@ -44,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn truncate_counts_characters_including_the_ellipsis() {
+    fn ellipsis_counts_toward_truncation_limit() {
         for (text, chars_max, ellipsis, expected) in [
             ("", 0, "…", ""),
             ("a", 0, "…", ""),

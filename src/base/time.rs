@@ -1,4 +1,4 @@
-//! UTC timestamps with millisecond precision. The `parse` and `format` modules convert them from and to
+//! UTC timestamps with millisecond precision. The `parse` and `format` modules convert them to and from
 //! human-readable text.
 
 pub mod agenda;
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 pub struct Timestamp(i64);
 
 impl Timestamp {
-    /// The Unix epoch. Also stands for "never" in timestamps of past events.
+    /// The Unix epoch. In a field that records when something last happened, it means "never".
     pub const EPOCH: Timestamp = Timestamp(0);
     /// The earliest timestamp, used as the start of spans that have no start.
     pub const MIN: Timestamp = Timestamp(i64::MIN);
@@ -53,12 +53,12 @@ impl Timestamp {
         Duration::from_millis(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0))
     }
 
-    /// ISO 8601 to the second, as PagerDuty prints it: `2026-01-05T07:00:00Z`.
+    /// Formats the time as ISO 8601 with second precision, as PagerDuty does: `2026-01-05T07:00:00Z`.
     pub fn to_iso(self) -> String {
         self.jiff().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
     }
 
-    /// ISO 8601 with milliseconds, for logs and journals.
+    /// Formats the time as ISO 8601 with milliseconds, for logs and journals.
     pub fn to_iso_millis(self) -> String {
         self.jiff().strftime("%Y-%m-%dT%H:%M:%S.%3fZ").to_string()
     }

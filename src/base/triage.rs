@@ -2,8 +2,8 @@
 
 use std::cmp::Reverse;
 
-/// The priority used to rank an incident that has none. Such an incident has not been triaged, so it must not sink
-/// below incidents that are known to be minor.
+/// The priority used to rank an incident that has no priority. Such an incident has not been triaged yet, so it
+/// must not sort below incidents that are known to be minor.
 pub const DEFAULT_PRIORITY: u8 = 3;
 
 /// An incident's status, with separate values for snoozed and held incidents.
@@ -57,8 +57,9 @@ pub struct Rank {
 }
 
 impl Triage {
-    /// Orders by priority, urgency, severity, phase and age, newest first. Held incidents sort after other open
-    /// ones. Resolved incidents come last and are ordered only by age.
+    /// Returns the sort key, which orders incidents by priority, urgency, severity, phase and then age, newest
+    /// first. Held incidents sort after other open incidents. Resolved incidents come last and are ordered only by
+    /// age.
     pub fn rank(self) -> Rank {
         let is_resolved = self.phase == Phase::Resolved;
         let ranked =
@@ -91,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_criterion_outranks_the_next() {
+    fn ranking_criteria_apply_in_order_of_precedence() {
         let incident = |priority, is_urgent, severity, phase, number| Triage {
             priority,
             is_urgent,
@@ -118,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn acknowledge_all_names_p1_incidents() {
+    fn acknowledge_all_label_mentions_p1_incidents() {
         assert_eq!(including_p1(&[]), "");
         assert_eq!(including_p1(&[4, 9]), ", including P1 #4 and #9");
         assert_eq!(including_p1(&[4, 9, 12]), ", including P1 #4 and 2 more P1s");

@@ -1,4 +1,4 @@
-//! Local time. Uses the bundled time zone database, so that all replicas agree.
+//! Time zones and local time. The time zone database is bundled, so that all replicas compute the same local times.
 
 use jiff::civil::DateTime;
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone, TimeZoneDatabase};
@@ -45,8 +45,8 @@ impl Zone {
         Offset::from_seconds(seconds).ok().map(|offset| Self(TimeZone::fixed(offset)))
     }
 
-    /// Creates a zone that starts with the UTC offset `before`, and switches to each offset in `changes` at the
-    /// paired instant. Offsets are in seconds. Returns `None` if a value is out of range.
+    /// Creates a zone whose UTC offset is initially `before`. Each item in `changes` gives an instant and the
+    /// offset that takes effect at that instant. Offsets are in seconds. Returns `None` if a value is out of range.
     pub fn with_transitions(before: i32, changes: &[(Timestamp, i32)]) -> Option<Self> {
         let mut offsets = vec![before];
         let mut kinds = Vec::with_capacity(changes.len());
@@ -97,7 +97,7 @@ impl Zone {
         }
     }
 
-    /// The local time at this instant.
+    /// Returns the local time at the instant `at`.
     pub fn civil(&self, at: Timestamp) -> DateTime {
         self.0.to_datetime(jiff(at))
     }
@@ -200,7 +200,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn instant_resolves_skipped_and_repeated_local_times() {
+    fn skipped_or_repeated_local_time_resolves_to_earliest_valid_instant() {
         for (zone, civil, iso) in [
             ("Europe/Berlin", "2026-01-05T09:00", "2026-01-05T09:00:00+01:00"),
             // The clocks go from 02:00 to 03:00.
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn custom_zone_follows_its_transitions() {
+    fn custom_zone_changes_offset_at_each_transition() {
         let at = |iso: &str| Timestamp::parse(iso).unwrap();
         let changes = [(at("2027-03-28T01:00Z"), 7200), (at("2027-10-31T01:00Z"), 3600)];
         let zone = Zone::with_transitions(3600, &changes).unwrap();
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn format_with_zone_shows_date_time_and_zone() {
+    fn formatted_timestamp_includes_date_time_and_zone() {
         let at = Timestamp::parse("2026-01-05T07:00:00Z").unwrap();
         let formatted = |zone: TimeZone| Zone(zone).format_with_zone(at);
         assert_eq!(formatted(TimeZone::get("Europe/Berlin").unwrap()), "Mon 5 Jan 2026 08:00 Europe/Berlin");
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn exact_rejects_skipped_local_time() {
+    fn exact_conversion_rejects_local_time_skipped_by_dst() {
         let berlin = Zone::named("europe/berlin").unwrap();
         assert_eq!(
             berlin.exact("2026-03-29T02:30".parse().unwrap()).unwrap_err().to_string(),

@@ -1,4 +1,4 @@
-//! Checks that a valid address is also one that the configured providers can send to.
+//! Checks that the configured providers can send to an address that is otherwise valid.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,8 +8,9 @@ use pd_domain::user::channel::Channel;
 use crate::receivers::AddressPolicy;
 use crate::{ContactAddress, check_address, ntfy, teams};
 
-/// The requirements that the configured providers place on addresses. The default has none. Neither does a channel
-/// without providers, so that users can be set up before the providers are.
+/// The requirements that the configured providers place on addresses. The default value has no requirements. A
+/// channel without providers has no requirements either, so that users can be set up before providers are
+/// configured.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AddressRules {
     /// The phone channels whose providers all need international numbers.
@@ -18,7 +19,7 @@ pub struct AddressRules {
     pub(crate) needs_ntfy_url: bool,
     pub(crate) gateways: BTreeSet<String>,
     pub(crate) without_provider: BTreeSet<Channel>,
-    /// Which hosts may be reached, for the channels whose addresses are URLs.
+    /// The policy on which hosts may be contacted, for each channel whose addresses are URLs.
     pub(crate) policies: BTreeMap<Channel, AddressPolicy>,
 }
 
@@ -69,7 +70,7 @@ impl AddressRules {
     }
 
     /// Returns the reason, if any, why the server's address policy blocks this address. A blocked address is still
-    /// accepted, so that the configuration can be changed afterward.
+    /// accepted, because the server's configuration can be changed afterward to allow it.
     pub fn blocked_reason(&self, channel: Channel, address: &str) -> Option<String> {
         self.policies.get(&channel)?.blocked_reason(&parsed_url(address).ok()?)
     }
@@ -86,7 +87,7 @@ impl AddressRules {
             .then(|| format!("no provider is configured for {}", channel.name()))
     }
 
-    /// A warning for someone who adds a contact method that cannot receive anything yet.
+    /// Returns a warning for a user who adds a contact method on a channel that has no provider yet.
     pub fn missing_provider_warning(&self, channel: Channel) -> Option<String> {
         let reason = self.missing_provider(channel)?;
         Some(format!("{reason}, so {} contact methods cannot be paged yet", channel.name()))
@@ -98,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_private_host_is_reported_unless_it_is_allowed() {
+    fn private_host_is_blocked_unless_allowed() {
         let allow = Vec::from_iter("10.1.0.0/16".parse().ok());
         let policies = BTreeMap::from([(Channel::Webhook, AddressPolicy::new(Channel::Webhook, allow))]);
         let rules = AddressRules { policies, ..AddressRules::default() };
@@ -118,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_are_rejected_only_if_the_configured_providers_cannot_use_them() {
+    fn address_is_rejected_only_if_configured_provider_cannot_use_it() {
         let rules = AddressRules {
             needs_country_code: BTreeSet::from([Channel::Sms]),
             needs_ntfy_url: true,

@@ -26,7 +26,7 @@ pub(super) fn buttons(message: &Message) -> &'static [Button] {
     message.about().first().map_or(&[], |about| buttons_for(about.purpose))
 }
 
-/// Returns the buttons for a single incident, given why it is being notified about.
+/// Returns the buttons for a single incident, based on the purpose of the notification.
 pub(super) fn buttons_for(purpose: Purpose) -> &'static [Button] {
     match purpose {
         Purpose::Triggered
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_button_choice_parses() {
+    fn every_button_maps_to_a_valid_choice() {
         for button in [ACKNOWLEDGE, ESCALATE, RESOLVE, SNOOZE, JOIN, DECLINE] {
             assert!(Choice::parse(button.choice).is_some(), "{button:?}");
         }

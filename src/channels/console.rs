@@ -43,13 +43,13 @@ pub(super) fn has_terminal() -> bool {
     io::stdout().is_terminal()
 }
 
-/// This process's terminal, if it has one.
+/// Returns this process's terminal, if it has one.
 fn terminal() -> Option<ConsoleOutput> {
     let color = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     has_terminal().then(|| ConsoleOutput { out: Box::new(io::stdout()), color })
 }
 
-/// A page to print, and where to report the result.
+/// A page to print, and the channel on which to report the result.
 type Job = (String, oneshot::Sender<io::Result<()>>);
 
 #[derive(Debug)]
@@ -60,7 +60,7 @@ struct Console {
 }
 
 impl Console {
-    /// Without a terminal every message fails permanently.
+    /// Creates the console channel. If there is no terminal, every message fails permanently.
     fn new(sink: Option<ConsoleOutput>, clock: SharedClock) -> io::Result<Self> {
         let Some(sink) = sink else {
             return Ok(Self { jobs: None, color: false, clock });
@@ -214,7 +214,8 @@ mod tests {
         }
     }
 
-    /// A fake terminal that stays paused until the other end of its channel is dropped, and then fails as closed.
+    /// A fake terminal that blocks until the other end of its channel is dropped, and then fails as if it had been
+    /// closed.
     struct PausedTerminal(Receiver<()>, mpsc::Sender<()>);
 
     impl Write for PausedTerminal {
@@ -235,7 +236,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn pages_are_printed_whole() {
+    async fn each_notification_is_printed_in_a_single_write() {
         let (out, printed) = mpsc::channel();
         let console = console(ForwardingTerminal(out));
         let message = fixture::message();
@@ -252,7 +253,7 @@ mod tests {
         assert_eq!(outcome, Outcome::Permanent { reason: "the server is not running in a terminal".into() });
     }
 
-    // Virtual time advances whenever the test is idle; the terminal never prints.
+    // The terminal never prints, so the sends time out. Virtual time advances whenever the test is idle.
     #[tokio::test(start_paused = true)]
     async fn paused_terminal_does_not_block_callers() {
         let (hold, held) = mpsc::channel();
@@ -273,7 +274,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn write_error_has_unknown_outcome() {
+    async fn write_error_yields_unknown_delivery_outcome() {
         let (hold, held) = mpsc::channel();
         drop(hold);
         let outcome = console(PausedTerminal(held, mpsc::channel().0)).send(&fixture::message()).await;
@@ -281,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn page_renders_as_bell_and_incident_block() {
+    fn notification_is_printed_as_bell_followed_by_incident_summary() {
         insta::assert_snapshot!(page(&fixture::message(), false).replace('\x07', "(bell)"), @r##"
         (bell)
         ┃ #7 disk full on db1
@@ -325,6 +326,6 @@ mod tests {
         message.kind = MessageKind::Incidents(vec![fixture::about(7, "\x1b]0;owned\x07 \x1b[2J\nfake #8")]);
         let page = page(&message, false);
         assert!(page.contains("#7 \\u{1b}]0;owned\\u{7} \\u{1b}[2J\\nfake #8\n"), "{page}");
-        assert_eq!(page.matches('\x07').count(), 1, "the bell");
+        assert_eq!(page.matches('\x07').count(), 1, "a page should ring the terminal bell exactly once");
     }
 }

@@ -20,7 +20,7 @@ impl ContactAddress {
         Some(format!("+{}{}", self.country_code?, self.address))
     }
 
-    /// Returns every spelling under which this address may be stored.
+    /// Returns every equivalent form in which this address may be stored.
     pub fn spellings(&self) -> Vec<String> {
         let Some(code) = self.country_code else { return vec![self.address.clone()] };
         let number = PhoneNumber { country_code: Some(code), number: self.address.clone() };
@@ -40,7 +40,8 @@ pub fn check_address(
 ) -> Result<ContactAddress, AddressError> {
     address::check_length(text)?;
     let address = match driver_of(channel).addresses {
-        // Accept the canary address, so that an exported drill is still a drill when it is applied again.
+        // Accept the canary address unchanged, so that a drill's contact method remains a canary when it is
+        // exported and applied again.
         _ if channel.spec().canary == Some(text.trim()) => text.trim().to_owned(),
         Addresses::Text(check) | Addresses::Separate { user: check, .. } => check(text)?,
         Addresses::Phone => {
@@ -68,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_checked_by_channel() {
+    fn address_is_validated_according_to_its_channel() {
         for (channel, text, expected) in [
             (Channel::Email, " ann@example.com ", Some("ann@example.com")),
             (Channel::Email, "ann", None),

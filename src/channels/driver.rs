@@ -1,4 +1,4 @@
-//! The declaration that each channel module provides, covering address validation, previews and setup.
+//! The driver that each channel module provides. It defines the channel's address validation, previews and setup.
 
 use std::fmt;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ pub(crate) enum Addresses {
         user: Check,
         team: Check,
     },
-    /// Phone numbers, whose country code may be supplied separately.
+    /// A phone number. The country code may be given in a separate field.
     Phone,
 }
 
@@ -43,8 +43,8 @@ pub(crate) enum Addresses {
 /// cannot be loaded.
 #[derive(Clone, Copy)]
 pub(crate) enum Setup {
-    /// Reads `[deliver.NAME]`, except for `template_file`, with access to the settings that all channels share.
-    /// Returns `None` if the channel is not configured.
+    /// Reads the `[deliver.NAME]` section, except for `template_file`. The function also receives the settings that
+    /// all channels share, and returns `None` if the channel is not configured.
     Section(fn(&mut Section<'_, '_>, &Settings) -> Option<Configured>),
     /// Connects using only the shared settings.
     Shared(fn(&Deps<'_>) -> Result<Connection, String>),
@@ -96,16 +96,16 @@ pub(crate) struct Connection {
     pub(crate) route: Route,
     pub(crate) callbacks: Vec<Arc<dyn Callbacks>>,
     pub(crate) polled: Vec<Arc<dyn Polled>>,
-    /// Whether addresses must name their server, because there is no default one.
+    /// Whether addresses must include a server URL, because no default server is configured.
     pub(crate) needs_url: bool,
-    /// Which hosts may be reached, if users enter URLs.
+    /// The policy on which hosts may be contacted, for channels whose addresses are URLs that users enter.
     pub(crate) policy: Option<AddressPolicy>,
 }
 
 pub(crate) enum Route {
-    /// Sends directly to a receiver. A failure there does not reflect on other addresses.
+    /// Sends directly to each receiver. A failure at one address says nothing about other addresses.
     Direct(Arc<dyn Transport>),
-    /// Sends through the first provider that works. Provider problems are reported by the status and by
+    /// Sends through the first provider that works. Provider problems appear in the server status and in
     /// self-monitoring. A channel with no providers cannot be used.
     Providers(Vec<Provider>),
 }

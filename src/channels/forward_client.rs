@@ -35,8 +35,8 @@ pub trait Client: Send + Sync {
     /// Maximum duration of `send`.
     fn timeout(&self) -> Duration;
 
-    /// Sends one event. `trigger` is the alert's original event as it was received, or empty. Returns `None` if
-    /// there is nothing to send.
+    /// Sends one event. `trigger` is the alert's original event as it was received, or an empty string if that is
+    /// unavailable. Returns `None` if there is nothing to send.
     fn send<'a>(
         &'a self,
         destination: &'a Destination,
@@ -52,7 +52,7 @@ pub struct Forwarder {
 }
 
 impl Forwarder {
-    /// `installation` must be alphanumeric and the same on all nodes of the installation.
+    /// Creates the client. `installation` must be alphanumeric, and the same on all nodes of the installation.
     pub fn new(
         settings: Settings,
         installation: &str,
@@ -113,8 +113,8 @@ impl Client for Forwarder {
 }
 
 impl Forwarder {
-    /// Builds an Events API v2 body. Only known fields are copied, because others may contain this installation's
-    /// routing key.
+    /// Builds an Events API v2 body. Only known fields are copied, because other fields may contain this
+    /// installation's routing key.
     fn events_v2(&self, event: &QueuedEvent, original: &Value) -> Value {
         let mut body =
             json!({"event_action": event.action, "dedup_key": event.dedup_key, "payload": event.excerpt});
@@ -137,8 +137,8 @@ impl Forwarder {
     }
 }
 
-/// Whether the event originated at the destination. The Alertmanagers in a cluster have many addresses, so they all
-/// count as one source.
+/// Whether the event originated at the destination. Each member of an Alertmanager cluster has a different address,
+/// so all Alertmanagers count as one source.
 fn came_from(event: &Value, to: Receiver, url: &Url) -> bool {
     let source_url = event["client_url"].as_str().and_then(|client_url| Url::parse(client_url).ok());
     source_url.is_some_and(|source| source.origin() == url.origin())
@@ -146,7 +146,7 @@ fn came_from(event: &Value, to: Receiver, url: &Url) -> bool {
 }
 
 /// Appends `path` unless the URL already ends with it, because users may configure either the base URL or the full
-/// one.
+/// endpoint URL.
 fn end_with(url: &mut Url, path: &str) {
     let full_path = format!("{}{path}", url.path().trim_end_matches('/').trim_end_matches(path));
     url.set_path(&full_path);
@@ -184,8 +184,8 @@ fn opsgenie(url: &mut Url, event: &QueuedEvent, payload: &Value) -> Option<Value
     }))
 }
 
-/// Builds an Alertmanager request. Labels identify an alert, so they come from its first event. Returns `None` for
-/// an acknowledgment, which Alertmanager does not support.
+/// Builds an Alertmanager request. Alertmanager identifies an alert by its labels, so the labels are always taken
+/// from the alert's first event. Returns `None` for an acknowledgment, which Alertmanager does not support.
 fn alertmanager(event: &QueuedEvent, payload: &Value) -> Option<Value> {
     let end = match event.action {
         EventAction::Trigger => event.at.plus(FIRES_FOR),

@@ -1,4 +1,5 @@
-//! Drains the forwarding queues. This runs outside the pipeline, so it shares no queue or connection with pages.
+//! Drains the forwarding queues. Forwarding runs outside the pipeline, so it shares no queues or connections with
+//! paging.
 //!
 //! Failed events are retried on a separate schedule, so they delay only later events with the same dedup key.
 
@@ -40,7 +41,7 @@ const CLAIM: Duration = Duration::from_secs(30);
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often to scan a queue for new events while every sendable event has already failed.
 const SEARCH_EVERY: Duration = Duration::from_secs(1);
-/// Backoff for retries, which are limited only by the maximum age of a backlog.
+/// Backoff for retries. An event is retried until it exceeds the backlog's maximum age.
 const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 
 pub struct Forwarding {
@@ -92,7 +93,7 @@ impl Attempts {
 }
 
 struct Pause {
-    /// In monotonic time.
+    /// When the pause ends, in monotonic time.
     until: Duration,
     backoff: Backoff,
 }
@@ -121,7 +122,7 @@ struct Results {
 }
 
 impl Forwarding {
-    /// Runs until it is dropped.
+    /// Forwards events until the future is dropped.
     pub async fn run(self) {
         let mut rounds = FuturesUnordered::new();
         let mut busy = BTreeSet::new();
@@ -166,7 +167,7 @@ impl Forwarding {
         self.state.borrow().forward_queues.get(&forward.id).cloned().unwrap_or_default()
     }
 
-    /// Returns the time within which a request that starts now will have finished, on any node's clock.
+    /// Returns the maximum duration of a send attempt, including an allowance for clock skew between nodes.
     fn attempt_time(&self) -> Duration {
         READ_TIMEOUT + self.client.timeout() + CLOCK_SKEW_MAX
     }
@@ -187,7 +188,7 @@ impl Forwarding {
             if !self.record(forward, Vec::new(), self.queue(forward).status.failure).await {
                 return self.pause_all(attempts);
             }
-            // Another node may have sent some of them before this claim.
+            // Another node may have sent some of these events before this node claimed the queue.
             (repeated, first) = attempts.due(&self.queue(forward), began);
         }
         let mut results = Results::default();
@@ -200,7 +201,8 @@ impl Forwarding {
         }
         let retries_done = results.done.len();
         let retries_failed = results.failed.len();
-        // Keep going after failures. One attempt per event is no more load than a healthy receiver gets.
+        // Keep going after failures. Trying each event once puts no more load on a failing receiver than a healthy
+        // receiver would get.
         for part in first.chunks(CONCURRENT_REQUESTS_MAX) {
             self.send_part(forward, part, &mut results).await;
         }
@@ -270,7 +272,8 @@ impl Forwarding {
                 .ok_or_else(|| retryable("cannot read the event from the store".to_owned()))?,
             None => None,
         };
-        // The process may have been frozen during the read, and another one may have sent later events since.
+        // Check the claim again. This process may have been frozen during the read, and another process may have
+        // sent later events in the meantime.
         let ends_by = self.clock.now().plus(self.client.timeout() + CLOCK_SKEW_MAX);
         if !self.queue(forward).is_claimed_by(&self.node, ends_by) {
             return Err(retryable("timed out reading the event".to_owned()));

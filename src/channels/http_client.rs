@@ -1,5 +1,5 @@
-//! An HTTP client for URLs from the server configuration. It does not restrict addresses, because whoever writes
-//! the configuration is trusted to reach anything that this machine can.
+//! An HTTP client for URLs from the server configuration. It does not restrict addresses, because the author of the
+//! configuration is trusted with access to every host that this machine can reach.
 
 use std::time::Duration;
 
@@ -29,12 +29,13 @@ pub enum Error {
 }
 
 impl HttpClient {
-    /// `timeout` applies to each request. Fails if the system's certificates cannot be read.
+    /// Creates a client that applies `timeout` to each request. Fails if the system's certificates cannot be read.
     pub fn new(timeout: Duration, proxy: &Proxy, clock: SharedClock) -> Result<Self, reqwest::Error> {
         let client = proxy
             .client_builder()
             .redirect(redirect::Policy::limited(3))
-            // Keep this below the overall timeout, because a failure to connect proves that nothing was delivered.
+            // Keep this below the overall timeout, so that a connection failure is reported as such. Unlike a
+            // general timeout, it proves that nothing was delivered.
             .connect_timeout(timeout * 2 / 3)
             .pool_max_idle_per_host(1)
             .build()?;
@@ -72,8 +73,8 @@ impl HttpClient {
     }
 }
 
-/// Returns the response's `Date` header. Returns `None` if it is missing or if the response came from a cache,
-/// whose date is stale.
+/// Returns the response's `Date` header. Returns `None` if the header is missing, or if the response came from a
+/// cache and its date is therefore stale.
 fn date(response: &Response) -> Option<Timestamp> {
     let headers = response.headers();
     let is_fresh = headers.get(reqwest::header::AGE).is_none_or(|age| age == "0");

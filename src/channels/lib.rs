@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_channel_has_a_driver_that_previews_the_incident() {
+    fn every_channel_preview_includes_incident_title() {
         for channel in Channel::ALL {
             let preview = Transports::default().preview(*channel, &fixture::message());
             let shown = preview.subject.unwrap_or_default() + &preview.text;

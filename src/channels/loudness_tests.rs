@@ -1,4 +1,5 @@
-//! Checks that on every channel, a test message is exactly as loud as an urgent page and can be replied to.
+//! Checks that on every channel, a test message has the same priority and sound as an urgent page, and that the
+//! recipient can reply to it.
 
 use pd_domain::user::Urgency;
 use pd_domain::user::channel::Channel;
@@ -11,8 +12,8 @@ use crate::gateway::fields::{Request, document};
 use crate::ntfy::publication::Publication;
 use crate::{Transports, pushover};
 
-/// Returns the fields that tell the receiver how loud a message is, or `None` if all of the channel's messages are
-/// equally loud.
+/// Returns the fields that control a message's priority and sound, or `None` if they are the same for all messages
+/// on the channel.
 fn loudness(channel: Channel, message: &Message) -> Option<Vec<Value>> {
     let (sent, names): (Value, &[&str]) = match channel {
         Channel::Ntfy => (json!(Publication::new("t".to_owned(), message)), &["priority", "tags"]),
@@ -36,7 +37,7 @@ fn loudness(channel: Channel, message: &Message) -> Option<Vec<Value>> {
 }
 
 #[test]
-fn test_message_is_as_loud_as_urgent_page_but_code_is_not() {
+fn test_message_is_as_loud_as_real_page_only_at_high_urgency() {
     let kind = MessageKind::Test { code: Some("123456".to_owned()), urgency: Urgency::Low };
     let code = Message { kind, ..fixture::message() };
     for channel in Channel::for_users() {

@@ -64,7 +64,7 @@ impl MessageTemplate {
     /// Returns the message with the template's text, or unchanged if the template fails.
     pub(super) fn apply(&self, message: &Message) -> Message {
         let mut message = message.clone();
-        // Messages that are not about incidents may carry a code, which must arrive regardless of the template.
+        // Skip messages that are not about incidents. They may contain a code, which a template could leave out.
         if message.about().is_empty() {
             return message;
         }
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_template_replaces_the_text() {
+    fn template_replaces_built_in_text() {
         let message = group();
         for (template, expected) in [
             (
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_template_that_fails_never_stops_a_page() {
+    fn failing_template_falls_back_to_built_in_text() {
         let message = fixture::message();
         let built_in = Content::of(&message).short(1000);
         for template in

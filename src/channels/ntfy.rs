@@ -1,7 +1,7 @@
-//! The ntfy channel: push notifications, published as JSON to a topic of an ntfy server.
+//! The ntfy channel, which sends push notifications by publishing JSON to a topic on an ntfy server.
 //!
-//! An ntfy server publishes a message before storing it, so the message may have arrived even after a server error
-//! or a missing response. It is not resent in that case, because only newer apps recognize a duplicate by its
+//! An ntfy server publishes a message before storing it, so the message may have arrived even if the server returns
+//! an error or does not respond. The message is not resent in those cases, because only newer apps deduplicate by
 //! `sequence_id`.
 
 pub(crate) mod publication;
@@ -106,13 +106,13 @@ fn split(topic: &Url) -> Option<(Url, String)> {
 }
 
 fn without_login(mut url: Url) -> Url {
-    // These fail only for URLs that cannot have a user.
+    // These setters fail only for URLs that cannot contain credentials.
     let _ = (url.set_password(None), url.set_username(""));
     url
 }
 
-/// Adds basic authentication for `USER:PASSWORD`, or bearer authentication for a token. Neither tokens nor
-/// usernames contain a colon.
+/// Adds basic authentication for `USER:PASSWORD`, or bearer authentication for a token. The colon distinguishes the
+/// two, because neither tokens nor usernames contain one.
 fn authorize(request: RequestBuilder, secret: &str) -> RequestBuilder {
     match secret.split_once(':') {
         Some((user, password)) => request.basic_auth(user, Some(password)),
@@ -137,7 +137,7 @@ pub struct Ntfy {
 }
 
 impl Ntfy {
-    /// Fails if the token or the system's certificates cannot be read.
+    /// Creates the transport. Fails if the token or the system's certificates cannot be read.
     pub fn new(settings: &Settings, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
         let read = |path: &PathBuf| {
             let text = encoding::read_file(path).map(|text| text.trim().to_owned());
@@ -171,7 +171,7 @@ impl Transport for Ntfy {
                     "the topic has no server: set `server` in [deliver.ntfy], or use the full topic URL",
                 );
             };
-            // The configured token is for its own server only.
+            // Send the configured token only to the default server.
             let token = self.token.as_ref().filter(|_| self.server.as_ref() == Some(&server));
             let token = message.to.secret.as_ref().or(token);
             let body = serde_json::to_vec(&Publication::new(topic, message)).expect("texts and numbers");
@@ -191,7 +191,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn topics_are_names_or_urls() {
+    fn address_must_be_topic_name_or_topic_url() {
         for (text, expected) in [
             ("oncall-x7", Some("oncall-x7")),
             (" oncall_x7 ", Some("oncall_x7")),

@@ -1,5 +1,5 @@
-//! Backs off after failed attempts to poll a provider. Each distinct failure is logged once and kept for the
-//! status.
+//! Backs off after failed attempts to poll a provider. Each distinct failure is logged once, and is kept so that
+//! the server status can report it.
 
 use std::time::Duration;
 
@@ -13,8 +13,9 @@ use crate::text;
 
 const PAUSE_MIN: Duration = Duration::from_secs(5);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// How long a problem is reported after the last failure. This exceeds one backoff plus one request, so if no
-/// further failure follows, another process has taken over or there is nothing left to poll for.
+/// How long a problem is still reported after the last failure. This is longer than one backoff plus one request.
+/// If no further failure occurs in that time, either another process has taken over or there is nothing left to
+/// poll for.
 const PROBLEM_KEPT: Duration = Duration::from_secs(180);
 
 pub(super) struct PollPause {
@@ -29,7 +30,7 @@ pub(super) struct PollPause {
 
 struct Failure {
     problem: PollProblem,
-    /// In monotonic time.
+    /// When the failure occurred, in monotonic time.
     at: Duration,
     /// The backoff accumulated since the last success.
     backoff: Backoff,
@@ -60,7 +61,8 @@ impl PollPause {
             }
             let mut backoff =
                 latest.as_ref().map_or(Backoff::new(self.pause_min, PAUSE_MAX), |known| known.backoff);
-            // Half of the pause is jitter, so that processes that failed together do not retry together.
+            // Half of the pause is jitter, so that processes that failed at the same time do not retry at the same
+            // time.
             let half = backoff.next_limit() / 2;
             let pause = half + SystemIds.jitter(half);
             *latest = Some(Failure { problem, at: self.clock.monotonic(), backoff });

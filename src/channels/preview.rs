@@ -1,4 +1,5 @@
-//! Previews of what each channel would send, rendered by the same code but without contacting a provider.
+//! Previews of the messages that each channel would send. They are rendered by the same code as real messages, but
+//! no provider is contacted.
 
 use pd_pipeline::notify::transport::Message;
 use serde_json::Value;
@@ -10,7 +11,7 @@ use crate::content::Content;
 pub struct Preview {
     /// The subject or the title, if the channel has one.
     pub subject: Option<String>,
-    /// What the reader sees or hears.
+    /// The text that the recipient sees or hears.
     pub text: String,
     /// The HTML of an email, or the JSON sent to a provider.
     pub body: Option<String>,

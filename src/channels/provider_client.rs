@@ -46,7 +46,8 @@ impl ProviderResponse {
 }
 
 impl ProviderClient {
-    /// `timeout` applies to each request as a whole. Fails if the system's certificates cannot be read.
+    /// Creates a client that applies `timeout` to each request from start to finish. Fails if the system's
+    /// certificates cannot be read.
     pub(super) fn new(timeout: Duration, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
         let client = proxy
             .client_builder()
@@ -61,7 +62,7 @@ impl ProviderClient {
         })
     }
 
-    /// Sets the response size limit, for list responses that are useless when truncated.
+    /// Sets the response size limit. Use this for responses that contain lists, which are useless when truncated.
     pub(super) fn with_response_limit(self, response_bytes_max: usize) -> Self {
         Self { response_bytes_max, ..self }
     }
@@ -85,8 +86,8 @@ impl ProviderClient {
 
     /// Sends a request once, without retries.
     ///
-    /// If there is no response, the error indicates whether the provider may have accepted the request. That can be
-    /// ruled out only if no connection was made.
+    /// If there is no response, the error indicates whether the provider may have accepted the request. Acceptance
+    /// can be ruled out only if no connection was made.
     pub(super) async fn send(&self, request: RequestBuilder) -> Result<ProviderResponse, Outcome> {
         let exchange = async {
             let mut response = request.send().await?;
@@ -107,7 +108,7 @@ impl ProviderClient {
                 proxy_auth_failure(provider_response.status).map_or(Ok(provider_response), Err)
             }
             Some(Err(error)) => {
-                // A URL may contain a token.
+                // Leave the URL out of the error, because it may contain a token.
                 let error = error.without_url();
                 let reason = causes(&error);
                 Err(if error.is_connect() || error.is_builder() {

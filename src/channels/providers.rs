@@ -3,8 +3,8 @@
 //! A message moves on to the next provider only if the previous one definitely did not accept it. A provider with a
 //! problem is tried last until it works again.
 //!
-//! A provider can also accept messages and later report that it failed to deliver them. In that case, accepting
-//! another message does not show that it has recovered until enough time has passed without a failure report.
+//! A provider can also accept messages and later report that it failed to deliver them. Such a provider counts as
+//! recovered only after it has accepted another message and enough time has passed without a failure report.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -21,12 +21,13 @@ use super::text;
 
 /// How long to wait before the next attempt if no provider works.
 const DEFER_TIME: Duration = Duration::from_secs(30);
-/// How long a provider with a problem is tried after the others.
+/// How long a provider is tried last after it has had a problem.
 const PROBLEM_TIME: Duration = Duration::from_secs(60);
-/// How long a provider is tried last after a failed delivery report. This is longer than `PROBLEM_TIME`, because
-/// each new attempt delays a page until its report arrives.
+/// How long a provider is tried last after it reports a failed delivery. This is longer than `PROBLEM_TIME`,
+/// because each further attempt through that provider can delay a page until the next failure report arrives.
 const REPORTED_PROBLEM_TIME: Duration = Duration::from_mins(15);
-/// A reported problem is over if a later message is accepted and no failure is reported for this long.
+/// A problem from a delivery report is cleared once the provider accepts a later message and reports no failure for
+/// this long.
 const REPORT_WAIT: Duration = Duration::from_mins(2);
 /// A problem that does not recur for this long is forgotten.
 const PROBLEM_KEPT: Duration = Duration::from_secs(3600);
@@ -34,7 +35,7 @@ const PROBLEM_KEPT: Duration = Duration::from_secs(3600);
 /// One entry in a channel's list of providers.
 #[derive(Clone)]
 pub(crate) struct Provider {
-    /// The name shown in the status, such as `twilio`.
+    /// The name shown in the server status, such as `twilio`.
     pub(crate) name: String,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) serves: Serves,
@@ -48,7 +49,8 @@ pub(crate) enum Serves {
     International,
     /// Addresses that start with the provider's name and a colon.
     Named,
-    /// Addresses that no other provider serves. The status lists such a provider only while it has a problem.
+    /// Addresses that no other provider serves. The server status lists such a provider only while it has a
+    /// problem.
     Rest,
 }
 
@@ -67,7 +69,7 @@ pub struct ProviderStatus {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ProviderProblem {
-    /// The provider's reply.
+    /// The provider's error message.
     pub reply: Arc<str>,
     /// What an administrator must change, if the problem will not resolve itself.
     pub todo: Option<Arc<str>>,
@@ -76,7 +78,7 @@ pub struct ProviderProblem {
     pub reported_at: Option<Timestamp>,
 }
 
-/// A problem, and what has happened since. Times are monotonic.
+/// A provider's problem, and the progress of its recovery. Times are monotonic.
 #[derive(Clone)]
 struct KnownProblem {
     problem: ProviderProblem,
@@ -91,7 +93,8 @@ struct KnownProblem {
 enum ProviderHealth {
     Working,
     Rejecting,
-    /// Last, because no other provider is tried once it has accepted a message.
+    /// The provider accepts messages but does not deliver them. It is tried last, because there is no failover once
+    /// a provider has accepted a message.
     LosingMessages,
 }
 
@@ -150,7 +153,7 @@ impl Providers {
         let Fault::Provider { todo } = failure.fault else { return false };
         let Some(failed) = self.position(&failure.provider) else { return false };
         self.reported_errors.fetch_add(1, Relaxed);
-        // Some reasons already end with the advice.
+        // Some reasons already end with the `todo` text, so strip it to avoid showing it twice.
         let reason = todo.and_then(|todo| failure.reason.strip_suffix(todo)).unwrap_or(&failure.reason);
         let reply = text::reason(reason.trim_end_matches([':', ' ']), "");
         let reported_at = Some(self.clock.now());
@@ -179,7 +182,7 @@ impl Providers {
         self.list.iter().position(|provider| provider.name == name)
     }
 
-    /// How many delivery reports have blamed a provider since this process started.
+    /// Returns how many delivery reports have blamed a provider since this process started.
     pub fn reported_errors(&self) -> u64 {
         self.reported_errors.load(Relaxed)
     }
@@ -188,18 +191,19 @@ impl Providers {
         self.list.iter().all(|provider| provider.serves == Serves::International)
     }
 
-    /// The names by which addresses select a provider.
+    /// Returns the provider names that an address can use as a prefix to select a provider.
     pub(crate) fn address_prefixes(&self) -> impl Iterator<Item = &str> {
         self.list.iter().filter(|provider| provider.serves == Serves::Named).map(|provider| &*provider.name)
     }
 
-    /// Returns the indexes of the providers that can send to this address, starting with those that have no recent
-    /// problem.
+    /// Returns the indexes of the providers that can send to this address. Providers without a recent problem come
+    /// first.
     fn order(&self, address: &str) -> Vec<usize> {
         let is_named = |provider: &Provider| address.split(':').next() == Some(&provider.name);
         let serves = |n: &usize| match self.list[*n].serves {
             Serves::All => true,
-            // If no other provider can take a local number, this one reports why it cannot be dialed.
+            // If no provider can dial a local number, include this provider anyway, so that it reports why the
+            // number cannot be dialed.
             Serves::International => address.starts_with('+') || self.need_country_code(),
             Serves::Named => is_named(&self.list[*n]),
             Serves::Rest => !self.list.iter().any(|other| other.serves == Serves::Named && is_named(other)),
@@ -296,7 +300,8 @@ impl Transport for Providers {
         self.list.iter().flat_map(|provider| provider.transport.senders()).collect()
     }
 
-    /// A receipt does not identify its provider, so a channel that supports updates has only one provider.
+    /// Updates a message through the first provider. A receipt does not identify its provider, so a channel that
+    /// supports updates can have only one provider.
     fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, UpdateOutcome> {
         Box::pin(async move {
             let Some(provider) = self.list.first() else { return UpdateOutcome::Done };
@@ -352,7 +357,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_local_number_skips_providers_that_need_a_country_code() {
+    async fn providers_requiring_country_code_are_skipped_for_local_number() {
         let transport = Arc::new(Fixed(Outcome::sent("r"), AtomicUsize::new(0)));
         let mut providers = providers(&[&transport, &transport]);
         providers.list[0].serves = Serves::International;
@@ -368,7 +373,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_provider_fault_reports_cause_failover() {
+    async fn delivery_report_causes_failover_only_for_provider_faults() {
         for (fault, is_failing) in
             [(Fault::Recipient, false), (Fault::Message, false), (Fault::Provider { todo: None }, true)]
         {
@@ -378,12 +383,15 @@ mod tests {
             providers.send(&fixture::message()).await;
             assert_eq!(second.1.load(SeqCst), usize::from(is_failing), "{fault:?}");
             assert_eq!(providers.statuses()[0].problem.is_some(), is_failing, "{fault:?}");
-            assert!(!providers.note_undelivered(&report("b", fault)), "no provider is left to try");
+            assert!(
+                !providers.note_undelivered(&report("b", fault)),
+                "there should be no provider left to try"
+            );
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn reported_problem_clears_after_send_without_failure_report() {
+    async fn provider_recovers_once_report_window_passes_without_failure() {
         let providers = providers(&[&accepting()]);
         let is_failing = || providers.statuses()[0].problem.is_some();
         assert!(!providers.note_undelivered(&report("a", Fault::Provider { todo: None })));
@@ -395,7 +403,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_report_that_another_server_received_counts_once() {
+    async fn failure_report_from_peer_server_counts_only_once() {
         let polling = providers(&[&accepting()]);
         let sending = providers(&[&accepting()]);
         polling.note_undelivered(&report("a", Fault::Provider { todo: None }));

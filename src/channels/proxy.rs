@@ -15,7 +15,8 @@ use url::{Host, Url};
 
 const EXPECTED: &str = "expected the URL of an HTTP proxy, such as \"http://proxy.example.com:3128\"";
 
-/// Shared by all clients, because parsing the system's root certificates for each one dominated startup.
+/// The TLS configuration that all clients share. Parsing the system's root certificates separately for each client
+/// would dominate startup time.
 static SYSTEM_TLS: LazyLock<Option<ClientConfig>> = LazyLock::new(|| {
     let builder = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
     let builder = builder.with_safe_default_protocol_versions().ok()?;
@@ -25,9 +26,9 @@ static SYSTEM_TLS: LazyLock<Option<ClientConfig>> = LazyLock::new(|| {
 /// Proxy settings. [`Proxy::default`] uses no proxy.
 #[derive(Clone, Debug, Default)]
 pub struct Proxy {
-    /// For `http` URLs.
+    /// The proxy for `http` URLs.
     http: Option<ProxyUrl>,
-    /// For `https` URLs.
+    /// The proxy for `https` URLs.
     https: Option<ProxyUrl>,
     exceptions: Vec<Exception>,
     /// Environment variables that were ignored because their value is not an HTTP proxy URL.
@@ -38,7 +39,7 @@ pub struct Proxy {
 #[derive(Clone)]
 struct ProxyUrl(Url);
 
-/// Hosts that are reached directly.
+/// Hosts that bypass the proxy.
 #[derive(Clone, Debug)]
 enum Exception {
     All,
@@ -105,7 +106,8 @@ impl Proxy {
         self.builder_with_alpn(&["h2", "http/1.1"])
     }
 
-    /// Use this instead of [`ClientBuilder::http1_only`] alone, which does not change what the TLS handshake offers.
+    /// Returns a builder for an HTTP/1.1 client. Use this instead of calling [`ClientBuilder::http1_only`]
+    /// directly, which does not change the protocols offered in the TLS handshake.
     pub(crate) fn http1_client_builder(&self) -> ClientBuilder {
         self.builder_with_alpn(&["http/1.1"]).http1_only()
     }
@@ -140,8 +142,9 @@ impl Proxy {
     }
 }
 
-/// Returns the outcome for a request that the proxy rejected because it requires authentication. This arrives as a
-/// response only for `http` URLs. For `https`, every proxy rejection is a connection failure.
+/// Returns the outcome for a request that the proxy rejected because it requires authentication. Such a rejection
+/// arrives as an HTTP response only for `http` URLs. For `https` URLs, every proxy rejection is a connection
+/// failure.
 pub(crate) fn proxy_auth_failure(status: StatusCode) -> Option<Outcome> {
     (status == StatusCode::PROXY_AUTHENTICATION_REQUIRED).then(|| Outcome::Retry {
         reason: format!("the proxy returned {status}"),
@@ -208,7 +211,8 @@ pub(crate) mod tests {
 
     use super::*;
 
-    /// `environment` is a space-separated list of assignments such as `HTTP_PROXY=p`.
+    /// Reads proxy settings from the TOML in `keys`. `environment` is a space-separated list of assignments such as
+    /// `HTTP_PROXY=p`.
     pub(crate) fn read(keys: &str, environment: &str) -> Result<Proxy, Error> {
         let variable = |name: &str| {
             environment

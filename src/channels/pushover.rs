@@ -1,5 +1,5 @@
 //! The Pushover channel, which sends push notifications. High-urgency pages and test messages ring repeatedly until
-//! someone acknowledges one on a phone, or until they are canceled.
+//! they are acknowledged on a phone or canceled.
 //!
 //! Pushover allows two concurrent requests, and blocks clients that repeat requests it has rejected.
 
@@ -40,11 +40,12 @@ use crate::Proxy;
 const KEY_CHARS: usize = 30;
 /// Maximum number of recipients per message.
 const KEYS_MAX: usize = 50;
-/// Pushover accepts 1,024 characters. A byte limit is safe, because text never has more characters than bytes.
+/// Maximum text length. Pushover's limit is 1,024 characters, and counting bytes is safe because text never has
+/// more characters than bytes.
 const TEXT_BYTES_MAX: usize = 1024;
 const URL_CHARS_MAX: usize = 512;
-/// Maximum number of incident tags. A message about more incidents can be canceled only through the first ones, or
-/// by its receipt.
+/// Maximum number of incident tags. If a message is about more incidents than this, it can be canceled only by the
+/// tags of the first incidents, or by its receipt.
 const TAGS_MAX: usize = 10;
 /// How long a message waits for a free request slot.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(8);
@@ -85,7 +86,7 @@ struct Settings {
 }
 
 impl Settings {
-    /// Returns `None` if no token is configured.
+    /// Reads the settings, or returns `None` if no token is configured.
     fn read(section: &mut Section<'_, '_>) -> Option<Self> {
         const URL: &str = "expected the API URL, such as \"https://api.pushover.net\"";
         let limits = |text: &str| {
@@ -132,13 +133,13 @@ fn is_key(text: &str) -> bool {
 struct Pushover {
     client: ProviderClient,
     settings: Settings,
-    /// Never logged.
+    /// The application's API token. Never logged.
     token: String,
     clock: SharedClock,
     /// Limits the number of requests in flight.
     permits: Semaphore,
-    /// Allows only one receipt or cancellation request at a time, so that those never occupy every request slot and
-    /// delay a message.
+    /// Allows only one receipt poll or cancellation at a time, so that background requests never occupy every
+    /// request slot and delay a message.
     background_request: tokio::sync::Mutex<()>,
     /// The messages that are waiting to be acknowledged, by receipt.
     ringing: Mutex<BTreeMap<Arc<str>, Confirmable>>,
@@ -159,7 +160,7 @@ fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
 }
 
 impl Pushover {
-    /// Fails if the token or the system's certificates cannot be read.
+    /// Creates the transport. Fails if the token or the system's certificates cannot be read.
     fn new(settings: &Settings, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
         Ok(Self {
             client: ProviderClient::new(settings.timeout, proxy, Arc::clone(&clock))?,
@@ -273,7 +274,7 @@ fn test_tag(user: UserId) -> String {
     format!("test{user}")
 }
 
-/// Returns the URL of the reply page for all of the message's incidents, or failing that, for the first one.
+/// Returns the URL of the reply page for all of the message's incidents, or else the URL for the first incident.
 fn reply_url(message: &Message) -> Option<String> {
     let Some(first) = message.about().first() else { return confirm_url(message) };
     message
@@ -377,7 +378,7 @@ impl Polled for Pushover {
         })
     }
 
-    /// No response is needed, because the user can see that the message has stopped ringing.
+    /// Does nothing, because the user can see that the message has stopped ringing.
     fn respond<'a>(&'a self, _: &'a Received, _: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {})
     }

@@ -1,5 +1,5 @@
-//! Types and traits for what providers send back, namely recipients' replies and delivery failure reports. Also
-//! covers messages that keep ringing until they are acknowledged.
+//! Types and traits for the replies and delivery failure reports that providers send back, and for messages that
+//! keep ringing until they are acknowledged.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,8 +13,8 @@ use pd_domain::user::channel::Channel;
 use pd_domain::user::consent::Consent;
 use pd_pipeline::notify::transport::Fault;
 
-/// The query string that an app's button adds when it posts to a message's reply page. The response is then a plain
-/// status instead of a page.
+/// The query string that a button in a mobile app adds when it posts to a message's reply page. With this query,
+/// the server responds with a plain status instead of a page.
 pub const APP_QUERY: &str = "app";
 
 /// An inbound HTTP request from a provider.
@@ -49,7 +49,7 @@ pub enum Received {
         token: String,
         choice: Choice,
     },
-    /// Someone sent a command, and the provider knows which message it refers to but not who wrote it.
+    /// Someone sent a command. The provider knows which message the command refers to, but not who sent it.
     Command {
         id: String,
         /// The token of the original message.
@@ -83,7 +83,7 @@ pub enum Received {
 /// Why a message that a provider had accepted did not arrive.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DeliveryFailure {
-    /// The name of the reporting provider, as shown in the status.
+    /// The name of the reporting provider, as shown in the server status.
     pub provider: String,
     pub fault: Fault,
     pub reason: String,
@@ -122,8 +122,8 @@ pub trait Callbacks: Send + Sync + 'static {
     /// Returns an error if the callback is forged or malformed.
     fn read(&self, callback: &Callback<'_>) -> Result<Vec<Received>, CallbackError>;
 
-    /// Builds the response to a callback. `confirmations` has one text for each reply, which tells its author the
-    /// current status.
+    /// Builds the response to a callback. `confirmations` contains one text per reply, which reports the current
+    /// status to the reply's author.
     fn respond(&self, callback: &Callback<'_>, confirmations: &[String]) -> CallbackResponse;
 }
 
@@ -131,8 +131,8 @@ pub trait Callbacks: Send + Sync + 'static {
 pub trait Polled: Send + Sync + 'static {
     /// Returns the name under which the poller's owner and position are stored.
     ///
-    /// Returns `None` if every process polls. The provider then either delivers each reply to just one process, or
-    /// returns only delivery reports, which are idempotent.
+    /// Returns `None` if every process polls. In that case, the provider must either deliver each reply to only one
+    /// process, or return only delivery reports, which are idempotent.
     fn name(&self) -> Option<&'static str>;
 
     /// Waits up to a minute for the next replies. The implementation backs off after an error, and may return the
@@ -142,7 +142,7 @@ pub trait Polled: Send + Sync + 'static {
     /// Sends the current status to the author of a reply. Failures are not retried.
     fn respond<'a>(&'a self, to: &'a Received, confirmation: &'a str) -> BoxFuture<'a, ()>;
 
-    /// Returns the reason if this process's recent polls have failed.
+    /// Returns the problem, if this process's recent polls have failed.
     fn problem(&self) -> Option<PollProblem> {
         None
     }
@@ -166,7 +166,8 @@ pub struct PollProblem {
 pub struct Awaited<'a> {
     /// The latest position that the provider returned to any process. All replies before it have been decided.
     pub position: Option<&'a str>,
-    /// Returns the messages, across all providers, that may still get a delivery report at the time of the call.
+    /// Returns the messages, across all providers, for which a delivery report may still arrive. The list is
+    /// computed on each call.
     pub messages: &'a (dyn Fn() -> Vec<AwaitedMessage> + Sync),
 }
 
@@ -183,7 +184,7 @@ pub struct AwaitedMessage {
 /// The result of polling a provider once.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Poll {
-    /// Oldest first.
+    /// The replies and reports, oldest first.
     pub received: Vec<Received>,
     /// The position to resume from once these items are decided, or `None` if it is unchanged.
     pub position: Option<String>,
@@ -215,10 +216,10 @@ pub struct RingingMessage {
 pub enum Silence {
     /// The message with this receipt.
     Message(Arc<str>),
-    /// All messages about the incident with this `Q` ID. Used when one of them has no receipt because its outcome
-    /// is unknown.
+    /// All messages about the incident with this `Q` ID. Used when a message has no receipt because its outcome is
+    /// unknown.
     Incident(String),
-    /// All of this user's test messages. Used when one of them has no receipt.
+    /// All of this user's test messages. Used when a test message has no receipt.
     Tests(UserId),
 }
 

@@ -1,5 +1,5 @@
-//! The `[deliver]` configuration section, which holds the settings that channels share with each other or with the
-//! server, plus each channel's own section.
+//! The `[deliver]` configuration section. It contains a subsection for each channel, and the settings that channels
+//! share with each other or with the server.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ pub struct Settings {
     /// Settings for webhooks, subscriptions and forwards.
     pub webhook: receivers::Settings,
     pub twilio: Option<twilio::Settings>,
-    /// Sorted by name.
+    /// The gateways, sorted by name.
     pub(crate) gateways: Vec<gateway::Settings>,
     /// The channels that have their own configuration section.
     pub(crate) configured: BTreeMap<Channel, Configured>,
@@ -28,7 +28,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// `public_url` is the URL at which this installation is reachable from outside.
+    /// Reads the `[deliver]` section. `public_url` is this installation's externally reachable URL.
     pub fn read(deliver: &mut Section<'_, '_>, public_url: Option<&Url>) -> Self {
         let mut templates = BTreeMap::new();
         let mut settings = Self {

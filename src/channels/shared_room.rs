@@ -1,4 +1,4 @@
-//! Redacts messages that are addressed to one user but that other people can read.
+//! Redacts messages that are addressed to one user but posted where other people can read them.
 
 use pd_pipeline::notify::transport::{Message, MessageKind, NoticeText};
 

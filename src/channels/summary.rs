@@ -98,7 +98,7 @@ pub(super) fn kind(about: &AboutIncident) -> String {
 
 pub(super) fn purpose_label(about: &AboutIncident) -> &'static str {
     match about.purpose {
-        // Use the status at the time of sending, because it may have changed again.
+        // Use the incident's current status, which may have changed again since the message was planned.
         Purpose::StatusChange | Purpose::Post => match about.incident.status {
             Status::Triggered => "",
             Status::Acknowledged => "Acknowledged: ",

@@ -1,4 +1,5 @@
-//! The Microsoft Teams channel: Adaptive Cards, posted to the URL of a workflow, which passes them on to a chat or a channel.
+//! The Microsoft Teams channel. It posts Adaptive Cards to the URL of a workflow, which forwards them to a Teams
+//! chat or channel.
 //!
 //! A workflow accepts a card before posting it, and does not deduplicate. All text goes into `TextRun` elements,
 //! which are not parsed as markup, so text from users and monitoring systems needs no escaping.
@@ -24,17 +25,18 @@ use super::receivers::{Receivers, Settings};
 use super::shared_room;
 use super::text::{cut, cut_bytes};
 
-/// Maximum card size, as measured by [`size`]. Teams allows 28 KiB, but counts more bytes than are sent, and by the
-/// time it rejects a card, the workflow has already accepted it.
+/// Maximum card size, as measured by [`size`]. Teams allows 28 KiB, but it counts more bytes than are sent. An
+/// oversized card is also rejected only after the workflow has accepted it, so this limit leaves a margin.
 const CARD_BYTES_MAX: usize = 20_000;
 /// Size limits for a card's details, tried in order until the card fits.
 const DETAILS_BYTES: [usize; 6] = [8_000, 4_000, 2_000, 1_000, 500, DETAILS_BYTES_MIN];
 const DETAILS_BYTES_MIN: usize = 250;
-/// Teams shows at most six buttons.
+/// Maximum number of incidents on a card, because Teams shows at most six buttons.
 const INCIDENTS_MAX: usize = 6;
 const TITLE_CHARS_MAX: usize = 150;
 const FACT_BYTES_MAX: usize = 1_000;
-/// URL suffix that marks a workflow as posting where other people can read. Nothing else in the URL reveals this.
+/// The URL suffix that marks a workflow as posting to a chat or channel that other people can read. This cannot be
+/// inferred from the rest of the URL.
 const SHARED_SUFFIX: &str = "#shared";
 
 pub(crate) const DRIVER: Driver = Driver {
@@ -61,8 +63,8 @@ fn check_address(text: &str) -> Result<String, AddressError> {
     if is_signed { Ok(plain + suffix) } else { reject("the `sig=` parameter at the end is missing") }
 }
 
-/// Returns a warning for a URL on the retired host. Such URLs are still accepted, because Azure Logic Apps continue
-/// to use that host.
+/// Returns a warning for a URL on the host that Microsoft has retired for Teams workflows. Such URLs are still
+/// accepted, because Azure Logic Apps continue to use that host.
 pub(crate) fn retired_url_warning(address: &str) -> Option<&'static str> {
     let url = Url::parse(address).ok()?;
     url.host_str()?.ends_with(".logic.azure.com").then_some(
@@ -115,7 +117,7 @@ impl Transport for Teams {
     }
 }
 
-/// Returns what an administrator can do about an error status.
+/// Returns advice for an administrator on how to fix an error status.
 fn remedy(status: StatusCode) -> Option<&'static str> {
     match status {
         StatusCode::BAD_REQUEST => {
@@ -131,7 +133,7 @@ fn remedy(status: StatusCode) -> Option<&'static str> {
     }
 }
 
-/// Builds the request body, fitting in as many incidents as possible and then as many details as possible.
+/// Builds the request body. It includes as many incidents as fit, and uses the remaining space for details.
 fn body(message: &Message) -> Value {
     let content = Content::of(message);
     let build = |shown, details| {
@@ -314,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn card_always_fits_size_limit() {
+    fn card_never_exceeds_size_limit() {
         let mut message = fixture::message();
         let event = StoredEvent {
             address: message.about()[0].incident.alerts[0].latest,

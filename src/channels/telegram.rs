@@ -1,7 +1,8 @@
 //! The Telegram channel, which sends bot messages with buttons. Replies are polled, so no public address is needed.
 //! Messages are edited when their incident changes.
 //!
-//! In a private chat, only its owner can reply. In a group anyone could, so group messages have no buttons.
+//! In a private chat, only the chat's owner can reply. In a group, any member could press a button, so group
+//! messages have no buttons.
 
 mod chat;
 mod updates;
@@ -35,8 +36,8 @@ use super::providers::Provider;
 use super::shared_room;
 use crate::Proxy;
 
-/// Telegram accepts 4,096 characters. A byte limit is safe, because text never has more characters than bytes,
-/// however they are counted.
+/// Maximum text length. Telegram's limit is 4,096 characters, and counting bytes is safe because text never has
+/// more characters than bytes, however characters are counted.
 const TEXT_BYTES_MAX: usize = 4_096;
 const BUTTON_BYTES_MAX: usize = 64;
 /// Maximum number of per-incident buttons. These are used when a message covers too many incidents for a single
@@ -64,7 +65,7 @@ struct Settings {
 }
 
 impl Settings {
-    /// Returns `None` if no token is configured.
+    /// Reads the settings, or returns `None` if no token is configured.
     fn read(section: &mut Section<'_, '_>) -> Option<Self> {
         const URL: &str = "expected the Bot API URL, such as \"https://api.telegram.org\"";
         let token_file = section.text("token_file", path);
@@ -104,7 +105,7 @@ fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
 }
 
 impl Telegram {
-    /// Fails if the token or the system's certificates cannot be read.
+    /// Creates the transport. Fails if the token or the system's certificates cannot be read.
     fn new(settings: &Settings, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
         let token = read_secret(&settings.token_file)?;
         let bot: i64 = token.split(':').next().and_then(|id| id.parse().ok()).unwrap_or_default();
@@ -159,7 +160,8 @@ impl Telegram {
     /// message ID would refer to a different message.
     async fn edit(&self, receipt: Receipt, mut chat: Chat, message: &Message) -> Result<(), Outcome> {
         if !receipt.is_in(&chat) {
-            // A rejected edit does not report the chat that a group has migrated to, but this request does.
+            // The group may have migrated to a new chat ID. The error from `getChatMemberCount` includes the new
+            // ID, but the error from an edit does not.
             let response =
                 self.request(&self.client, "getChatMemberCount", &json!({"chat_id": chat.json()})).await?;
             match moved_to(&response).filter(|moved| receipt.is_in(moved)) {
@@ -280,8 +282,8 @@ fn result(response: &ProviderResponse) -> Result<Value, Outcome> {
     Err(match status {
         StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => unavailable(None),
         StatusCode::UNAUTHORIZED | StatusCode::NOT_FOUND => unavailable(Some(WRONG_TOKEN)),
-        // A conflict between this installation's processes is harmless, because they take turns. A webhook,
-        // however, receives all updates.
+        // A conflict between this installation's processes is harmless, because they take turns polling. A conflict
+        // with a webhook must be fixed, because the webhook receives all updates.
         StatusCode::CONFLICT => unavailable(reason.contains("webhook").then_some(OTHER_READER)),
         // The chat does not exist, the user has blocked the bot, or the text was rejected.
         _ if status.is_client_error() && json["ok"] == false => Outcome::Permanent { reason },

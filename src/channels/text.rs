@@ -7,7 +7,7 @@ use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::event::ellipsis;
 
-/// Maximum length of a provider's reply.
+/// Maximum length of a provider's response text.
 const REASON_CHARS_MAX: usize = 300;
 
 /// Normalizes line breaks to `\n` and removes all other invisible characters except tabs.
@@ -34,8 +34,8 @@ pub(super) fn cut_bytes(text: &str, bytes_max: usize) -> String {
     if kept.is_empty() { String::new() } else { format!("{kept}…") }
 }
 
-/// Replaces typographic characters with ones that every phone supports. A single such character would halve the
-/// capacity of an SMS.
+/// Replaces typographic characters with equivalents that every phone supports. A single typographic character would
+/// halve the capacity of an SMS.
 pub(super) fn simplify_punctuation(text: &str) -> String {
     let mut simple = String::with_capacity(text.len());
     for c in text.chars() {
@@ -108,7 +108,7 @@ pub(super) fn escape_invisible(text: &str) -> String {
     escaped
 }
 
-/// Formats a provider's reply for a timeline by putting it on one line, truncating it, and redacting the
+/// Formats a provider's response text for a timeline by putting it on one line, truncating it, and redacting the
 /// recipient's address.
 pub(super) fn reason(text: &str, address: &str) -> Arc<str> {
     ellipsis(&redact(&one_line(text), address), REASON_CHARS_MAX)
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn reason_redacts_recipient_address() {
+    fn recipient_address_is_redacted_from_failure_reason() {
         let redacted = reason("550 5.1.1 <Ann@Example.com>: no ann@example.com here\r\n", "ann@example.com");
         assert_eq!(redacted.as_ref(), "550 5.1.1 <(address)>: no (address) here");
         assert_eq!(reason(&"x".repeat(1000), "a@b").chars().count(), REASON_CHARS_MAX);

@@ -115,7 +115,8 @@ impl Transports {
             .get(&Channel::Gateway)
             .into_iter()
             .flat_map(|providers| providers.address_prefixes());
-        // Every user starts with an email address, and `pd check` reports a missing SMTP relay once.
+        // Do not warn about email. Every user starts with an email address, and `pd check` already reports a
+        // missing SMTP relay once for all users.
         let optional = Channel::for_users().filter(|channel| *channel != Channel::Email);
         AddressRules {
             needs_country_code: international.map(|(channel, _)| *channel).collect(),
@@ -165,8 +166,8 @@ impl Transports {
         relays.chain(self.provider_statuses()).chain(polls).collect()
     }
 
-    /// Returns each provider with the problem that an administrator must fix, or `None` if there is none. SMTP
-    /// relays are reported separately.
+    /// Returns each provider, paired with the problem that an administrator must fix, if it has one. SMTP relays
+    /// are reported separately.
     pub fn blocked(&self) -> Vec<(String, Option<String>)> {
         let blocked = |provider: status::Provider| {
             let problem =
@@ -189,7 +190,8 @@ impl Transports {
         }
     }
 
-    /// Why replies cannot be fetched from some providers.
+    /// Describes why replies cannot be fetched from one or more providers, or returns `None` if there is no such
+    /// problem.
     pub fn reply_problem(&self) -> Option<String> {
         let describe = |PollProblem { provider, reason, todo }| match todo {
             Some(todo) => format!("{provider}: {reason}; {todo}"),

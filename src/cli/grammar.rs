@@ -14,12 +14,12 @@ const VERB_SYNONYMS: [&[&str]; 4] =
 const TIME_SYNONYMS: [&[&str]; 2] = [&["start", "from", "since"], &["end", "until"]];
 const FLAG_SYNONYMS: [&[&str]; 1] = [&["watch", "follow"]];
 
-/// Value placeholders of the options that accept keywords. A keyword never contains a comma, so clap can split
-/// these lists. Names may contain commas, so lists of names are split by `lookup` instead.
+/// The value placeholders of options that accept keywords. A keyword never contains a comma, so clap can split
+/// keyword lists at commas. Names may contain commas, so lists of names are split by `lookup` instead.
 const KEYWORDS: [&str; 4] = ["STATUS", "CHANNEL", "KIND", "ACTION"];
 
-/// Adds the synonyms to a command and its subcommands as aliases. They are hidden, so that the help shows only one
-/// spelling.
+/// Adds the synonyms as aliases to a command and its subcommands. The aliases are hidden, so that the help shows
+/// only one spelling.
 pub(crate) fn apply(command: Command) -> Command {
     let verbs: Vec<String> = command.get_subcommands().map(|verb| verb.get_name().to_owned()).collect();
     command.mut_args(apply_to_option).mut_subcommands(|verb| {

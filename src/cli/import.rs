@@ -311,7 +311,7 @@ async fn import_and_verify(
         && let Err(error) =
             id_table::write(session, client, &account.source_ids, options.ids.as_deref()).await
     {
-        // The import itself succeeded, and its checks must still run.
+        // Only record the error, because the import itself succeeded and its checks must still run.
         account
             .skipped
             .push(format!("the table of old and new IDs ({error:#}); repeat with --finish --ids FILE"));

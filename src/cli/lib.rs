@@ -271,7 +271,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     if let [_, flag] = args.as_slice()
         && (flag == "--version" || flag == "-V")
     {
-        // Scripts call this often, so avoid building the definitions of 100 commands.
+        // Fast path: scripts call this often, so avoid building the clap definitions of about 100 commands.
         let mut out = Output::new(Global::for_errors(false).output_options());
         let _ = out.text(concat!("pd ", env!("CARGO_PKG_VERSION")));
         return ExitCode::SUCCESS;
@@ -405,8 +405,8 @@ fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitCode {
     let original = error.render().to_string();
     let text = hide_passwords(&original);
     if !global::wants_json(args) {
-        // clap's message quotes the rejected value, which may contain a password. Only clap can print in color, so
-        // let it print if nothing had to be redacted.
+        // clap's message quotes the rejected value, which may contain a password. If nothing had to be redacted,
+        // let clap print the message, because only clap can print it in color.
         let _ = if text == original { error.print() } else { std::io::stderr().write_all(text.as_bytes()) };
         return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(Exit::Usage.code()));
     }

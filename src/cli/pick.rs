@@ -1,5 +1,5 @@
-//! Interactive incident picker, shown on a terminal if incidents are the only arguments missing from a command
-//! line.
+//! An interactive incident picker. It is shown in a terminal when incidents are the only arguments missing from a
+//! command line.
 
 mod model;
 mod screen;
@@ -65,7 +65,7 @@ pub(crate) fn detect_incomplete(error: &clap::Error, args: &[OsString]) -> Optio
     Some(IncompleteCommand { args: args.to_vec(), global, command, missing })
 }
 
-/// Returns the missing arguments, or `None` unless all of them are incident arguments.
+/// Returns the missing arguments if all of them are incident arguments, and `None` otherwise.
 fn missing_args(error: &clap::Error) -> Option<Vec<MissingArg>> {
     if error.kind() != ErrorKind::MissingRequiredArgument {
         return None;
@@ -123,7 +123,7 @@ impl IncompleteCommand {
     }
 }
 
-/// Fetches the incidents that the command can act on, given their status. Each row is paired with its searchable
+/// Fetches the incidents whose status allows the command to act on them. Each row is paired with its searchable
 /// text.
 async fn candidates(client: &Client, command: &str) -> anyhow::Result<Vec<(String, Row)>> {
     let statuses: &[&str] = match command {
@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn prompts_only_when_all_missing_arguments_are_incidents() {
+    fn picker_opens_only_for_missing_incident_arguments() {
         let check = |line: &str, expected: Option<&[(Option<&str>, bool)]>| {
             let error = crate::Cli::command().try_get_matches_from(line.split(' ')).unwrap_err();
             let found = missing_args(&error);

@@ -32,7 +32,7 @@ pub(super) fn suggest(error: &mut Error, mut root: Command, args: &[OsString]) {
         }
         return;
     }
-    // A short option is a single letter, so every other short option is equally close.
+    // Suggest nothing for a short option: it is a single letter, so all other short options are equally close.
     let Some(typed) = typed.strip_prefix("--") else { return };
     let options = || command.get_arguments().filter(|arg| !arg.is_hide_set()).filter_map(clap::Arg::get_long);
     let near = nearest(typed, options()).map(|near| format!("--{near}"));

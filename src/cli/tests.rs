@@ -43,7 +43,7 @@ fn check_examples(command: &clap::Command, path: &str) {
         for example in examples {
             let parsed = Cli::try_parse_from(shell_words(example));
             assert!(parsed.is_ok(), "{example}: {}", parsed.unwrap_err());
-            assert!(example.contains(&path), "{example} is no example of {path}");
+            assert!(example.contains(&path), "the example {example} does not use the command {path}");
         }
     }
 }
@@ -54,7 +54,7 @@ fn every_command_has_examples_that_parse() {
 }
 
 #[test]
-fn quick_start_lists_only_existing_commands() {
+fn quick_start_mentions_only_existing_commands() {
     let command = Cli::command();
     for line in QUICK_START.lines().filter(|line| line.starts_with("  ")) {
         let name = line.split_whitespace().next().unwrap();
@@ -63,7 +63,7 @@ fn quick_start_lists_only_existing_commands() {
 }
 
 #[test]
-fn valid_command_lines_parse_and_invalid_ones_fail() {
+fn only_valid_command_lines_parse() {
     let check = |line: &str, is_valid: bool| {
         assert_eq!(Cli::try_parse_from(shell_words(line)).is_ok(), is_valid, "{line}");
     };

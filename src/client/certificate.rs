@@ -24,7 +24,7 @@ pub(super) fn diagnose(error: &(dyn Error + 'static), host: &str) -> Option<Cert
     Some(explain(certificate_error, host))
 }
 
-/// Whether the server responded to the TLS handshake with something else, such as plain HTTP.
+/// Whether the server responded to the TLS handshake with a different protocol, such as plain HTTP.
 pub(super) fn is_not_tls(error: &(dyn Error + 'static)) -> bool {
     let mut causes = std::iter::successors(Some(error), |error| (*error).source());
     matches!(
@@ -33,7 +33,8 @@ pub(super) fn is_not_tls(error: &(dyn Error + 'static)) -> bool {
     )
 }
 
-/// Finds the TLS error in `error`. I/O errors wrap it without exposing it as their `source`.
+/// Finds the TLS error in `error`. I/O errors are unwrapped explicitly, because they do not expose a wrapped TLS
+/// error as their `source`.
 fn tls_error<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e rustls::Error> {
     let nested = || tls_error(error.downcast_ref::<io::Error>()?.get_ref()?);
     error.downcast_ref().or_else(nested)
@@ -140,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn remedy_for_ip_host_suggests_ip_subject_alt_name() {
+    fn name_mismatch_hint_suggests_ip_san_when_host_is_an_ip() {
         let remedy_for = |host: &str| explain(&CertificateError::NotValidForName, host).remedy;
         assert!(remedy_for("127.0.0.1").contains("IP:127.0.0.1`"), "{}", remedy_for("127.0.0.1"));
         assert!(remedy_for("[::1]").contains("IP:::1`"), "{}", remedy_for("[::1]"));

@@ -120,7 +120,7 @@ impl Contexts {
         &self.path
     }
 
-    /// Whether other users can read a token in the file.
+    /// Whether the file contains a token and is readable by other users.
     pub fn is_exposed(&self) -> bool {
         self.exposed
     }
@@ -144,8 +144,8 @@ impl Contexts {
         })
     }
 
-    /// Adds `context` and writes the file. The first context added becomes the current one, and remains current
-    /// when a second is added.
+    /// Adds `context` and writes the file. The first context that is added becomes the current context. Adding more
+    /// contexts does not change the current one.
     ///
     /// # Errors
     /// Returns [`Error::Exists`] if the name is taken and `replace` is false, or [`Error::Unwritable`] if the file
@@ -185,7 +185,7 @@ impl Contexts {
         Ok(())
     }
 
-    /// Removes a context and writes the file. If it was the current context, the `is_current` setting is cleared.
+    /// Removes a context and writes the file. If it was the current context, the `current` setting is cleared.
     ///
     /// # Errors
     /// Returns [`Error::Unknown`] if there is no such context, or [`Error::Unwritable`] if the file cannot be

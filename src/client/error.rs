@@ -32,14 +32,14 @@ pub enum Error {
         /// How long the server asked the client to wait before retrying.
         retry_after: Option<Duration>,
     },
-    /// 401, 402 or 403.
+    /// An authentication or authorization failure: 401, 402 or 403.
     #[error("{}{message}", if *is_denied { "" } else { "the server rejected the token: " })]
     Auth {
         message: String,
         /// Whether the token is valid but lacks the required permission.
         is_denied: bool,
     },
-    /// 404.
+    /// The object or endpoint does not exist: 404.
     #[error("{message}")]
     NotFound {
         message: String,
@@ -58,8 +58,8 @@ pub enum Error {
     /// The request uses a `pd` extension, but the server is PagerDuty.
     #[error("{path} is a pd extension that this server does not support")]
     PdOnly { path: String },
-    /// Any other unsuccessful status. Only the specific errors are displayed, without the generic title that the
-    /// API puts before them, such as "Invalid Input Provided".
+    /// Any other unsuccessful status. If the response lists individual errors, only those are displayed, without
+    /// the API's generic title, such as "Invalid Input Provided".
     #[error("{}", if errors.is_empty() { message.clone() } else { errors.join("; ") })]
     Rejected {
         status: u16,
@@ -130,7 +130,7 @@ fn describe(error: &Value, status: u16, body: &[u8]) -> (String, Vec<String>) {
     let errors: Vec<String> = errors.filter_map(Value::as_str).map(str::to_owned).collect();
     let message = match error.as_str().or(error["message"].as_str()) {
         Some(message) if errors.is_empty() => message.to_owned(),
-        // These only repeat the status.
+        // Omit these messages, because they only repeat the HTTP status.
         Some("Not Found" | "Access Denied") => errors.join("; "),
         Some(message) => format!("{message}: {}", errors.join("; ")),
         None => first_line(status, body),

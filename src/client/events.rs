@@ -15,8 +15,8 @@ use super::typed::Typed;
 /// The event field that holds the service's name until its routing key has been looked up.
 pub const SERVICE_FIELD: &str = "service";
 
-/// Looks up a service's routing key. Users who are not allowed to see it get the masked key, which the server
-/// accepts when testing events.
+/// Looks up a service's routing key. Users who are not allowed to see the key get a masked version, which the
+/// server accepts for testing events.
 ///
 /// # Errors
 /// Returns an error if `name` does not match exactly one service, if the service has no integration, or if the
@@ -71,9 +71,9 @@ async fn find_service(client: &Client, name: &str) -> Result<(String, String), E
 
 /// Sends an Events API v2 event, and returns once the server has stored it durably.
 ///
-/// The event is retried while the server is unavailable, so it must have a dedup key. `id` must be the same every
-/// time this event is sent. Otherwise, a retry after a lost response could trigger an alert for a problem that is
-/// already over.
+/// The event is retried while the server is unavailable, so it must have a dedup key. `id` is the idempotency key,
+/// and must be the same every time this event is sent. Otherwise, a retry after a lost response could trigger an
+/// alert for a problem that has already been resolved.
 ///
 /// # Errors
 /// Returns an error if the request fails or the server rejects the event.
@@ -106,7 +106,8 @@ pub async fn enqueue(client: &Client, id: &str, event: &Value) -> Result<Value, 
     response.json()
 }
 
-/// Sends a heartbeat ping, which is spooled as an event with the fields `heartbeat`, `path`, `at` and `detail`.
+/// Sends a heartbeat ping. Pings are stored in the spool as events with the fields `heartbeat`, `path`, `at` and
+/// `detail`.
 async fn ping(client: &Client, key: &str, event: &Value) -> Result<Value, Error> {
     let signal = event["path"].as_str().unwrap_or("success");
     let mut call = endpoints::PING_HEARTBEAT.send_to((key, signal), Some(event["detail"].clone()));

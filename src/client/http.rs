@@ -138,8 +138,8 @@ impl Client {
         Self { timeouts, ..self.clone() }
     }
 
-    /// Serves requests from `saved` when possible, and saves every new response to it. Use this only for a client
-    /// that makes no changes.
+    /// Makes the client serve requests from `saved` when possible, and save every new response there. Use this only
+    /// for a read-only client.
     pub fn with_saved(self, saved: Arc<SavedResponses>) -> Self {
         Self { saved: Some(saved), ..self }
     }
@@ -209,8 +209,8 @@ impl Client {
     async fn send_to_any(&self, request: &Request, limit: Duration) -> Result<Response, Failure> {
         let mut last = None;
         for base in &self.target.urls {
-            // A command may have to wait for a failover, so the last server gets the full timeout. Events, which
-            // carry no token, are spooled instead of waiting.
+            // A command may have to wait for a failover, so the last server gets the full attempt timeout. This
+            // does not apply to events (the requests without a token), because they can be spooled instead.
             let is_last = self.target.urls.last() == Some(base);
             let limit = if is_last && request.with_token { self.timeouts.attempt } else { limit };
             match self.send_to(base, request, limit).await {
@@ -362,15 +362,16 @@ impl Client {
         Err(Failure { retry: self.is_safe_to_retry(request) && error.is_unavailable(), error })
     }
 
-    /// Whether the request is safe to retry. An idempotency key is not enough for PagerDuty, which ignores it.
+    /// Whether the request is safe to retry. An idempotency key does not make a request to PagerDuty safe, because
+    /// PagerDuty ignores the key.
     fn is_safe_to_retry(&self, request: &Request) -> bool {
         let relies_on_key = request.key.is_some() && !matches!(request.method, Method::PUT | Method::DELETE);
         request.repeatable && !(relies_on_key && self.target.is_pagerduty())
     }
 }
 
-/// Builds the `Authorization` header value. PagerDuty has two kinds of token, with different schemes. API keys are
-/// recognized by their length of 20 characters.
+/// Builds the `Authorization` header value. PagerDuty has two kinds of token, which use different schemes. API keys
+/// are recognized by being 20 characters long.
 fn authorization(token: &str, pagerduty: bool) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "_-+/=".contains(c);
     let is_key = token.len() == 20 && token.chars().all(plain);
@@ -415,7 +416,7 @@ mod tests {
     use super::authorization;
 
     #[test]
-    fn authorization_scheme_depends_on_token_and_server() {
+    fn bearer_scheme_is_used_only_for_pagerduty_oauth_tokens() {
         let key = "y_NbAkKc66ryYTWUXYEu";
         let other = "pdus+_0XBPWQQ_abcdef-0123456789";
         assert_eq!(authorization(key, true), format!("Token token={key}"));

@@ -45,7 +45,7 @@ const LATEST_MAX: usize = 1_000;
 
 impl Client {
     /// Finds an incident by number, ID or dedup key. If several incidents have the dedup key, returns the open one,
-    /// or else the most recent. A name that matches none of these is tried as an ID prefix among open and recent
+    /// or else the most recent one. If nothing matches, `name` is tried as an ID prefix among open and recent
     /// incidents.
     ///
     /// # Errors
@@ -128,6 +128,8 @@ impl Client {
         Ok(changed)
     }
 
+    /// Adds a note to an incident.
+    ///
     /// # Errors
     /// Returns an error if the request fails.
     pub async fn add_note(&self, id: &str, content: &str) -> Result<Typed<Note>, Error> {
@@ -191,7 +193,7 @@ mod tests {
     use super::IncidentName;
 
     #[test]
-    fn name_is_classified_as_number_id_or_dedup_key() {
+    fn incident_reference_is_classified_as_number_id_or_dedup_key() {
         let check =
             |text: &str, expected: IncidentName| assert_eq!(IncidentName::guess(text), expected, "{text}");
         check("12", IncidentName::Number("12".into()));

@@ -26,7 +26,7 @@ pub enum NameMatch<'v, T> {
 /// wins:
 ///
 /// 1. An ID, name, label or email address, matched exactly.
-/// 2. One of those, ignoring case.
+/// 2. The same fields, ignoring case.
 /// 3. A user's first name, or the local part of their email address.
 /// 4. A prefix of an ID, name, label or email address.
 /// 5. A substring of a name.
@@ -45,7 +45,8 @@ pub fn find<'v, T: Borrow<Value>>(candidates: &'v [T], name: &str) -> NameMatch<
         let first_name = object.display_name().and_then(|name| name.split_whitespace().next());
         first_name.into_iter().chain(email.split('@').next()).any(|name| name.to_lowercase() == folded)
     };
-    // Every ID starts with P, so a word such as `pd` or `pg` would often match an unrelated object by chance.
+    // Do not treat a short lowercase word as an ID prefix. Every ID starts with P, so a word such as `pd` or `pg`
+    // would often match an unrelated object by chance.
     let is_short_word =
         typed.len() < ID_PREFIX_LETTERS_MIN && typed.chars().all(|letter| letter.is_ascii_lowercase());
     let prefix = |object: &AnyObject| {
@@ -67,8 +68,8 @@ pub fn find<'v, T: Borrow<Value>>(candidates: &'v [T], name: &str) -> NameMatch<
             .filter(|(_, object)| rule(object))
             .map(|(item, _)| item)
             .collect();
-        // The user created on a server's first start is named after someone's OS login, and is rarely the one
-        // intended. Include other users with that name, so that the match is ambiguous.
+        // The user that a server creates on first start is named after an OS login, and is rarely the intended
+        // match. Also include other users with the same name, so that the result is reported as ambiguous.
         let is_first_user = |object: &AnyObject| {
             object.email.as_ref().is_some_and(|email| email.to_lowercase() == format!("{folded}@localhost"))
         };
@@ -112,7 +113,7 @@ pub fn suggest<'n>(typed: &str, names: impl IntoIterator<Item = &'n str>) -> Opt
 }
 
 /// Returns the first `max` texts, followed by a line such as `and 3 more` if any were left out. `more` is the text
-/// after the count.
+/// that follows the count in that line.
 pub fn shorten(texts: impl IntoIterator<Item = String>, max: usize, more: &str) -> Vec<String> {
     let mut texts: Vec<String> = texts.into_iter().collect();
     if let Some(others @ 1..) = texts.len().checked_sub(max) {
@@ -126,14 +127,15 @@ fn identifiers(object: &AnyObject) -> impl Iterator<Item = &str> {
     [object.display_name(), Some(object.head.id.as_str()), object.email.as_deref()].into_iter().flatten()
 }
 
-/// Extracts the address from `Ann Lee <ann@example.org>`, the form that email clients copy. Any other name is
-/// returned unchanged.
+/// Extracts the address from text such as `Ann Lee <ann@example.org>`, which is how addresses are copied from email
+/// clients. Any other name is returned unchanged.
 fn email_address(name: &str) -> Cow<'_, str> {
     let found = Some(name).filter(|name| name.contains('@')).and_then(|name| email(name).ok());
     found.map_or(Cow::Borrowed(name), Cow::Owned)
 }
 
-/// Collapses whitespace into single spaces, because pasted names may contain other kinds.
+/// Collapses each run of whitespace into a single space, because pasted names may contain other whitespace
+/// characters.
 fn collapse_spaces(name: &str) -> String {
     name.split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -145,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn prefers_exact_then_case_insensitive_then_prefix_then_substring() {
+    fn name_lookup_prefers_the_most_specific_match() {
         let found = [
             json!({"id": "P000001", "name": "database", "email": null}),
             json!({"id": "P000002", "name": "Database backup"}),

@@ -1,4 +1,4 @@
-//! Files that only their owner can read, and that are written atomically.
+//! Atomically writes files that only their owner can read.
 
 use std::fs::DirBuilder;
 use std::io;

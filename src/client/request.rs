@@ -4,7 +4,8 @@ use http::Method;
 use pd_wire::endpoint::Call;
 use serde_json::{Map, Value};
 
-/// An untyped request. Requests to `pd` are made from a [`Call`]; only other APIs and `pd api` build one from a path.
+/// An untyped request. Requests to `pd` are normally built from a [`Call`]. Only requests to other APIs and those
+/// of `pd api` are built directly from a path.
 #[derive(Clone, Debug)]
 pub struct Request {
     pub method: Method,
@@ -23,7 +24,7 @@ pub struct Request {
     pub event_id: Option<String>,
     /// Whether to send the API token. Events do not need one.
     pub with_token: bool,
-    /// Whether only `pd` has the endpoint.
+    /// Whether the endpoint is a `pd` extension to PagerDuty's API.
     pub is_extension: bool,
     /// Query parameters that only `pd` understands. They are not sent to PagerDuty.
     pub pd_query: Vec<(String, String)>,

@@ -1,5 +1,4 @@
-//! Caches the responses that an import has received in a private file, so that an interrupted import can resume
-//! where it stopped.
+//! Caches an import's API responses in a private file, so that an interrupted import can resume where it stopped.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -15,14 +14,15 @@ use sha2::{Digest as _, Sha256};
 
 use super::{Request, Secret, Target, private_file};
 
-/// Maximum age of the cache. After that, the account may have changed too much.
+/// Maximum age of the cache. An older cache is discarded, because the account may have changed too much.
 const AGE_MAX: Duration = Duration::from_secs(6 * 60 * 60);
 
 /// The response cache. The first line of its file holds `began`, and each later line holds a request and its
 /// response as JSON.
 #[derive(Debug)]
 pub struct SavedResponses {
-    /// When the first attempt began. Requests contain timestamps, so every attempt derives them from this time.
+    /// When the first attempt at the import began. Every attempt derives the timestamps in its requests from this
+    /// time, so that the requests match the cached ones.
     pub began: Timestamp,
     /// Number of responses saved by earlier attempts.
     pub found: usize,
@@ -32,6 +32,8 @@ pub struct SavedResponses {
 }
 
 impl SavedResponses {
+    /// Opens the cache for the `source` account in `dir`, creating it if necessary.
+    ///
     /// # Errors
     /// Returns an error if the directory is not writable.
     pub fn open(dir: &Path, source: &Target, now: Timestamp) -> io::Result<Self> {
@@ -69,12 +71,15 @@ impl SavedResponses {
     }
 
     pub(super) fn add(&self, request: &Request, body: &[u8]) {
-        // An unsaved response is simply requested again, so a full disk does not need to abort the import.
+        // Ignore write errors, so that a full disk does not abort the import. An unsaved response is simply
+        // requested again if the import is resumed.
         let _ = (&self.file).write_all(
             format!("\n{}", serde_json::json!([key(request), String::from_utf8_lossy(body)])).as_bytes(),
         );
     }
 
+    /// Deletes the cache file.
+    ///
     /// # Errors
     /// Returns an error if the file, which contains contact details, could not be deleted.
     pub fn remove(&self) -> io::Result<()> {

@@ -15,12 +15,13 @@ pub use self::follow::{StreamFollower, StreamUpdate};
 use super::error::Error;
 use super::http::{Client, Connection};
 
-/// The server sends something every ten seconds, so a connection that is silent for this long is broken.
+/// Idle timeout for the stream. The server sends data every ten seconds, so a connection that is silent for this
+/// long is broken.
 pub(crate) const SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct Event {
-    /// The ID to resume from. If present, everything up to this event has been sent.
+    /// The ID to resume from. If it is present, the server has sent all changes up to and including this event.
     pub id: Option<String>,
     pub change: Change,
 }
@@ -31,7 +32,8 @@ pub struct Stream {
     decoder: Decoder,
     decoded: VecDeque<RawEvent>,
     clock: SharedClock,
-    /// When the last bytes arrived. It is a field so that canceling [`Self::next`] does not reset the timeout.
+    /// When the last bytes arrived. This is stored in the struct so that canceling [`Self::next`] does not reset
+    /// the idle timeout.
     received_at: Duration,
 }
 
@@ -91,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parsing_keeps_event_id_and_errors_name_the_event() {
+    fn stream_event_is_parsed_or_rejected_with_descriptive_error() {
         let id = || Some("1-2".to_owned());
         let event =
             |name: &str| parse_event(RawEvent { name: name.to_owned(), data: "{".to_owned(), id: id() });

@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pagerduty_is_detected_by_host_unless_overridden() {
+    fn pagerduty_is_detected_from_hostname_unless_overridden() {
         let check = |url: &str, server: Option<ServerKind>, expected: bool| {
             let target = Target {
                 context: None,

@@ -39,7 +39,7 @@ pub enum Prompting {
 }
 
 impl TokenSource {
-    /// Reads the token, which is never cached.
+    /// Reads the token from its source. The result is never cached.
     ///
     /// # Errors
     /// Returns a message that explains why the token could not be read.
@@ -77,8 +77,8 @@ fn run_command(command: &str, prompting: Prompting) -> Result<String, String> {
         Prompting::Allowed => (PROMPT_TIMEOUT, false),
         Prompting::Forbidden(limit) => (limit, true),
     };
-    // On a terminal, stderr is passed through, because it may contain prompts. Otherwise, it is captured for the
-    // error message.
+    // On a terminal, stderr is passed through, because it may contain prompts. Otherwise, stderr is captured for
+    // the error message.
     let inherits_stderr = !is_unattended && std::io::stderr().is_terminal();
     let failed = |reason: String, stderr_text: &str| match stderr_text.trim() {
         "" => format!("`{command}` {reason}"),
@@ -120,7 +120,7 @@ fn wait_with_timeout(
             Ok(Some(status)) => return Some(Ok(status)),
             Err(error) => return Some(Err(error)),
             Ok(None) if waited >= limit => {
-                // Both calls fail if the command has just exited.
+                // Ignore errors, because both calls fail if the command has just exited.
                 let _ = child.kill();
                 let _ = child.wait();
                 return None;
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn failed_command_reports_exit_status_and_stderr() {
+    fn token_command_error_includes_exit_status_and_stderr() {
         assert_eq!(run("echo abc; echo unimportant >&2").unwrap(), "abc");
         let error = run("echo 'the vault is locked' >&2; exit 3").unwrap_err();
         assert!(error.contains("exit status: 3") && error.contains("the vault is locked"), "{error}");

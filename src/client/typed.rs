@@ -17,12 +17,12 @@ use super::request::Request;
 
 /// The maximum page size that the API allows.
 const PAGE_SIZE: usize = 100;
-/// Maximum number of items fetched for a full list. This is a safeguard that should be reached only if something is
-/// wrong.
+/// Maximum number of items fetched for a full list. This is a safety limit that should never be reached in normal
+/// use.
 const ALL_MAX: usize = 10_000;
 
-/// An object from a response. Machine-readable output uses the original JSON, which may have more or fewer fields
-/// than `T`.
+/// An object from a response, both parsed as `T` and as the original JSON. Machine-readable output uses the JSON,
+/// which may have more or fewer fields than `T`.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Typed<T> {
     value: T,
@@ -30,6 +30,8 @@ pub struct Typed<T> {
 }
 
 impl<T> Typed<T> {
+    /// Parses `json` as `T`, keeping the original JSON.
+    ///
     /// # Errors
     /// Returns an error if [`tolerant::read`] fails.
     pub fn read(json: Value) -> Result<Self, serde_json::Error>
@@ -174,8 +176,8 @@ impl Client {
         let mut offset = 0;
         let offset_max = limit.max(ALL_MAX);
         loop {
-            // Once a duplicate has been seen, request full pages, because short ones might never get ahead of newly
-            // created objects.
+            // Once a duplicate has been seen, request full pages. If objects keep being created, short pages might
+            // contain only duplicates and never make progress.
             let missing = if offset > items.len() { PAGE_SIZE } else { limit - items.len() };
             let page_size = missing.min(PAGE_SIZE).min(offset_max - offset);
             let page =
@@ -186,11 +188,12 @@ impl Client {
                 return Err(response.invalid(format!("missing list `{key}`")));
             };
             page.truncate(page_size);
-            // An empty page would be requested again forever.
+            // Stop at an empty page, because the offset would not advance and the same page would be requested
+            // forever.
             let is_empty = page.is_empty();
             offset += page.len();
-            // An object created between two requests pushes the end of one page onto the next, which causes
-            // duplicates.
+            // Deduplicate by ID. An object that is created between two requests shifts the last item of one page
+            // onto the next page.
             page.retain(|item| item["id"].as_str().is_none_or(|id| !seen.contains(id)));
             seen.extend(page.iter().filter_map(|item| item["id"].as_str()).map(str::to_owned));
             items.extend(page);

@@ -1,4 +1,4 @@
-//! The `--dry-run` flag, which looks up the named objects and shows changes without making them.
+//! The `--dry-run` flag, which makes a command look up its objects and show the changes without making them.
 
 use serde::Serialize;
 
@@ -19,8 +19,8 @@ impl DryRun {
 
     /// In a dry run, prints what would be done and returns the exit status. Otherwise returns `None`.
     ///
-    /// Machine-readable formats print `payload`, which is the request body that would be sent or the affected
-    /// object.
+    /// Machine-readable formats print `payload` instead, which is either the request body that would be sent or the
+    /// affected object.
     pub fn report(
         self,
         session: &mut Session,

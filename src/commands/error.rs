@@ -33,7 +33,7 @@ pub enum Exit {
     EmailDeferred,
     /// The user pressed Ctrl-C.
     Interrupted,
-    /// Exit code of the command that was run.
+    /// The exit code of the child process that the command ran.
     Child(u8),
 }
 
@@ -94,7 +94,7 @@ pub struct CliError {
 }
 
 impl CliError {
-    /// The user's input or setup is invalid.
+    /// Creates an error for invalid input or an invalid setup.
     pub fn usage(message: impl Into<String>, hint: impl Into<String>) -> Self {
         Self { message: message.into(), hint: Some(hint.into()), exit: Exit::Usage }
     }
@@ -103,12 +103,12 @@ impl CliError {
         Self { message: message.into(), hint: Some(hint.into()), exit: Exit::NotFound }
     }
 
-    /// A credential other than the API token was rejected.
+    /// Creates an error for a rejected credential other than the API token.
     pub fn auth(message: impl Into<String>, hint: impl Into<String>) -> Self {
         Self { message: message.into(), hint: Some(hint.into()), exit: Exit::Auth }
     }
 
-    /// A precondition is not met, so the user must do something else first.
+    /// Creates an error for an unmet precondition, where the user must do something else first.
     pub fn rejected(message: impl Into<String>, hint: impl Into<String>) -> Self {
         Self { message: message.into(), hint: Some(hint.into()), exit: Exit::Failed }
     }
@@ -117,7 +117,7 @@ impl CliError {
         Self { message: message.into(), hint: None, exit: Exit::Failed }
     }
 
-    /// The command timed out while waiting.
+    /// Creates an error for a command that timed out while waiting.
     pub(super) fn timed_out(message: impl Into<String>) -> Self {
         Self { message: message.into(), hint: None, exit: Exit::Unreachable }
     }
@@ -134,7 +134,7 @@ impl CliError {
         format!("{}{}", self.message, hint.unwrap_or_default())
     }
 
-    /// The server is unreachable.
+    /// Creates an error for an unreachable server.
     pub(super) fn unreachable(message: impl Into<String>) -> Self {
         let hint = "run `pd spool flush` for details";
         Self { message: message.into(), hint: Some(hint.to_owned()), exit: Exit::Unreachable }
@@ -150,10 +150,11 @@ pub struct ErrorReport {
     pub hint: Option<String>,
 }
 
-/// Finds the exit code and hint for errors that are defined outside this crate and its dependencies.
+/// A function that returns the exit code and hint for error types that this crate cannot name, because they are
+/// defined neither here nor in its dependencies.
 pub type Classifier = fn(&anyhow::Error) -> Option<(Exit, Option<String>)>;
 
-/// Builds the report for `error`, or returns `None` if the output pipe was merely closed.
+/// Builds the report for `error`. Returns `None` for a broken pipe, which is not worth reporting.
 pub fn report(error: &anyhow::Error) -> Option<ErrorReport> {
     report_with(error, |_| None)
 }
@@ -180,7 +181,7 @@ fn classify(error: &anyhow::Error, fallback: Classifier) -> (Exit, Option<String
         return (Exit::Failed, spool_hint(error).map(str::to_owned));
     }
     if error.is::<config::Error>() {
-        // A configuration error's own message says how to correct it.
+        // No hint is needed, because a configuration error's message already explains the fix.
         return (Exit::Usage, None);
     }
     fallback(error).unwrap_or((Exit::Failed, None))
@@ -280,7 +281,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn errors_have_codes_and_hints() {
+    fn each_error_maps_to_an_exit_code_and_hint() {
         let check = |error: anyhow::Error, code: u8, hint: &str| {
             let report = report(&error).unwrap();
             assert_eq!(report.exit.code(), code, "{error:#}");

@@ -20,7 +20,8 @@ const HEADING: &str = "Global options";
 #[derive(Clone, Debug, Default, Args)]
 pub struct Global {
     /// Use this context [env: PD_CONTEXT]
-    // clap does not read PD_CONTEXT or PD_URL, because either option must override both variables.
+    // PD_CONTEXT and PD_URL are not read through clap, because passing either `--context` or `--url` must override
+    // both variables.
     #[arg(long, global = true, value_name = "NAME")]
     #[arg(help_heading = HEADING)]
     pub(super) context: Option<String>,
@@ -103,7 +104,7 @@ pub struct Global {
 /// The source of each option's value, keyed by option name.
 pub(super) type Sources = BTreeMap<&'static str, ValueSource>;
 
-/// Options whose source matters because they can also be set in the environment.
+/// The options that can also be set in the environment. The source of their values is tracked.
 const ENVIRONMENT_OPTIONS: [&str; 4] = ["output", "color", "timeout", "retry"];
 
 pub fn sources(matches: &ArgMatches) -> Sources {
@@ -111,7 +112,8 @@ pub fn sources(matches: &ArgMatches) -> Sources {
 }
 
 impl Global {
-    /// Returns the prefix for suggested commands, so that they target the same server as this command.
+    /// Returns the program name and server options that suggested commands start with, so that they target the same
+    /// server as the current command.
     pub(super) fn program(&self) -> String {
         let urls: Vec<_> = self.url.iter().map(Url::as_str).collect();
         match &self.context {
@@ -169,8 +171,8 @@ impl Global {
         Ok(())
     }
 
-    /// Returns the options for reporting an argument parsing error, where all that matters is whether to print
-    /// JSON.
+    /// Returns minimal options for reporting an argument parsing error. The caller only needs to know whether the
+    /// error should be printed as JSON.
     pub fn for_errors(json: bool) -> Self {
         Self {
             output: json.then_some(Format::Json),
@@ -220,7 +222,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn detects_json_output_in_unparsable_arguments() {
+    fn json_output_flag_is_detected_even_when_arguments_are_invalid() {
         let check = |line: &str, expected: bool| {
             let args: Vec<_> = line.split(' ').map(OsString::from).collect();
             assert_eq!(wants_json(&args), expected, "{line}");

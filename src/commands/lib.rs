@@ -1,8 +1,8 @@
 //! The client commands, one file per command, grouped as in `pd --help`.
 //!
-//! They reach a server only through its REST API, so this crate does not depend on the server. A command gets a
-//! [`session::Session`], writes only through [`output`], and returns errors that [`error`] maps to a message, a hint and
-//! an exit code. `pd-cli` parses the command line and calls them.
+//! The commands reach a server only through its REST API, so this crate does not depend on the server. A command
+//! receives a [`session::Session`], writes only through [`output`], and returns errors that [`error`] maps to a
+//! message, a hint and an exit code. `pd-cli` parses the command line and calls the commands.
 
 pub mod arguments;
 pub mod child;

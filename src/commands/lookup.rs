@@ -27,7 +27,8 @@ fn list_command(kind: Kind) -> String {
     }
 }
 
-/// Returns the hint for an API path that was not found, usually the command that lists such objects.
+/// Returns a hint for a request to `path` that failed with "not found". The hint usually suggests the command that
+/// lists objects of the missing kind.
 pub(super) fn list_hint(path: &str, is_unknown_path: bool) -> Option<String> {
     const OTHERS: [(&str, &str); 7] = [
         ("cover_requests", "run `pd cover list` to list cover requests"),
@@ -49,7 +50,7 @@ pub(super) fn list_hint(path: &str, is_unknown_path: bool) -> Option<String> {
         };
         other.map(|(_, hint)| (*hint).to_owned()).or_else(kind)
     };
-    // The last collection in the path is the one that was not found.
+    // The missing object belongs to the last collection named in the path.
     path.rsplit('/')
         .find_map(hint_for)
         .or_else(|| is_unknown_path.then(|| "the server does not recognize this API path".to_owned()))
@@ -169,7 +170,7 @@ pub(super) async fn references(
 ) -> anyhow::Result<Vec<Reference>> {
     let mut references: Vec<Reference> = Vec::with_capacity(names.len());
     for found in find_all(client, kind, names).await? {
-        // `me` and a name may refer to the same user.
+        // Skip duplicates. For example, `me` and a name may refer to the same user.
         if !references.iter().any(|known| known.id == found.head.id) {
             let summary = found.display_name().map(str::to_owned);
             references.push(Reference { summary, ..found.into_inner().head });
@@ -178,11 +179,11 @@ pub(super) async fn references(
     Ok(references)
 }
 
-/// Finds an object to delete or end. A partial name requires confirmation, because repeating the command would
-/// otherwise remove the next object that matches.
+/// Finds an object to delete or end. A partial name requires confirmation. Otherwise, running the command twice
+/// would remove a second object that also matches the name.
 ///
 /// # Errors
-/// Returns an error if [`find`] would, or if the name is a partial match that the user does not or cannot confirm.
+/// Returns an error if [`find`] fails, or if the name is only a partial match and the user does not confirm it.
 pub(super) async fn find_for_removal(
     session: &mut Session,
     client: &Client,
@@ -220,7 +221,7 @@ pub(super) fn pick_for_removal<'v, I: Borrow<Value>>(
 pub async fn fetch_all(client: &Client, kind: Kind) -> Result<Vec<Typed<AnyObject>>, pd_client::Error> {
     let mut request = endpoints::list(kind);
     if kind == Kind::Window {
-        // Past windows can be neither ended nor deleted.
+        // List only open maintenance windows, because past ones can be neither ended nor deleted.
         request = request.with(param::WINDOW_STATE, "open");
     }
     client.all_at(&Request::from(&request), kind.names().plural).await
@@ -270,7 +271,7 @@ pub(super) fn match_name<'v, I: Borrow<Value>>(
     }
 }
 
-/// Fails if an object with this name already exists, because applying the new one would replace it.
+/// Fails if an object with this name already exists, because applying a new object would overwrite it.
 pub(super) async fn check_new(client: &Client, kind: Kind, name: &str) -> anyhow::Result<()> {
     if exists(client, kind, name).await? {
         let message = format!("{} `{}` already exists", kind.names().label, escape(name));
@@ -305,10 +306,11 @@ pub fn file_name(kind: Kind, object: &AnyObject) -> &str {
     if kind == Kind::User { &object.email } else { &object.name }.as_deref().unwrap_or_default()
 }
 
-/// Finds a schedule, user or team. A prefix such as `team/` selects the kind. Without one, an exact match wins over
-/// a partial one.
+/// Finds a schedule, user or team. A prefix such as `team/` selects the kind. Without a prefix, an exact match
+/// takes precedence over a partial match.
 ///
-/// A team often shares its name with a schedule, so it needs the prefix unless nothing else matches.
+/// Teams often share a name with a schedule, so a name without a prefix matches a team only if it matches no
+/// schedule or user.
 pub(super) async fn find_target(client: &Client, name: &str) -> anyhow::Result<(Kind, Typed<AnyObject>)> {
     let prefixed = [Kind::Schedule, Kind::User, Kind::Team]
         .into_iter()
@@ -333,8 +335,8 @@ pub(super) async fn find_target(client: &Client, name: &str) -> anyhow::Result<(
     Ok((if object.email.is_some() { Kind::User } else { Kind::Schedule }, object.clone()))
 }
 
-/// Finds the target of `pd page`. A prefix such as `team/` selects the kind. Without one, an exact match wins over
-/// a partial one.
+/// Finds the target of `pd page`. A prefix such as `team/` selects the kind. Without a prefix, an exact match takes
+/// precedence over a partial match.
 pub(super) async fn find_page_target(
     client: &Client,
     name: &str,
@@ -360,8 +362,8 @@ pub(super) async fn find_page_target(
         }
     }
     let mut found = if exact.is_empty() { partial } else { exact };
-    // A policy is often named after its service or team, which pages the same people, so do not treat that as
-    // ambiguous.
+    // A policy is often named after its service or team, and pages the same people. Drop the matching policies in
+    // that case, so that the name is not reported as ambiguous.
     if found.iter().any(|(kind, _)| *kind != Kind::Policy) {
         found.retain(|(kind, _)| *kind != Kind::Policy);
     }

@@ -30,7 +30,7 @@ pub(super) struct Object<T: 'static> {
     pub(super) include: &'static [&'static str],
     /// Renders the text output of `show`, which begins with [`head`].
     pub(super) describe: fn(&T, &TimeFormat) -> String,
-    /// The kind of object that can block deletion by referring to this one.
+    /// The kind of object whose references can prevent an object of this kind from being deleted.
     pub(super) used_by: Option<UsedBy>,
 }
 
@@ -70,7 +70,8 @@ impl Deletion {
         client: &Client,
         kind: Kind,
     ) -> anyhow::Result<Typed<AnyObject>> {
-        // Unless `--confirm` repeats the name, `--yes` must not delete on a partial match alone.
+        // `--yes` skips the prompt, so a partial name match is not enough to delete the object, unless `--confirm`
+        // also gives its name.
         if self.confirmation.yes && self.confirm.is_none() {
             lookup::find_for_removal(session, client, kind, &self.name).await
         } else {
@@ -97,7 +98,8 @@ pub(super) struct Removal {
     confirmation: Confirmation,
 }
 
-/// Sets the kind of object that an argument names. Shell completion infers the kind from the placeholder.
+/// Returns a function that marks an argument as the name of an object of `kind`. It sets the argument's
+/// placeholder, from which shell completion infers the kind.
 pub(super) fn takes(kind: Kind) -> impl FnOnce(Arg) -> Arg {
     move |name| name.value_name(kind.names().placeholder)
 }
@@ -193,7 +195,7 @@ impl<T: DeserializeOwned> Object<T> {
         Ok(Some(found))
     }
 
-    /// Finds an object to end. A dry run prints the action and returns `None`.
+    /// Looks up the object that an `end` command names. In a dry run, prints the action and returns `None`.
     pub(super) async fn find_to_end(
         &self,
         session: &mut Session,
@@ -282,8 +284,8 @@ async fn request_deletion(
     let call = endpoints::delete(kind, &object.head.id).context("objects of this kind cannot be deleted")?;
     match client.execute(call).await {
         Ok(_) => Ok(()),
-        // The server's message does not say what uses the object, because PagerDuty clients match on its exact
-        // text.
+        // Look up what still uses the object. The server cannot include that in its message, because PagerDuty
+        // clients match on the exact text.
         Err(error @ pd_client::Error::Rejected { .. }) => {
             let in_use = references::in_use_error(client, kind, used_by, object, &error.to_string()).await;
             Err(in_use.map_or_else(|| error.into(), Into::into))

@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn usages_name_each_level_and_long_lists_are_truncated() {
+    fn in_use_error_mentions_each_policy_level_until_truncated() {
         let policy = json!({"id": "P1", "name": "shop", "escalation_rules": [
             {"targets": [{"id": "PU"}, {"id": "PS"}]}, {"targets": [{"id": "PU"}]}, {"targets": [{"id": "PS"}]},
         ]});

@@ -29,7 +29,8 @@ use super::output::{Column, Item, Output};
 
 /// How long to retry an unreachable server.
 const RETRY: Duration = Duration::from_secs(2);
-/// Events are retried for longer, because no one is there to resend them by hand.
+/// How long to retry sending an event. This is longer than for other requests, because no one is there to resend an
+/// event by hand.
 const EVENT_RETRY: Duration = Duration::from_secs(5);
 
 /// The state of a single command invocation.
@@ -106,7 +107,7 @@ impl Session {
     /// Makes new files accessible only to the current user. Use this for commands that create stores, keys or files
     /// with contact details.
     pub fn with_private_files(&mut self) -> &mut Self {
-        // A umask also covers the files that SQLite creates.
+        // Use a umask, because it also applies to the files that SQLite creates.
         rustix::process::umask(Mode::RWXG | Mode::RWXO);
         self
     }
@@ -262,7 +263,7 @@ impl Session {
                 context.resolve_for(prompting)?
             }
         } else {
-            // Do not use a context's token, which must never be sent to a different server.
+            // Do not use a context's token here, because it must never be sent to a different server.
             Target { context: None, urls, token: None, routing_key: None, from: None, server: None }
         };
         if let Some(token) = self.token()? {
@@ -333,13 +334,14 @@ impl Session {
         Ok(Some(Secret::new(&text)))
     }
 
-    /// Creates an API client, and first sends any spooled events.
+    /// Creates an API client. Any spooled events are sent before the client is returned.
     pub async fn client(&mut self) -> anyhow::Result<Client> {
         let target = self.target()?;
         self.is_signed_out = target.token.is_none() && !target.is_pagerduty();
         let client = self.new_client(target, RETRY)?;
         if !self.flush(&client).await {
-            // Start a background process to send the rest, since none is running after a reboot.
+            // Start a background process to send the remaining events, in case the previous one is gone, as it is
+            // after a reboot.
             crate::client::spool::retry::start(self);
         }
         Ok(client)
@@ -386,8 +388,8 @@ impl Session {
         Ok(())
     }
 
-    /// Sends the events that are spooled for this server and reports the result. Returns whether a new event can be
-    /// sent without overtaking them.
+    /// Sends the events that are spooled for this server and reports the result. Returns whether a new event can
+    /// now be sent without overtaking a spooled event.
     ///
     /// A broken spool only causes a warning, because the command must still work.
     pub(super) async fn flush(&mut self, client: &Client) -> bool {
@@ -451,8 +453,8 @@ pub(super) async fn find_incident(client: &Client, input: String) -> anyhow::Res
     Ok(client.find_incident(&name).await?)
 }
 
-/// Expands incident arguments into names. `-` is replaced by the lines of standard input, and `incident/ID` by
-/// `ID_PREFIX`.
+/// Expands incident arguments into names. `-` is replaced by the lines of standard input, and the `incident/`
+/// prefix is stripped from each name.
 pub(super) fn incident_names(input: Vec<String>) -> anyhow::Result<Vec<String>> {
     let mut names: Vec<String> = Vec::new();
     for name in input {

@@ -157,7 +157,7 @@ pub(super) fn hours(input: &str) -> anyhow::Result<[String; 2]> {
     Ok([time(start)?, time(end)?])
 }
 
-/// Detects the local time zone. An invalid `TZ` is an error, because it would otherwise silently fall back to UTC.
+/// Detects the local time zone. An invalid `TZ` is reported as an error, to avoid silently falling back to UTC.
 fn detect_zone() -> anyhow::Result<TimeZone> {
     match (TimeZone::try_system(), session::env("TZ")) {
         (Err(_), Some(tz)) => Err(CliError::usage(
@@ -165,7 +165,7 @@ fn detect_zone() -> anyhow::Result<TimeZone> {
             "set TZ to a zone such as Europe/Berlin, or pass --zone",
         )
         .into()),
-        // Containers and small systems have no /etc/localtime, which means UTC.
+        // Containers and minimal systems often have no /etc/localtime. Assume UTC there.
         (found, _) => Ok(found.unwrap_or(TimeZone::UTC)),
     }
 }
@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn schedule_zone_applies_unless_another_is_named() {
+    fn explicit_zone_overrides_schedule_zone() {
         let now = Timestamp::parse("2026-12-18T17:48:00Z").unwrap();
         let shown = |named| WallClock::new(named, Some("Asia/Tokyo"), now).map(|clock| clock.format(now));
         assert_eq!(shown(None).unwrap(), "Sat 19 Dec 2026 02:48 Asia/Tokyo");

@@ -1,11 +1,11 @@
-//! Storage formats: which ones this release supports, and which one each operation needs.
+//! Storage formats: the formats that this release supports, and the format that each operation needs.
 //!
 //! A server stops when it reads a fact that it does not recognize, so new kinds of facts may be written only after
 //! every server can read them. The journal records that moment as `FormatEnabled`.
 //!
-//! The rules run on data in [`NEWEST`], or in any format from [`PREVIOUS`] onward until a rolling upgrade is
-//! finished. Data in an older format is replayed by the `legacy` module, and the first decision migrates it to
-//! [`PREVIOUS`].
+//! The rules run on data in the [`NEWEST`] format. Until a rolling upgrade is finished, they also run on any format
+//! from [`PREVIOUS`] onward. Data in an older format is replayed by the `legacy` module, and the first decision
+//! migrates it to [`PREVIOUS`].
 //!
 //! | Format | Release | Added |
 //! |---|---|---|
@@ -24,7 +24,8 @@ pub const FIRST: u16 = 1;
 /// The oldest format that the rules can run on without a migration.
 pub const PREVIOUS: u16 = 6;
 
-/// The oldest release that reads [`PREVIOUS`], and therefore the oldest that can share a store with this one.
+/// The oldest release that reads [`PREVIOUS`], and therefore the oldest that can share a store with the current
+/// release.
 pub const PREVIOUS_RELEASE: &str = "0.3.0";
 
 /// The format introduced in release 0.4.0.
@@ -36,8 +37,8 @@ pub const FORMAT_8: u16 = 8;
 /// The format of new installations.
 pub const NEWEST: u16 = FORMAT_8;
 
-/// Converts a stored or reported format number to the actual format. The first release did not record one, so its
-/// data reads as 0.
+/// Converts a stored or reported format number to the actual format. The first release did not record a format
+/// number, so its data reports 0.
 pub fn of(recorded: u16) -> u16 {
     recorded.max(FIRST)
 }

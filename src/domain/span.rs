@@ -87,8 +87,7 @@ impl Span {
         self.end <= self.start
     }
 
-    /// Splits time into the spans before, during and after `other`, and returns the one that contains `at`. The
-    /// result is therefore either entirely inside or entirely outside `other`.
+    /// Returns the largest span that contains `at` and lies entirely inside or entirely outside `other`.
     #[must_use]
     pub(crate) fn around(at: Timestamp, other: Span) -> Span {
         if other.is_empty() {
@@ -118,9 +117,9 @@ mod tests {
     }
 
     proptest::proptest! {
-        /// Spans of whole milliseconds behave like sets of bits.
+        /// Models each list of spans as a bit set with one bit per millisecond, and compares the results.
         #[test]
-        fn span_operations_match_set_operations(a in 0u32..65_536, b in 0u32..65_536) {
+        fn span_operations_agree_with_set_operations(a in 0u32..65_536, b in 0u32..65_536) {
             let mut both = spans(a);
             both.extend(spans(b));
             proptest::prop_assert_eq!(merge_spans(both), spans(a | b));

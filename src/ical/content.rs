@@ -1,4 +1,4 @@
-//! Reads what a calendar filter needs to know about each event: its title, status and participants.
+//! Extracts the properties of each event that calendar filters use: its title, status and participants.
 
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
@@ -12,7 +12,8 @@ use super::times::ZoneNames;
 pub(super) const EVENTS_MAX: usize = 100_000;
 /// Maximum length of a text property. Filters see only the beginning of longer text.
 const TEXT_CHARS_MAX: usize = 300;
-/// Filters only distinguish between one attendee and several.
+/// Number of attendees kept per event. Two are enough, because filters only distinguish between one attendee and
+/// several.
 const ATTENDEES_KEPT: usize = 2;
 
 /// Returns the events in a file, in order. Errors are ignored here and reported by [`super::read_selected`].

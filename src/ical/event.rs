@@ -58,7 +58,8 @@ pub(super) enum BusyStatus {
     Elsewhere,
     /// Marked as free in Outlook, which is the default for all-day events.
     Free,
-    /// Marked as free in other programs, which do this for every all-day event, even holidays.
+    /// Marked as free by a program other than Outlook. Those programs mark every all-day event as free, even
+    /// vacations.
     Transparent,
     None,
 }
@@ -84,11 +85,12 @@ pub(super) struct FileContext<'a> {
     pub(super) from: Timestamp,
     /// End of the range in which recurring events are read.
     pub(super) until: Timestamp,
-    /// Occurrences that are separate events, by the `UID` of the recurring event.
+    /// Occurrences that have been replaced by separate events, keyed by the `UID` of the recurring event.
     pub(super) replaced: BTreeMap<&'a str, ExcludedTimes>,
     /// The `UID` and `DTSTART` of events that were canceled by a later message.
     pub(super) cancelled: BTreeSet<(&'a str, &'a str)>,
-    /// Whether Outlook marks any all-day event as out of office or busy. Only then is `free` a deliberate choice.
+    /// Whether any all-day event in the file is marked as out of office or busy in Outlook. Only then is `free` on
+    /// an all-day event treated as a deliberate choice rather than the default.
     pub(super) free_is_chosen: bool,
 }
 
@@ -165,7 +167,8 @@ pub(super) fn event_length(event: &Component<'_>, names: ZoneNames<'_>, home: &Z
         return (EventLength::Unknown, false);
     };
     let length = match length(event, names, &mut start, home) {
-        // Google publishes an out-of-office day as a time range, which is an hour shorter when DST starts.
+        // Google publishes an out-of-office day as a time range, which lasts only 23 hours on the day that DST
+        // starts.
         Ok(length) if length.days > 0 || length.rest >= Duration::from_hours(23) => EventLength::Days,
         Ok(_) => EventLength::Hours,
         Err(_) => EventLength::Unknown,
@@ -173,8 +176,8 @@ pub(super) fn event_length(event: &Component<'_>, names: ZoneNames<'_>, home: &Z
     (length, matches!(start.zone, MomentZone::Day))
 }
 
-/// Returns the event's occurrences that have not ended, regardless of its status. On success, there is at least
-/// one.
+/// Returns the event's occurrences that have not ended, regardless of its status. On success, the list is never
+/// empty.
 pub(super) fn upcoming_times(
     event: &Component<'_>,
     names: ZoneNames<'_>,
@@ -184,7 +187,7 @@ pub(super) fn upcoming_times(
     let start = event.property("DTSTART").ok_or_else(|| "has no DTSTART".to_owned())?;
     let mut start = names.moment(start)?;
     let length = match length(event, names, &mut start, context.home) {
-        // Not worth reporting for an event that has already ended.
+        // If the event is already over, count it as past instead of reporting it as skipped.
         Err(SkipReason::Irrelevant(_))
             if event.property("RRULE").is_none() && start.instant(context.home) < context.from =>
         {
@@ -213,12 +216,12 @@ pub(super) fn upcoming_times(
     Ok(periods)
 }
 
-/// Whether a modified occurrence also applies to all later ones.
+/// Whether a change to one occurrence also applies to all later occurrences.
 pub(super) fn is_range(recurrence_id: &Property<'_>) -> bool {
     recurrence_id.parameter("RANGE").is_some()
 }
 
-/// Returns why an event with valid times is not an absence, if that is the case.
+/// Returns the reason why an event with valid times is not an absence, or `None` if it is an absence.
 fn free_reason(event: &Component<'_>, whole_day: bool, context: &FileContext<'_>) -> Option<&'static str> {
     if is_called_off(event, context) {
         return Some("is canceled");
@@ -358,7 +361,8 @@ fn occurrences(
     }
     let recurs = event.property("RRULE").is_some();
     let begin = local.civil(context.from);
-    // An occurrence that started this much earlier may still be in progress.
+    // Start the search earlier by the event's length, because an occurrence that began then may still be in
+    // progress.
     let begin = times::plus_days(begin, -length.days).saturating_sub(length.rest);
     let within = (begin, local.civil(context.until));
     let mut starts = BTreeSet::new();

@@ -30,12 +30,12 @@ use self::zones::Zones;
 pub use self::content::content;
 
 const DAY: Duration = Duration::from_secs(86_400);
-/// How far ahead recurring events are expanded. Calendars are reimported long before that.
+/// How far ahead recurring events are expanded. Calendars are reimported long before this horizon is reached.
 const AHEAD: Duration = Duration::from_secs(2 * 365 * 86_400);
-/// Maximum number of days examined for all recurrence rules in a request's files. This is enough for a few thousand
-/// weekly events.
+/// Maximum number of days examined while expanding recurrence rules, shared by all files in a request. This is
+/// enough for a few thousand weekly events.
 pub const WORK: WorkBudget = WorkBudget(2_000_000);
-/// Maximum number of absences read from all events. The number that is stored has a separate limit.
+/// Maximum number of absences read from all events. A separate limit applies to how many are stored.
 const OCCURRENCES_MAX: usize = 50_000;
 /// Maximum number of skipped events that are reported by name.
 pub const SKIPPED_MAX: usize = 100;
@@ -95,7 +95,8 @@ impl FileAbsences {
     }
 }
 
-/// Reads the absences in a file. `home` is the time zone of the absent users, or of the first of them.
+/// Reads the absences in a file. `home` is the time zone of the absent user, or of the first user if there are
+/// several.
 ///
 /// # Errors
 /// Returns an error if the text is not an iCalendar file, or if none of its events can be read.
@@ -134,7 +135,8 @@ fn read_events(
 ) -> Result<FileAbsences, String> {
     let text = lines::unfolded(text);
     let zones = defined_zones(&text, now, work);
-    // Recurring meetings must not use up the budget for time off.
+    // Unselected events get a separate work budget, so that recurring meetings cannot use up the budget needed for
+    // time off.
     let mut unselected_work = WORK;
     let mut indexes = 0..;
     let context = file_context(&text, &zones, home, now);
@@ -183,7 +185,7 @@ fn read_events(
             Err(SkipReason::Past) => found.past += 1,
             Err(SkipReason::Irrelevant(reason)) => found.skip(name(&event), reason),
             Err(SkipReason::Unreadable(reason)) => {
-                // The reason may quote a rule of any length.
+                // Truncate the reason, because it may quote an arbitrarily long recurrence rule.
                 let reason: String = reason.chars().take(REASON_MAX).collect();
                 first_error.get_or_insert_with(|| reason.clone());
                 found.skip(name(&event), reason);
@@ -194,7 +196,7 @@ fn read_events(
         return Err(not_a_calendar_error(&text));
     }
     if let Some(reason) = first_error.filter(|_| !has_readable_event) {
-        // Omit the event's title, because every user can see why a refresh fails.
+        // Omit the event's title, which may be private, because refresh errors are visible to every user.
         return Err(format!("no readable events: the first event {reason}"));
     }
     found.is_truncated = components.truncated;

@@ -2,8 +2,8 @@
 //!
 //! Invalid lines and unneeded components are skipped, so that one malformed line does not fail the whole file.
 
-/// Maximum number of lines kept per component. Each takes at least 48 bytes of memory, however short it is in the
-/// file.
+/// Maximum number of lines kept per component. This bounds memory use, because even a very short line takes at
+/// least 48 bytes.
 pub(super) const LINES_MAX: usize = 20_000;
 
 /// A content line of the form `NAME;PARAMETER=VALUE:VALUE`.
@@ -136,7 +136,7 @@ pub(super) struct Components<'a> {
 }
 
 impl<'a> Components<'a> {
-    /// `text` must be [`unfolded`].
+    /// Creates an iterator over `text`, which must already be [`unfolded`].
     pub(super) fn new(text: &'a str) -> Self {
         Self {
             lines: text.lines(),
@@ -147,7 +147,7 @@ impl<'a> Components<'a> {
         }
     }
 
-    /// Opens a component. Returns the previous component if this implicitly closes it.
+    /// Opens a component. If that implicitly closes the previous component, returns the previous component.
     fn begin(&mut self, name: &'a str) -> Option<Component<'a>> {
         if name.eq_ignore_ascii_case("VCALENDAR") {
             self.calendar = CalendarInfo { number: self.calendar.number + 1, ..CalendarInfo::default() };
@@ -259,7 +259,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_property_syntax_variants() {
+    fn property_syntax_variants_are_parsed() {
         for (line, name, zone, value) in [
             ("DTSTART:20270706", "DTSTART", None, "20270706"),
             (

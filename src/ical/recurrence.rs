@@ -29,7 +29,7 @@ pub(super) struct Rule {
     frequency: Frequency,
     interval: i32,
     count: Option<u32>,
-    /// Left unparsed, because its meaning depends on the event's zone.
+    /// The `UNTIL` value. It is left unparsed, because its meaning depends on the event's time zone.
     pub(super) until: Option<String>,
     week_start: Weekday,
     months: BTreeSet<i8>,
@@ -183,7 +183,7 @@ impl Rule {
         Ok(found)
     }
 
-    /// Fills in the parts that the rule omits from the event's first start.
+    /// Fills in the parts that the rule omits, using the event's first start time.
     fn with_defaults(&self, first: DateTime) -> Self {
         let mut rule = self.clone();
         if !(rule.month_days.is_empty() && rule.year_days.is_empty() && rule.weekdays.is_empty()) {

@@ -31,7 +31,8 @@ pub struct ShiftEvent {
 impl ShiftEvent {
     /// Returns the current and future occurrences, in order. `zone` applies to dates and to times without a zone.
     pub fn spans(&self, zone: &Zone) -> Vec<Span> {
-        // Time off from midnight to midnight UTC counts as whole local days, but a shift may really start then.
+        // For time off, an event from midnight to midnight UTC is read as whole local days. A shift may really
+        // start at midnight UTC, so keep its times in UTC.
         let zone = if self.is_in_utc { &Zone::utc() } else { zone };
         let mut spans: Vec<Span> = self.occurrences.iter().map(|occurrence| occurrence.span(zone)).collect();
         spans.sort();

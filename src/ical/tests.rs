@@ -3,7 +3,7 @@
 
 use super::*;
 
-/// 2026-03-01.
+/// The current time in these tests: 2026-03-01.
 const NOW: Timestamp = Timestamp::from_millis(1_772_323_200_000);
 
 fn calendar(lines: &str) -> String {
@@ -86,7 +86,7 @@ fn parses_all_date_and_time_formats() {
 }
 
 #[test]
-fn floating_dates_and_times_use_absent_users_zone() {
+fn floating_times_use_the_users_time_zone() {
     let text = calendar(
         "BEGIN:VEVENT\nDTSTART;VALUE=DATE:20270706\nEND:VEVENT
          BEGIN:VEVENT\nDTSTART:20270801T090000\nDTEND:20270801T100000\nEND:VEVENT",
@@ -119,7 +119,7 @@ fn zone_definition(name: &str) -> String {
 }
 
 #[test]
-fn zones_defined_in_the_file_are_used() {
+fn time_zone_definitions_in_the_file_take_precedence() {
     for (name, used) in [
         ("Customized Time Zone", "\"Customized Time Zone\""),
         ("\"(UTC-04:00) Somewhere\"", "(UTC-04:00) Somewhere"),
@@ -159,7 +159,7 @@ fn zone_definitions_are_scoped_to_their_calendar() {
 }
 
 #[test]
-fn recurring_events_are_expanded_for_two_years() {
+fn recurring_events_are_expanded_two_years_ahead() {
     // Occurrences keep their wall-clock time across a DST change. One is excluded, one is moved and one is
     // canceled, and `RDATE` adds more.
     assert_eq!(
@@ -222,7 +222,7 @@ fn recurring_events_are_expanded_for_two_years() {
 }
 
 #[test]
-fn events_that_are_not_time_off_are_skipped_and_reported() {
+fn event_that_is_not_time_off_is_skipped_with_a_reason() {
     let times = "DTSTART:20270501T090000\nDTEND:20270501T170000";
     for (lines, expected) in [
         (format!("{times}\nSTATUS:CANCELLED"), "x is canceled"),
@@ -308,7 +308,7 @@ fn non_calendar_input_is_rejected() {
 
 /// Without limits, each of these inputs would take minutes or gigabytes to parse.
 #[test]
-fn pathological_input_takes_bounded_work() {
+fn pathological_input_is_parsed_in_bounded_time() {
     let all = |to: u8| (0..to).map(|n| n.to_string()).collect::<Vec<_>>().join(",");
     let every_second = format!(
         "DTSTART:20260101T000000Z\nDURATION:PT1S\nRRULE:FREQ=YEARLY;BYDAY=MO,TU,WE,TH,FR,SA,SU;BYHOUR={};BYMINUTE={};BYSECOND={}",
@@ -325,8 +325,11 @@ fn pathological_input_takes_bounded_work() {
     }
     let one = "BEGIN:VEVENT\nDTSTART:20000101\nRRULE:FREQ=DAILY\nEND:VEVENT\n";
     let found = in_zone(&calendar(&one.repeat(5_000)), "UTC");
-    assert!((730..=732).contains(&found.spans(&Zone::utc()).len()), "each day of two years");
-    assert!(found.more_skipped > 1_000, "after a while no more rules are read");
+    assert!(
+        (730..=732).contains(&found.spans(&Zone::utc()).len()),
+        "expected one span per day for two years"
+    );
+    assert!(found.more_skipped > 1_000, "recurrence rules beyond the work limit should be skipped");
     let deep = "BEGIN:VEVENT\nBEGIN:VALARM\n".repeat(100_000);
     assert!(read(&deep, &Zone::utc(), NOW).is_err());
 }
@@ -342,7 +345,7 @@ fn oversized_event_is_skipped_without_storing_its_lines() {
 }
 
 #[test]
-fn escaped_zone_names_and_empty_rules_are_read() {
+fn parser_accepts_escaped_zone_names_and_empty_recurrence_rules() {
     let name = r"(UTC+07:00) Bangkok\, Hanoi\, Jakarta";
     let definition = format!(
         "BEGIN:VTIMEZONE\nTZID:{name}\nBEGIN:STANDARD\nDTSTART:16010101T000000\nTZOFFSETFROM:+0700\nTZOFFSETTO:+0700\n\

@@ -11,8 +11,8 @@ use super::lines::{Component, unquoted};
 use super::recurrence::{Rule, WorkBudget};
 use super::times;
 
-/// How many years before and after the present to compute offset transitions for, in a zone that only the file
-/// defines.
+/// For a zone that is defined only in the file, offset transitions are computed from `YEARS_BEFORE` years ago until
+/// `YEARS_AHEAD` years from now.
 const YEARS_BEFORE: i64 = 2;
 const YEARS_AHEAD: i64 = 12;
 /// Maximum number of different zones that a file may define.
@@ -22,7 +22,7 @@ const REGIONS: [&str; 7] = ["Europe", "Asia", "America", "Australia", "Africa", 
 /// The zones that a file defines.
 #[derive(Debug, Default)]
 pub(super) struct Zones {
-    /// Keyed by zone name, then by calendar number.
+    /// The zones, keyed by zone name and then by calendar number.
     named: BTreeMap<String, BTreeMap<usize, Zone>>,
     /// A cache keyed by the text of the definition, because a file with many calendars repeats the same definition
     /// in each.
@@ -73,7 +73,8 @@ fn key(name: &str) -> String {
 }
 
 /// Resolves a `VTIMEZONE` to a zone. A file's definition of an IANA zone is often incomplete or outdated, so the
-/// IANA zone is preferred unless the two have no offset in common. Otherwise the file's definition is used.
+/// real IANA zone is preferred. The file's definition is used if there is no such IANA zone, or if the two have no
+/// offset in common.
 fn resolve_definition(definition: &Component<'_>, now: Timestamp, work: &mut WorkBudget) -> Option<Zone> {
     let official = iana(unquoted(definition.value("TZID")))
         .or_else(|| iana(unquoted(definition.value("X-LIC-LOCATION"))));
@@ -100,7 +101,7 @@ fn windows(name: &str) -> Option<Zone> {
 }
 
 /// Looks up a Windows display name, such as `(UTC+07:00) Bangkok, Hanoi, Jakarta`. Returns the zone of the first
-/// listed city that has this standard offset.
+/// listed city whose standard offset matches the offset in the name.
 fn windows_display_name(name: &str) -> Option<Zone> {
     let (prefix, cities) = name.split_once(')')?;
     let offset_text = prefix.strip_prefix("(UTC").or(prefix.strip_prefix("(GMT"))?;
@@ -131,7 +132,8 @@ fn from_transitions(definition: &Component<'_>, now: Timestamp, work: &mut WorkB
             let rule = Rule::parse(rule.value).ok()?;
             let end = rule.until.as_deref().and_then(|text| times::parse_until(text, &local));
             let until = end.unwrap_or(DateTime::MAX).min(year(YEARS_AHEAD));
-            // After a rule has ended, its last change stays in force.
+            // The last transition of an expired rule stays in effect, so look back from the rule's end instead of
+            // from the present.
             let since = times::plus_days(until.min(year(0)), -366 * YEARS_BEFORE);
             onsets.extend(rule.occurrences(first, (since, until), work).ok()?);
         }

@@ -34,7 +34,7 @@ pub(crate) struct Builder {
     teams: BTreeMap<String, String>,
     schedules: BTreeMap<String, SourceSchedule>,
     pub(crate) overrides: Vec<ImportedOverride>,
-    /// The shifts of all schedules were read up to at least this time.
+    /// The time up to which shifts were fetched for every schedule. Some schedules may have later shifts.
     pub(crate) shifts_until: Timestamp,
     pub(crate) alerts: Vec<PastAlert>,
     pub(crate) source_ids: BTreeSet<SourceId>,
@@ -50,14 +50,14 @@ pub(crate) struct Builder {
     fallback: Option<Service>,
 }
 
-/// An escalation step, which pages `targets` `after` seconds into the escalation.
+/// An escalation step. It pages `targets` once the escalation has been running for `after` seconds.
 pub(crate) struct Step {
     pub(crate) after: u64,
     pub(crate) targets: Vec<Target>,
     pub(crate) round_robin: bool,
 }
 
-/// A notification rule, which notifies a user `after` seconds following a page.
+/// A notification rule. `after` is the delay in seconds between the page and the notification.
 pub(crate) struct Notification {
     pub(crate) urgency: &'static str,
     pub(crate) after: u64,
@@ -124,7 +124,7 @@ impl Builder {
         }
     }
 
-    /// Reports something that was not imported, on a separate line.
+    /// Adds a line to the report about something that was not imported.
     pub(crate) fn note(&mut self, what: &str, why: &str) {
         self.notes.push(format!("{what}: {why}"));
     }
@@ -141,7 +141,7 @@ impl Builder {
         }
     }
 
-    /// Reserves a unique, valid name. The source may allow names that are empty or too long.
+    /// Reserves a unique, valid name based on `preferred`, which may be empty or too long for `pd`.
     pub(crate) fn unique_name(&mut self, kind: Kind, preferred: &str) -> String {
         let preferred: String = Some(preferred.trim())
             .filter(|name| !name.is_empty())
@@ -288,7 +288,7 @@ impl Builder {
         self.file.schedules.get_or_insert_default().push(Schedule { layers: part.layers, ..head });
     }
 
-    /// Records which schedules a source schedule is split into, so that policies can target them.
+    /// Records the names of the schedules that a source schedule is split into, so that policies can target them.
     pub(crate) fn name_schedule(&mut self, id: String, names: Vec<String>) {
         self.schedules.insert(id, SourceSchedule { names, shifts: Vec::new(), caveats: Vec::new() });
     }

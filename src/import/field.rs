@@ -1,8 +1,9 @@
 //! A JSON value from an import source that tracks which of its parts were read. This lets the importer list every
 //! field that the translation ignored, even fields that it does not know about.
 //!
-//! A value counts as read only if it has the requested type. Comparing it with a string counts only if they are
-//! equal, so an unrecognized keyword stays unread. As in [`crate::json`], missing values are treated as empty.
+//! A value counts as read only if it has the requested type. Comparing a value with a string marks it as read only
+//! if the two are equal, so an unrecognized keyword stays unread. As in [`crate::json`], missing values are treated
+//! as empty.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Index;
@@ -158,7 +159,8 @@ impl Field {
         paths
     }
 
-    /// Whether nothing in this value is unread. A source rule may suppress alerts in `pd` only if this is true.
+    /// Whether every part of this value has been read. A source rule is allowed to suppress alerts in `pd` only if
+    /// it was fully understood.
     pub(crate) fn is_understood(&self) -> bool {
         self.unread().is_empty()
     }
@@ -220,7 +222,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unread_fields_are_tracked() {
+    fn fields_that_were_never_read_are_reported() {
         let rule = Field::from(json!({
             "name": "night", "kind": "novel", "how": "random", "delay": "5", "enabled": false, "color": "red",
             "steps": [{"to": "ann", "self": "a", "loud": true}, {"to": "bob", "self": "b", "loud": false}],

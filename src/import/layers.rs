@@ -1,5 +1,5 @@
-//! Distributes rotations across schedules. Other products let several users be on call in a schedule at the same
-//! time, but a `pd` schedule has only one.
+//! Distributes rotations across schedules. Other products let several users be on call in one schedule at the same
+//! time, whereas a `pd` schedule has only one user on call at a time.
 
 use pd_base::config;
 use pd_base::time::{Timestamp, parse_time_of_day};

@@ -1,10 +1,10 @@
 //! Reads a PagerDuty, Opsgenie or Grafana OnCall account, and translates it into a configuration for `pd apply`.
 //!
-//! All sources share one builder, and `field` tracks which parts of their data were read. `shift_comparison`
-//! compares who is on call and `routing` compares who alerts reach, both using a simulated installation from
-//! `rehearsal`. `terraform` writes the result as Terraform files.
+//! All sources share one builder, and `field` tracks which parts of the source data were read. `rehearsal`
+//! simulates an installation with the result. Against that simulation, `shift_comparison` checks who is on call and
+//! `routing` checks who is paged for each alert. `terraform` writes the result as Terraform files.
 //!
-//! This crate does not access any server's state, changes nothing, and prints nothing.
+//! This crate does not access any server's state, modify anything or print anything.
 
 pub(crate) mod builder;
 mod field;
@@ -33,7 +33,8 @@ pub struct TranslatedAccount {
     /// Messages that explain what was not imported, and why.
     pub skipped: Vec<String>,
     pub schedules: Vec<SourceSchedule>,
-    /// The shifts of all `schedules` were read up to at least this time.
+    /// The time up to which shifts were fetched for every schedule in `schedules`. Some schedules may have later
+    /// shifts.
     pub shifts_until: Timestamp,
     pub alerts: Vec<routing::PastAlert>,
     pub source_ids: Vec<SourceId>,
@@ -73,7 +74,7 @@ impl ImportedOverride {
 /// Who is on call in one schedule, according to the source system.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SourceSchedule {
-    /// The names of the `pd` schedules that it is translated into. There is at least one.
+    /// The names of the `pd` schedules that the source schedule is translated into. There is always at least one.
     pub names: Vec<String>,
     pub shifts: Vec<Shift>,
     /// Features of the schedule that are not imported and are known to cause differences.

@@ -1,5 +1,5 @@
-//! Simulates an imported account in an in-memory installation, using the real rules. Where the translated layers
-//! disagree with the shifts read from the source, those shifts become overrides.
+//! Simulates an imported account in an in-memory installation, using the real rules. Wherever the translated layers
+//! disagree with the shifts fetched from the source, the source's shifts are added as overrides.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -17,20 +17,20 @@ use crate::layers::add_shifts;
 use crate::shift_comparison::{COMPARISON_PERIOD, Difference, Rendered, differences};
 use crate::{ImportedOverride, Shift, SourceSchedule, TranslatedAccount};
 
-/// A difference this close to the end of the fetched period is assumed to keep recurring. The value is longer than
-/// a month, to cover monthly rotations.
+/// A difference that occurs this close to the end of the fetched period is assumed to recur after it. The value is
+/// longer than a month so that it covers monthly rotations.
 const RECURS_WITHIN: Duration = Duration::from_secs(35 * DAY);
 
 pub struct Rehearsal {
-    /// The simulated installation. It includes the overrides but not the maintenance windows, because past alerts
-    /// did not arrive during those windows.
+    /// The simulated installation. It includes the overrides. It omits the maintenance windows, which would wrongly
+    /// hold replayed alerts that originally arrived outside those windows.
     pub(crate) sandbox: Sandbox,
     now: Timestamp,
 }
 
 impl Rehearsal {
     /// Simulates the account, fixes any schedules that differ from the source, and reports the fixes in
-    /// `account.skipped`. Returns `None`, and reports the error there, if the configuration is invalid.
+    /// `account.skipped`. If the configuration is invalid, adds the error to `account.skipped` and returns `None`.
     pub fn settle(account: &mut TranslatedAccount, now: Timestamp) -> Option<Self> {
         let settled = Self::new(account, now)
             .and_then(|first| if first.fix_schedules(account) { Self::new(account, now) } else { Ok(first) });
@@ -89,8 +89,9 @@ impl Rehearsal {
         // Skip schedules with no shifts, because the source may simply have failed to return them.
         for source in sources.iter_mut().filter(|source| !source.shifts.is_empty()) {
             let mut found = self.differences(source, &range);
-            // An override cannot help if the only missing person is not a `pd` user. Paging extra people is also no
-            // reason to replace a schedule's layers, as long as the cause has been reported.
+            // Ignore two kinds of differences. If the only missing person is not a `pd` user, an override cannot
+            // help. If `pd` merely pages extra people for a reason that is already reported, that does not justify
+            // replacing the schedule's layers.
             found.retain(|difference| {
                 difference.in_source.difference(&difference.in_pd).any(|user| self.is_user(user))
                     || (source.caveats.is_empty() && difference.in_source.is_subset(&difference.in_pd))
@@ -128,8 +129,8 @@ impl Rehearsal {
         !(patched.is_empty() && replaced.is_empty())
     }
 
-    /// Returns overrides that put the missing users on call, in parts where nobody else is needed at that time.
-    /// Returns `None` if there are not enough parts.
+    /// Returns overrides that put the missing users on call. Each override goes in a part whose current user, if
+    /// any, is not on call in the source. Returns `None` if there are not enough such parts.
     fn patch(&self, source: &SourceSchedule, difference: &Difference) -> Option<Vec<ImportedOverride>> {
         let mut free = Vec::new();
         for name in &source.names {
@@ -138,7 +139,7 @@ impl Rehearsal {
                 free.push((shifts.is_empty(), name));
             }
         }
-        // Use the parts that have the wrong user on call before the empty ones.
+        // Prefer parts that have the wrong user on call over parts that have no one on call.
         free.sort();
         let mut free = free.into_iter();
         let Range { start, end } = difference.time;
@@ -147,7 +148,7 @@ impl Rehearsal {
             |name, user: &String| ImportedOverride::new(name, Shift { start, end, user: user.clone() });
         let mut patches =
             missing.map(|user| Some(cover(free.next()?.1, user))).collect::<Option<Vec<_>>>()?;
-        // Replace any remaining extra user with someone who is on call anyway.
+        // If a part still has the wrong user on call, replace that user with someone who is on call anyway.
         for (_, name) in free.filter(|(is_empty, _)| !is_empty) {
             patches.push(cover(name, difference.in_source.iter().find(|user| self.is_user(user))?));
         }
@@ -185,8 +186,8 @@ impl Rehearsal {
     }
 }
 
-/// Adds a copy of the schedule named `first`, targets it from every level that targets the original, and returns
-/// its name.
+/// Adds a copy of the schedule named `first` and returns the copy's name. Every level that targets the original
+/// also targets the copy.
 fn add_part(account: &mut TranslatedAccount, first: &str) -> String {
     let schedules = account.configuration.schedules.get_or_insert_default();
     let is_free =

@@ -1,7 +1,7 @@
 //! Translates a source's routes into services and event rules.
 //!
-//! It never silences an alert when in doubt. Suppression, delays and auto-close are imported only if everything
-//! that could run before them was fully understood.
+//! When in doubt, the translation pages rather than silencing an alert. Suppression, delays and auto-close are
+//! imported only if every step that could run before them was fully understood.
 
 use pd_base::kind::Kind;
 use pd_domain::event::expression::Condition;
@@ -14,7 +14,8 @@ pub(crate) const RULES_MAX: usize = 200;
 pub(crate) const UNCERTAIN_SUPPRESSION: &str = "suppression, delays and auto-close that follow a skipped rule or step (pd pages \
     immediately for these alerts)";
 
-/// A route in the source. `to` is its service, which is still unnamed, or `None` if the route pages nobody.
+/// A route in the source. `to` is the destination service, which has no name yet, or `None` if the route pages
+/// nobody.
 pub(crate) struct Route {
     pub(crate) name: String,
     /// The translated condition, or a description of the feature that `pd` conditions cannot express.
@@ -22,12 +23,13 @@ pub(crate) struct Route {
     pub(crate) to: Option<Service>,
 }
 
-/// Whether everything that the source does to an alert before a rule sees it was translated: templates, filters and
-/// earlier rules.
+/// Whether the source's preprocessing was fully translated. Preprocessing is whatever handles an alert before a
+/// rule does: templates, filters and earlier rules.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Preprocessing {
     Understood,
-    /// Some of it was skipped, so in `pd` the rule may see alerts that it never saw in the source.
+    /// Some preprocessing was skipped, so in `pd` the rule may be applied to alerts that never reached it in the
+    /// source.
     Incomplete,
 }
 
@@ -111,7 +113,7 @@ impl Builder {
         &mut self.file.services.get_or_insert_default()[index]
     }
 
-    /// Returns the names of the service and of the services that its routes lead to.
+    /// Returns the name of the service at `index`, and the names of the services that it routes alerts to.
     pub(crate) fn with_routed(&mut self, index: usize) -> Vec<String> {
         let name = self.service_at(index).name.clone();
         let start = format!("service == {} and", literal(&name));

@@ -26,7 +26,7 @@ pub(crate) const ALERTS_LOOKBACK: Duration = Duration::from_secs(30 * DAY);
 pub(crate) const ALERTS_MAX: usize = 500;
 const TITLE_CHARS_MAX: usize = 80;
 
-/// An alert that the source received, and who it reached there.
+/// An alert that the source system received, and who was paged for it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct PastAlert {
     /// The name of the `pd` service that would receive the alert. `integration` names the integration within it.
@@ -132,8 +132,8 @@ fn matches_source(sandbox: &Sandbox, incident: &Incident, reached: &Reached) -> 
     }
 }
 
-/// Returns everyone who could have been paged first. All users in a schedule are included, because the overrides in
-/// effect at the time are unknown.
+/// Returns everyone who could have been paged first. This includes all users in a schedule, because the overrides
+/// that were in effect when the alert arrived are unknown.
 fn first_users(sandbox: &Sandbox, incident: &Incident) -> BTreeSet<UserId> {
     let assigned = incident.assignments.iter().map(|assignment| assignment.user);
     let mut users: BTreeSet<_> =

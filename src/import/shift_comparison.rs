@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn differences_ignore_shift_boundaries_and_report_only_known_causes() {
+    fn comparison_checks_who_is_on_call_not_shift_boundaries() {
         let source = SourceSchedule {
             names: Vec::new(),
             shifts: shifts(&[(-5, 10, "ann"), (10, 20, "gone"), (20, 30, "bob"), (30, 50, "ann")]),

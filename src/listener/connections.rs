@@ -13,14 +13,15 @@ const IDLE_MAX: Duration = Duration::from_secs(75);
 const EVICTION_AGE_MIN: Duration = Duration::from_millis(200);
 /// How long a response may stall because the client is not reading it.
 const SEND_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long an evicted connection with no running request has to close.
+/// How long an evicted connection with no running request is given to close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// Maximum number of connections that may be closing gracefully. Further ones are closed immediately, because each
-/// still holds a file descriptor.
+/// Maximum number of connections that may be closing gracefully at once. Each still holds a file descriptor, so
+/// connections over this limit are closed immediately.
 const CLOSING_MAX: usize = 32;
 /// One in this many connections is reserved for local clients.
 const LOCAL_SHARE: usize = 8;
-/// Maximum number of reserved connections. A CLI command needs only one, and only briefly.
+/// Maximum number of connections that are reserved for local clients. A few are enough, because a CLI command needs
+/// only one connection, and only briefly.
 const LOCAL_MAX: usize = 16;
 
 pub(crate) type Id = u64;
@@ -331,13 +332,16 @@ mod tests {
         }
         assert_eq!(evicted(&admitted), [1, 2, 3]);
         assert_eq!(table.len(), 4);
-        assert!(matches!(table.admit(true, at(9)), AdmissionResult::Full), "everybody is busy");
+        assert!(
+            matches!(table.admit(true, at(9)), AdmissionResult::Full),
+            "a new connection should be rejected when all connections are busy"
+        );
         table.remove(next.0);
         assert!(try_admit(&mut table, true, at(9)).is_some());
     }
 
     #[test]
-    fn remote_clients_cannot_use_reserved_local_connections() {
+    fn remote_client_cannot_use_slots_reserved_for_local_clients() {
         let mut table = ConnectionTable::new(16, REQUEST_TIMEOUT);
         let mut remote_count = 0;
         while let Some((id, _)) = try_admit(&mut table, false, at(0)) {
@@ -347,7 +351,10 @@ mod tests {
         assert_eq!(remote_count, 14);
         let local =
             [try_admit(&mut table, true, at(1)).unwrap(), try_admit(&mut table, true, at(1)).unwrap()];
-        assert!(try_admit(&mut table, false, at(2)).is_none(), "nor does it take one that is idle");
+        assert!(
+            try_admit(&mut table, false, at(2)).is_none(),
+            "a remote client should not evict an idle local connection"
+        );
         assert_eq!(evicted(&local), [0; 0]);
         assert!(try_admit(&mut table, true, at(3)).is_some());
         assert_eq!(evicted(&local), [0]);
@@ -387,14 +394,17 @@ mod tests {
         assert_eq!(evicted(&admitted), [0]);
         table.close_expired(at(33));
         assert_eq!(evicted(&admitted), [0, 2]);
-        assert!(admitted[0].1.immediate.is_cancelled(), "it did not go when it was asked to");
+        assert!(
+            admitted[0].1.immediate.is_cancelled(),
+            "a connection that ignores a graceful close should be closed forcibly"
+        );
         table.close_expired(at(86));
         assert_eq!(evicted(&admitted), [0, 1, 2]);
         assert!(admitted[4].1.immediate.is_cancelled() && !admitted[3].1.immediate.is_cancelled());
     }
 
     #[test]
-    fn close_all_lets_running_requests_finish() {
+    fn closing_all_connections_lets_running_requests_finish() {
         let (mut table, admitted) = full(2);
         table.on_request_start(admitted[0].0, at(2));
         table.close_all(at(3));

@@ -22,8 +22,8 @@ use super::connections::{ConnectionTable, Id, SharedTable};
 /// Minimum upload speed for a request body after the initial timeout. It matches a poor mobile connection.
 const BYTES_PER_SECOND_MIN: u64 = 8 << 10;
 
-/// Smallest unread request body that needs draining. If less remains of a rejected request, the client has already
-/// sent it.
+/// Minimum size of an unread request body that needs draining. A smaller remainder does not block the client, which
+/// will already have sent it.
 const DRAIN_BYTES_MIN: u64 = 64 << 10;
 /// Maximum time to spend draining the body of a rejected request.
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(30);
@@ -48,12 +48,13 @@ impl ConnectionHandle {
     }
 }
 
-/// Ignores poisoning: every change is a single call, so the table is consistent after a panic.
+/// Locks the table, ignoring poisoning. Every change is a single call, so the table is still consistent after a
+/// panic.
 pub(crate) fn lock(table: &SharedTable) -> MutexGuard<'_, ConnectionTable> {
     table.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Counts a request as running until this is dropped.
+/// A guard that counts a request as running until it is dropped.
 pub(crate) struct RunningRequest(ConnectionHandle);
 
 impl RunningRequest {
@@ -169,7 +170,7 @@ pub(crate) type UnreadBody = Arc<Mutex<Option<TimedBody>>>;
 
 /// The request body that a handler reads.
 pub(crate) struct RequestBody {
-    /// `None` only after this has been dropped.
+    /// `None` only while this value is being dropped.
     body: Option<TimedBody>,
     unread: UnreadBody,
 }

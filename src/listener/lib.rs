@@ -1,8 +1,8 @@
 //! Accepts connections and serves HTTP on them. At the connection limit, a new connection replaces the oldest idle
 //! one, or is rejected if none is idle. Clients that send nothing are disconnected after a timeout.
 //!
-//! This crate knows nothing about routes or configuration. It is separate so that only this part of the server,
-//! which every request passes through, is optimized for speed.
+//! This crate knows nothing about routes or configuration. Every request passes through it, so it is a separate
+//! crate that can be compiled for speed without doing the same for the rest of the server.
 
 mod client_address;
 mod connections;
@@ -60,7 +60,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 const CROWDED_PAUSE: Duration = Duration::from_millis(2);
 /// Interval between checks for connections that have timed out.
 const SWEEP_EVERY: Duration = Duration::from_millis(500);
-/// How long the status keeps reporting that clients were rejected.
+/// How long after a rejection the server status continues to report that clients were rejected.
 const HINT_SECONDS: u64 = 300;
 /// Maximum number of concurrent 503 responses at the connection limit. Further connections are closed without a response.
 const REJECTIONS_MAX: usize = 32;
@@ -80,8 +80,8 @@ pub struct Socket {
 
 pub struct Listener {
     pub sockets: Vec<Socket>,
-    /// Whether the sockets outlive this process, so that new connections queue for the next one after this one
-    /// stops accepting.
+    /// Whether the sockets outlive this process. If they do, new connections queue for the next process once this
+    /// process stops accepting them.
     pub has_successor: bool,
     /// Reverse proxies whose `X-Forwarded-For` header is trusted.
     pub trusted_proxies: Vec<Cidr>,
@@ -291,7 +291,7 @@ async fn serve(
     }
 }
 
-/// Removes a connection from the table when this is dropped.
+/// A guard that removes a connection from the table when dropped.
 struct TableEntry(ConnectionHandle);
 
 impl Drop for TableEntry {
@@ -314,8 +314,9 @@ where
     let service = service_fn(|request: Request<Incoming>| {
         entry.is_http2.store(request.version() == Version::HTTP_2, Relaxed);
         let running = RunningRequest::begin(entry.clone());
-        // Only plain HTTP/1.1 requests need their unread body drained. A client that is waiting for `100 Continue`
-        // sends nothing more after a rejection, and HTTP/2 can reset a single stream.
+        // Only plain HTTP/1.1 requests need to have their unread body drained. A client that is waiting for
+        // `100 Continue` does not send the body after a rejection, and HTTP/2 can reset the stream without closing
+        // the connection.
         let sends_full_body =
             request.version() == Version::HTTP_11 && !request.headers().contains_key(header::EXPECT);
         let mut request = request.map(|body| RequestBody::new(body, entry));

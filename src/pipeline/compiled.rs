@@ -66,7 +66,7 @@ pub fn last_job(deps: &purge::Deps<Incidents, Notify>) -> Box<dyn Job> {
     purge::last_job(deps)
 }
 
-/// Calls [`Body::encode`] for facts of the incidents stage that consume no input.
+/// Calls [`Body::encode`] for an incidents stage entry that has these facts and consumes no input.
 #[inline(never)]
 pub fn encode_facts(facts: Vec<Fact>) -> Bytes {
     Body { cursors: Vec::new(), dropped: Vec::new(), facts }.encode()

@@ -1,4 +1,4 @@
-//! The pipeline that takes an event from acceptance to a message that is ready to send, and the background jobs
+//! The pipeline that turns an accepted event into a notification that is ready to send, and the background jobs
 //! that keep it running.
 //!
 //! This crate knows nothing about notification providers or the REST API, and accepts only Events API v2. It

@@ -1,11 +1,12 @@
 //! Runs background jobs in small steps at a limited pace, so that they never overload a store.
 //!
-//! One step runs at a time across all jobs, and the store then rests for a multiple of the step's duration. Jobs
-//! therefore get a small, fixed share of the store's capacity. They slow down when the store does, as measured by
-//! their own steps and by the appends that users wait for. While those appends are struggling, jobs are held.
+//! Only one step runs at a time across all jobs, and each step is followed by a rest that is a multiple of its
+//! duration. Jobs therefore get a small, fixed share of the store's capacity. They back off when the store slows
+//! down, as measured by the latency of their own steps and of foreground appends, which users wait for. While
+//! foreground appends are struggling, jobs are paused.
 //!
-//! Rounds start at a random phase. Missed rounds are not caught up: each round starts a fixed time after the
-//! previous one ended.
+//! Rounds start at a random phase. A job does not make up for missed rounds: each round starts a fixed time after
+//! the previous one ended.
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
@@ -25,11 +26,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::overload::pace::{self, Foreground};
 
-/// How often a held job checks whether it can continue, not counting jitter.
+/// How often a paused job checks whether it can continue, not counting jitter.
 const RECHECK_EVERY: Duration = Duration::from_secs(1);
 
-/// Each consecutive failure lengthens the pause after a round by up to one interval. At most this many failures are
-/// counted.
+/// Maximum number of consecutive failures that count toward the backoff. Each failure lengthens the pause after a
+/// round by up to one interval.
 const FAILURES_COUNTED: u32 = 10;
 
 #[derive(Clone, Copy, Debug)]
@@ -115,7 +116,7 @@ pub struct Status {
     pub step_took: Duration,
     /// Duration of the rest after the last step.
     pub rested: Duration,
-    /// Why the current round is held.
+    /// Why the current round is paused, if it is.
     pub held: Option<String>,
     /// What the job is waiting for before it can do its remaining work.
     pub waits_for: Option<String>,
@@ -294,12 +295,12 @@ impl Pace {
             status.step_took = took;
             status.rested = rest;
         });
-        // The step's result stands even if a shutdown interrupts the rest period.
+        // Return the step's result even if a shutdown interrupts the rest period.
         let _ended = self.sleep(rest).await;
         done
     }
 
-    /// Waits while foreground work is struggling. The delayed steps are not caught up afterward.
+    /// Waits while foreground work is struggling. The job does not speed up afterward to make up for the delay.
     async fn yield_to_foreground(&self) -> Result<(), Error> {
         let began = self.clock.monotonic();
         let mut held = false;

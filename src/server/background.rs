@@ -73,8 +73,8 @@ async fn run_last_job(deps: &purge::Deps<Incidents, Notify>) {
     }
 }
 
-/// Starts a thread that aborts the process if a stage's rules run for too long. The crash marker makes the next
-/// start treat the same inputs with caution.
+/// Starts a thread that aborts the process if a stage's rules run for too long. On the next start, the crash marker
+/// identifies the inputs that were being decided, and they are retried one at a time.
 pub(super) fn start_watchdog(watchdogs: Vec<Watchdog>, env: &ProcessEnv) {
     let clock = Arc::clone(&env.clock);
     let watch = move || loop {

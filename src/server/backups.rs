@@ -1,4 +1,5 @@
-//! `[backup]`: creates and verifies a backup each day, and removes the oldest ones.
+//! The daily backup job, configured by `[backup]`. It creates and verifies a backup each day, and removes the
+//! oldest backups.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -19,8 +20,8 @@ use tokio::sync::watch;
 use crate::config::{Backup, Config};
 use crate::offline::{self, Installation};
 
-/// How often to check whether a backup is due. The wall clock can jump, so it is polled instead of sleeping until
-/// the due time.
+/// How often to check whether a backup is due. The job polls instead of sleeping until the due time, because the
+/// wall clock can jump.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 const RETRY_FIRST: Duration = Duration::from_secs(60);
 const RETRY_MAX: Duration = Duration::from_secs(60 * 60);
@@ -70,8 +71,8 @@ impl BackupJob {
         let (own, others) = tokio::task::spawn_blocking(move || dir_to_list.list()).await.unwrap_or_default();
         // Ignore backups that are dated in the future, which were made while the clock was wrong.
         let latest_at = own.into_iter().rfind(|at| *at <= now);
-        // After a disk is lost, the empty replacement installation must not immediately write the newest backup
-        // while it waits to be restored.
+        // Backups from another installation suggest that this one replaces a lost disk and is waiting to be
+        // restored. Skip the immediate backup, so that the newest backup in the directory is not an empty one.
         let not_before = (others > 0).then_some(founded_at);
         let mut backups = Backups { latest_at, ..Backups::default() };
         let mut backoff = Backoff::new(RETRY_FIRST, RETRY_MAX);
@@ -104,7 +105,7 @@ impl BackupJob {
                 }
                 publish(&backups);
             }
-            // The directory may be on a network file system that hangs.
+            // Use a blocking thread, because the directory may be on a network file system that hangs.
             let dir = settings.dir.clone();
             let disk_free = tokio::task::spawn_blocking(move || free_space(&dir)).await.unwrap_or_default();
             if disk_free != backups.disk_free {
@@ -134,7 +135,7 @@ fn last_due(at: Time, zone: &Zone, now: Timestamp) -> Timestamp {
 #[derive(Clone)]
 struct BackupDir {
     dir: PathBuf,
-    /// Identifies the installation, so that it never removes another installation's backups.
+    /// Identifies the installation, so that the job never removes another installation's backups.
     suffix: String,
 }
 

@@ -1,7 +1,7 @@
 //! Parses and validates the server's configuration file.
 //!
-//! An unknown key or an invalid value is an error that gives its location and what was expected. Nothing is
-//! guessed.
+//! An unknown key or an invalid value is always an error, which reports its location and what was expected. The
+//! parser never guesses.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -52,7 +52,7 @@ pub struct Config {
     pub watch: Watch,
     /// The outage buffer.
     pub buffer: buffer::Settings,
-    /// `None` if no backups are scheduled.
+    /// Settings for daily backups, or `None` if no backups are scheduled.
     pub backup: Option<Backup>,
     /// Whether users who are on call together can see each other's contact details.
     pub on_call_contacts: bool,
@@ -109,12 +109,12 @@ pub struct Backup {
     pub keep: usize,
 }
 
-/// Load limits. When one is exceeded, clients are asked to retry later.
+/// Load limits. When a limit is exceeded, clients are asked to retry later.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
     pub connections: u64,
-    /// How long the server waits for a silent client, whether before a request, during its headers, or during its
-    /// body.
+    /// How long the server waits for an idle client, whether between requests or while reading a request's headers
+    /// or body.
     pub client_timeout: Duration,
     /// Maximum number of concurrent REST requests.
     pub requests: u64,
@@ -133,8 +133,8 @@ pub struct Limits {
 pub struct Watch {
     /// The age at which work counts as overdue.
     pub late: Duration,
-    /// Number of provider failures within five minutes that triggers a report, provided that failures outnumber
-    /// successes.
+    /// Number of provider failures within five minutes at which the provider is reported, as long as the failures
+    /// outnumber its successes.
     pub provider_failures: u64,
     /// Maximum clock skew.
     pub clock: Duration,
@@ -142,12 +142,12 @@ pub struct Watch {
     pub clock_url: Option<Url>,
     /// A problem is reported when a store can tolerate at most this many more node failures.
     pub margin: u32,
-    /// How long after its cause clears a self-monitoring incident is resolved.
+    /// The delay between a problem clearing and its self-monitoring incident being resolved.
     pub resolve_after: Duration,
     /// A URL that is pinged regularly while the server is healthy.
     pub heartbeat: Option<Url>,
     pub heartbeat_every: Duration,
-    /// How long the server may be unable to store anything before it notifies the emergency contacts directly.
+    /// How long writes to the store may keep failing before the server notifies the emergency contacts directly.
     pub blind_after: Duration,
     pub contact_email: Option<String>,
     pub contact_webhook: Option<Url>,
@@ -416,7 +416,7 @@ fn node(text: &str) -> Result<String, String> {
     if valid { Ok(text.to_owned()) } else { Err(expected.to_owned()) }
 }
 
-/// Paths must be absolute, because commands can be run from any directory.
+/// Parses a path, which must be absolute because commands can be run from any directory.
 fn absolute_path(text: &str) -> Result<PathBuf, String> {
     let expected = || "expected a path that starts with `/`".to_owned();
     path(text).ok().filter(|path| path.is_absolute()).ok_or_else(expected)

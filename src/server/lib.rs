@@ -54,9 +54,9 @@ pub struct ServeOptions {
     pub contexts: Option<PathBuf>,
     /// Offset of the process's clock in milliseconds, to test the effect of a wrong clock.
     pub clock_offset: i64,
-    /// Whether overload protection is enabled. Disabling it shows what effect it has.
+    /// Whether overload protection is enabled. It can be disabled to compare behavior with and without it.
     pub overload_protection: bool,
-    /// Copies the running installation into a new directory.
+    /// The function that copies the running installation into a new directory.
     pub backup: Backup,
 }
 
@@ -83,8 +83,8 @@ pub fn run(options: ServeOptions) -> Result<(), Error> {
     limits.streams = limits.streams.min(limits.connections.div_ceil(2));
     let sockets = Sockets::receive(&options.config.addresses().collect::<Vec<_>>())?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().map_err(Error::Runtime)?;
-    // Rule evaluation can keep a thread busy for milliseconds at a time. Dedicated threads keep it from delaying
-    // responses.
+    // Rule evaluation can keep a thread busy for milliseconds at a time, so the stages get dedicated threads to
+    // avoid delaying responses.
     let stages = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(STAGE_THREADS)
         .thread_name("pd-stage")

@@ -7,7 +7,7 @@ use tracing_subscriber::EnvFilter;
 /// Sets up logging to stderr. `PD_LOG` is the filter, with the same syntax as `RUST_LOG`. `PD_LOG_FORMAT=json`
 /// selects JSON output.
 pub(super) fn init_logging() {
-    // The Cassandra driver logs every failed request, so silence it. The server itself reports an outage once.
+    // Silence the Cassandra driver, which logs every failed request. The server itself logs each outage once.
     let filter = EnvFilter::try_from_env("PD_LOG")
         .unwrap_or_else(|_| EnvFilter::new("info,rusqlite_migration=warn,scylla=off"));
     let json = std::env::var("PD_LOG_FORMAT").is_ok_and(|format| format == "json");

@@ -1,5 +1,5 @@
-//! Preflight checks: reads and constructs what startup would, without opening the stores or binding the server's
-//! ports.
+//! Preflight checks. They read the same files and construct the same components as startup, but do not open the
+//! stores or bind the server's ports.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -61,8 +61,8 @@ pub(crate) fn check_config(config: &Config) -> Result<(), Error> {
     Ok(())
 }
 
-/// Builds the transports for the notification channels. The HTTP client does not report why it cannot be built, so
-/// missing root certificates are diagnosed here.
+/// Builds the transports for the notification channels. The HTTP client's build error does not give a cause, so
+/// this function checks for missing root certificates itself.
 pub(crate) fn transports(config: &Config, clock: &SharedClock) -> Result<Transports, Error> {
     Transports::new(&config.deliver, clock).map_err(|error| match Proxy::default().client_builder().build() {
         Ok(_) => error.into(),

@@ -180,7 +180,7 @@ struct Server {
     stores: Stores,
     url: Url,
     incidents: Handle<Incidents>,
-    /// `None` on SQLite.
+    /// The read barrier, or `None` on SQLite.
     barrier: Option<ReadBarrier>,
     key_guard: KeyGuard,
     dispatcher: Dispatcher,
@@ -198,7 +198,7 @@ struct Server {
     sends: JoinSet<()>,
     heartbeat: pacer::Reporter,
     stages: JoinSet<Result<(), stage::Error>>,
-    /// Nothing is sent until this is set.
+    /// The current epoch. No notification is sent until it is set.
     epoch: watch::Sender<Option<u32>>,
     store_health: watch::Receiver<StoreHealth>,
     /// A problem that keeps this process from doing all its work and needs an operator's attention.
@@ -211,7 +211,7 @@ struct Server {
 
 impl Server {
     /// Bootstraps the installation if it is empty, and returns what was created. On a shared database, loading the
-    /// state can be slow, so this happens in the background and the result is `None`.
+    /// state can be slow, so bootstrapping runs in the background and the result is `None`.
     async fn first_start(
         &self,
         options: &ServeOptions,

@@ -39,7 +39,7 @@ pub(super) struct Stages {
     /// Wakes the incidents stage.
     pub(super) wakeup: Wakeup,
     pub(super) dispatcher: Dispatcher,
-    /// Nothing is sent until this is set.
+    /// The current epoch. No notification is sent until it is set.
     pub(super) epoch: watch::Sender<Option<u32>>,
     pub(super) store_health: watch::Receiver<StoreHealth>,
     pub(crate) transports: Arc<Transports>,

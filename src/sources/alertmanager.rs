@@ -61,7 +61,8 @@ pub(super) fn group(
     Some(translation)
 }
 
-/// Removes `truncatedAlerts` from a later part of a split payload, because the first part has already counted them.
+/// Removes `truncatedAlerts` from a later part of a split payload, because the first part has already counted those
+/// alerts.
 pub(super) fn remove_truncated_count(body: &mut Value) {
     body.as_object_mut().and_then(|fields| fields.remove("truncatedAlerts"));
 }
@@ -92,7 +93,7 @@ pub(super) fn period(start: Option<Timestamp>, end: Option<Timestamp>) -> Option
 fn alert(alert: &Value, client: &'static str) -> NewEvent {
     let labels = &alert["labels"];
     let annotations = &alert["annotations"];
-    // Old versions send no fingerprint. It is derived from the labels, so use those instead.
+    // Old versions send no fingerprint. The fingerprint is derived from the labels, so use the labels instead.
     let key = Some(text(&alert["fingerprint"]))
         .filter(|fingerprint| !fingerprint.is_empty())
         .unwrap_or_else(|| labels.to_string());

@@ -26,7 +26,7 @@ static STATE_IN_SUBJECT: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"^\[(RESOLVED|FIRING:[0-9]+(?:, RESOLVED:[0-9]+)?)\] *").expect("a valid pattern")
 });
 
-/// Matches SNS hosts. Only real region names may match, because anyone can create a bucket at
+/// Matches SNS hosts. Only real region names may match, because anyone can create an S3 bucket that is served at
 /// `sns.s3-REGION.amazonaws.com`.
 static SNS_HOST: LazyLock<Regex> = LazyLock::new(|| {
     let commercial = r"[a-z]{2}(-[a-z]+){1,2}-[0-9]{1,2}\.amazonaws\.com(\.cn)?";
@@ -92,15 +92,16 @@ fn published(body: &Value, message: &Value) -> NewEvent {
         if state[1] == *"RESOLVED" {
             event.action = EventAction::Resolve;
         }
-        // Publishers truncate long subjects, so two different groups could end up with the same subject.
+        // Use the subject as the key only if it was not truncated. Publishers truncate long subjects, so two
+        // different groups could end up with the same subject.
         if !group.is_empty() && subject.chars().count() < SUBJECT_CHARS_MAX - 1 {
             event.key = format!("{topic}/{group}");
             return NewEvent { source: topic, client: "SNS", ..event }.updating_title();
         }
     }
     if !has_own_key && !event.key.is_empty() {
-        // A message that reports its state will be followed by a recovery message, possibly with a different
-        // subject.
+        // If the message reports a state, leave the subject out of the key, because the matching recovery message
+        // may have a different subject.
         let subject = if CommonFields::of(message).action.is_some() { "" } else { &subject };
         event.key = format!("{topic}/{subject}/{}", event.key);
     }
@@ -165,8 +166,8 @@ fn eventbridge_alarm(body: &Value) -> Option<Translation> {
     Some(state_change(event, name, &state))
 }
 
-/// Translates a state change. Missing data is a separate alert, so that someone who has acknowledged it is still
-/// paged for the actual alarm.
+/// Translates an alarm state change. Missing data opens a separate alert, so that someone who has acknowledged the
+/// missing data is still paged when the alarm itself fires.
 fn state_change(mut event: NewEvent, name: &str, state: &str) -> Translation {
     let order = Timestamp::parse(&event.timestamp).map(SourceOrder::Changed);
     let region = event.key.strip_prefix("arn:aws:cloudwatch:").and_then(|rest| rest.split(':').next());

@@ -13,7 +13,7 @@ use crate::events_v2::lenient;
 
 /// Maximum total size of the events in one request, which must fit into one journal entry.
 pub(super) const REQUEST_BYTES_MAX: usize = 900 << 10;
-/// An upper bound on the metadata that the intake stores with each event.
+/// An upper bound on the size of the metadata that the intake stores with each event.
 const HEAD_BYTES: usize = 300;
 
 /// An event produced by a translator. An empty string means that the field is missing.
@@ -71,7 +71,8 @@ impl NewEvent {
         self
     }
 
-    /// Makes the event update the title. Use this if the summary describes the current state.
+    /// Marks the event as updating the title of an existing alert. Use this if the summary describes the current
+    /// state.
     pub(super) fn updating_title(mut self) -> Self {
         self.event_options.updates_title = true;
         self
@@ -152,7 +153,8 @@ impl NewEvent {
 /// total, their details are truncated first.
 pub fn encode_all(events: &[NewEvent]) -> Vec<Vec<u8>> {
     let mut bodies: Vec<_> = events.iter().map(NewEvent::encode).collect();
-    // The intake truncates a single oversized event itself, and does a better job of it.
+    // A single oversized event is left as it is, because the intake truncates it more precisely than this function
+    // can.
     if bodies.len() <= 1
         || bodies.iter().map(|body| body.len() + HEAD_BYTES).sum::<usize>() <= REQUEST_BYTES_MAX
     {

@@ -15,8 +15,8 @@ pub(super) fn guess(item: &Value) -> NewEvent {
     finish(from_common_fields(item))
 }
 
-/// Builds an event from commonly used field names. The summary is still the full text, and the key may be empty
-/// until [`finish`] is called.
+/// Builds an event from commonly used field names. Until [`finish`] is called, the summary holds the full text and
+/// the key may be empty.
 pub(super) fn from_common_fields(item: &Value) -> NewEvent {
     let fields = CommonFields::of(item);
     NewEvent {
@@ -31,8 +31,10 @@ pub(super) fn from_common_fields(item: &Value) -> NewEvent {
     }
 }
 
-/// Fills in a missing key and shortens the summary to its first line. Without a key, events with the same source
-/// and text belong to the same alert. The key covers the whole text, because many messages share a first line.
+/// Fills in a missing key and shortens the summary to its first line.
+///
+/// A missing key is derived from the source and the text, so that identical events are deduplicated. It covers the
+/// whole text, because many different messages have the same first line.
 pub(super) fn finish(mut event: NewEvent) -> NewEvent {
     if event.key.is_empty() && (!event.summary.is_empty() || event.action != EventAction::Trigger) {
         event.key = lenient::dedup_key(&format!("{}/{}", event.source, event.summary)).to_string();

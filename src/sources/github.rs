@@ -47,7 +47,8 @@ fn order(number: &Value, step: &Value) -> Option<SourceOrder> {
 }
 
 fn workflow(run: &Value, repository: String, branch: &str) -> Translation {
-    // Anyone can open a pull request from a fork's branch that has the same name as the default branch.
+    // Ignore pull request runs even if the branch name matches: anyone can open a pull request from a fork whose
+    // branch has the same name as the default branch.
     if run["head_branch"] != branch || text(&run["event"]).starts_with("pull_request") {
         return Translation::ignored("the workflow did not run on the default branch");
     }

@@ -20,8 +20,10 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
     })
 }
 
-/// Retitles no-data, query-error and test alerts. An alert about a failed or empty query carries its rule's
-/// summary, which describes a problem that has not actually been observed.
+/// Retitles no-data, query-error and test alerts.
+///
+/// When a query fails or returns no data, Grafana sends the rule's usual summary. That summary would be a
+/// misleading title, because it describes a problem that has not actually been observed.
 fn retitle_special_alert(event: &mut NewEvent, alert: &Value) {
     let rule = first_text([&alert["labels"]["rulename"], &alert["labels"]["alertname"]]);
     // A rule can be configured to fire under its own name when its query fails or returns no data.

@@ -1,5 +1,5 @@
-//! Translates payloads meant for Grafana OnCall. Alerts are grouped and resolved as they are by the default
-//! templates of each Grafana OnCall integration type.
+//! Translates payloads meant for Grafana OnCall. Grouping and resolution follow the default templates of each
+//! Grafana OnCall integration type.
 
 use pd_domain::event::EventAction;
 use serde_json::{Map, Value, json};
@@ -15,8 +15,8 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
     Some(Translation::of([event(CLIENT, body, is_ok(body), key)]))
 }
 
-/// Translates a payload as a Grafana OnCall integration of this type would. Returns `None` if the payload needs no
-/// special handling and should be translated as usual.
+/// Translates a payload the way a Grafana OnCall integration of type `kind` would. Returns `None` if the payload
+/// needs no special handling and should be translated as usual.
 pub fn as_grafana_oncall(kind: &str, body: &Value) -> Option<Translation> {
     let mut events = match kind {
         "alertmanager" | "grafana_alerting" => vec![group(body)?],
@@ -68,7 +68,7 @@ fn group(body: &Value) -> Option<NewEvent> {
     let alerts = body["alerts"].as_array()?;
     let with_status = |status: &'static str| alerts.iter().filter(move |alert| alert["status"] == status);
     let is_resolved = body["status"] == "resolved";
-    // Order the group by its most recently started alert.
+    // Derive the event's ordering key from the most recently started alert in the group.
     let latest = |name: &str| alerts.iter().filter_map(|alert| alertmanager::time(&alert[name])).max();
     let order = alertmanager::period(latest("startsAt"), latest("endsAt").filter(|_| is_resolved));
     let mut group = event("Alertmanager", body, is_resolved, key).ordered(order).updating_title();
@@ -93,9 +93,11 @@ fn group(body: &Value) -> Option<NewEvent> {
     Some(NewEvent { summary, source, severity, class, links, images, client, ..group })
 }
 
-/// Translates a rule from Grafana before version 9, or one alert from a later version. Grafana OnCall groups alerts
-/// by name and resolves the group with its last alert. Here, a shared key would let the first resolve close the
-/// whole group, so these alerts are keyed by their labels.
+/// Translates a rule notification from Grafana before version 9, or a single alert from a later version.
+///
+/// Grafana OnCall groups the newer alerts by name, and resolves a group when its last alert resolves. In `pd`,
+/// alerts that shared a key would all be closed by the first resolve event, so they are keyed by their labels
+/// instead.
 fn legacy_grafana(body: &Value) -> NewEvent {
     let key = match (text(&body["ruleName"]), body.get("labels")) {
         (rule, _) if !rule.is_empty() => rule,
@@ -133,7 +135,7 @@ mod tests {
         json!({"groupKey": "a", "receiver": "team-db", "status": status, "alerts": Vec::from_iter(alerts.iter().map(alert))})
     }
 
-    /// The expected counts are what Grafana OnCall's engine produces.
+    /// The expected counts come from Grafana OnCall's own engine.
     #[test]
     fn alerts_open_and_resolve_as_in_grafana_oncall() {
         let formatted = json!([
@@ -174,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn group_is_titled_by_firing_alert_and_keeps_payload() {
+    fn group_takes_its_title_from_first_firing_alert() {
         let body = group_of(&[("resolved", "db-1"), ("firing", "db-2"), ("firing", "db-3")]);
         let events = as_grafana_oncall("alertmanager", &body).unwrap_or_default().events;
         assert_eq!(events[0].summary, "Down on db-2 (and 1 more)");
@@ -187,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_is_ordered_by_its_latest_alert() {
+    fn group_uses_latest_alert_start_time_for_ordering() {
         let mut body = group_of(&[("firing", "db-1"), ("firing", "db-2")]);
         (body["alerts"][0]["startsAt"], body["alerts"][1]["startsAt"]) =
             ("2026-01-05T08:00:00Z".into(), "2026-01-05T07:00:00Z".into());

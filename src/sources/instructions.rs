@@ -15,7 +15,8 @@ pdagent, go-pdagent  add it to the system trust store
 ElastAlert 2         pagerduty_ca_certs: ca.pem";
 const OPSGENIE_CA_SETUP: &str = "Uptime Kuma          NODE_EXTRA_CA_CERTS=ca.pem";
 
-/// By default, SNS discards a message after a minute. This retries for 3,440 s; SNS allows 100 retries and 3,600 s.
+/// The delivery policy for SNS subscriptions. By default, SNS discards an undelivered message after a minute. This
+/// policy retries for 3,440 s, which is within SNS's limits of 100 retries and 3,600 s.
 const SNS_ATTRIBUTES: &str = r#"{"DeliveryPolicy":"{\"healthyRetryPolicy\":{\"numRetries\":86,\"minDelayTarget\":40,\"maxDelayTarget\":40}}"}"#;
 
 /// Returns the setup instructions for an integration. `base` is the URL at which alert sources reach this

@@ -57,7 +57,7 @@ pub fn items(value: &Value) -> &[Value] {
     }
 }
 
-/// Copies the named fields of an object, skipping null and empty strings.
+/// Copies the named fields of an object, skipping any that are null or an empty string.
 pub(super) fn pick(object: &Value, names: &[&str]) -> Map<String, Value> {
     let present = names
         .iter()

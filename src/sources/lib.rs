@@ -69,8 +69,8 @@ impl Translator {
         self.webhook_within(kind, body, &mut Budget::default())
     }
 
-    /// Translates a list of alerts so long that `json::parse_any` would treat it as plain text. Returns `None` for
-    /// any other payload.
+    /// Translates a list of alerts that is so long that `json::parse_any` would treat it as plain text. Returns
+    /// `None` for any other payload.
     pub fn long_webhook(
         &self,
         kind: IntegrationKind,

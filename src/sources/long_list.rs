@@ -6,8 +6,8 @@ use serde_json::value::RawValue;
 
 use crate::events_v2::lenient::{self, VALUES_MAX};
 
-/// The number of bytes of items to parse per part. Every value takes at least two bytes, so this bounds the number
-/// of values.
+/// The target size of each part, in bytes of list items. Every JSON value takes at least two bytes, so limiting the
+/// size also limits the number of values.
 const PART_BYTES: usize = 2 * VALUES_MAX;
 /// Maximum size of the fields that surround the list, which are copied into every part. Fields beyond the limit are
 /// dropped.
@@ -21,8 +21,8 @@ pub(super) struct LongList<'a> {
 }
 
 impl<'a> LongList<'a> {
-    /// Finds the list at `path`. Returns `None` if there is none, or if it has too many items even to handle them
-    /// one by one.
+    /// Finds the list at `path`. Returns `None` if the list is missing, or if it has more than `VALUES_MAX` items
+    /// and is therefore too long even to parse in parts.
     pub(super) fn find(json: &'a str, path: &'a [&'a str]) -> Option<Self> {
         let Some((name, rest)) = path.split_first() else {
             serde_json::from_str::<Vec<IgnoredAny>>(json).ok().filter(|all| all.len() <= VALUES_MAX)?;

@@ -78,7 +78,7 @@ fn only_equivalent_messages_share_a_dedup_key() {
 }
 
 #[test]
-fn recovery_resolves_and_contradictory_status_triggers() {
+fn alert_is_resolved_only_by_unambiguous_recovery_status() {
     for (body, action) in [
         (json!({"title": "disk full", "description": "40% used", "status": "resolved"}), Resolve),
         (json!({"title": "db", "event_type": "monitor.changed", "status": "up"}), Resolve),
@@ -164,7 +164,7 @@ fn titles_are_descriptive_and_distinct() {
 }
 
 #[test]
-fn watchdog_is_ignored_with_heartbeat_hint_but_similar_alerts_trigger() {
+fn watchdog_alert_is_ignored_with_hint_to_create_heartbeat() {
     let alert = |name: &str, severity: &str| json!({"labels": {"alertname": name, "severity": severity}});
     let alerts = [alert("Watchdog", "none"), alert("Watchdog", "critical"), alert("Note", "none")];
     let translation = translate_json("alertmanager", &json!({"alerts": alerts}));
@@ -179,7 +179,7 @@ fn watchdog_is_ignored_with_heartbeat_hint_but_similar_alerts_trigger() {
 }
 
 #[test]
-fn eventbridge_alarm_shares_key_and_missing_data_is_separate_alert() {
+fn eventbridge_no_data_alert_is_tracked_separately_from_alarm() {
     let through_sns = |text: String| translate_json("cloudwatch", &sns("topic", "", &text));
     let in_state = |state: &str| through_sns(body("eventbridge").replace("ALARM", state));
     let [alarm, ok, no_data] = ["ALARM", "OK", "INSUFFICIENT_DATA"].map(|state| in_state(state).events);
@@ -199,7 +199,7 @@ fn eventbridge_alarm_shares_key_and_missing_data_is_separate_alert() {
 }
 
 #[test]
-fn azure_example_keeps_metric_value_and_link() {
+fn azure_alert_includes_metric_value_and_link() {
     let event = translate("azure-monitor", &body("azure-monitor")).events.remove(0);
     let text = String::from_utf8(event.encode()).unwrap();
     assert!(
@@ -211,7 +211,7 @@ fn azure_example_keeps_metric_value_and_link() {
 }
 
 #[test]
-fn an_azure_budget_alert_is_titled_by_its_description() {
+fn azure_budget_alert_uses_description_as_title() {
     let mut alert: Value = serde_json::from_str(&body("azure-monitor")).unwrap();
     alert["data"]["essentials"]["description"] = json!("Your spend for budget shop is now $1,100.00");
     assert_eq!(first_event("azure-monitor", &alert).summary, "CPU above 90 %");
@@ -220,7 +220,7 @@ fn an_azure_budget_alert_is_titled_by_its_description() {
 }
 
 #[test]
-fn a_failed_dependabot_run_is_ignored() {
+fn failed_dependabot_run_is_ignored() {
     for (event, path, alerts) in [
         ("dynamic", json!("dynamic/dependabot/dependabot-updates"), 0),
         ("dynamic", Value::Null, 0),
@@ -235,7 +235,7 @@ fn a_failed_dependabot_run_is_ignored() {
 }
 
 #[test]
-fn the_printed_sns_subscription_retries_for_about_an_hour() {
+fn suggested_sns_subscription_retries_for_about_an_hour() {
     let kind = pd_base::integration::IntegrationKind::Cloudwatch;
     let printed = super::instructions::instructions(kind, "https://pd.example.org", "KEY", "");
     let quoted = printed.split_once(" --attributes '").unwrap().1.trim_end_matches('\'');

@@ -48,8 +48,8 @@ pub fn create(directory: Directory<'_>, integration: &Integration, body: &Value)
             named.unknown.join(", ")
         )));
     }
-    // If only some responders are known, also page the integration's own service. Otherwise a known team would
-    // suppress the page that an unknown one would have caused.
+    // If some of the responders are unknown, also page the integration's own service. That service is the fallback
+    // for an unknown responder, and naming a known team as well must not suppress the fallback.
     let is_partly_unknown = !named.unknown.is_empty() && !named.services.is_empty();
     if let Some((own, _)) = state.integration(integration.id)
         && (mode == NamedResponders::Also || is_partly_unknown)

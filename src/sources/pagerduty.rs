@@ -16,8 +16,8 @@ const CHANGE_DETAILS_MAX: usize = 2_000;
 const CHANGE_LINKS_MAX: usize = 3;
 const URL_BYTES_MAX: usize = 1_000;
 
-/// Converts an Events API v1 event to v2. Fields that v1 does not have are filled in here, so they are not reported
-/// as assumptions.
+/// Converts an Events API v1 event to v2. Fields that v1 lacks get defaults here, so that the v2 parser does not
+/// report them as missing values that it had to assume.
 pub fn from_v1(old: &Value) -> Value {
     let details = &old["details"];
     let contexts = |kind: &str| {
@@ -72,8 +72,8 @@ pub fn nagios(form: &Value) -> Result<NewEvent, String> {
     }
     let (summary, key) = match action {
         Some(_) => (format!("{status}: {output}"), key),
-        // A notice gets no key. If it shared the problem's key, acknowledging it would suppress the problem's next
-        // page.
+        // A notice gets no dedup key. If it shared the problem's key, acknowledging the notice would suppress the
+        // next page for the problem.
         None => (
             format!(
                 "Notice ({kind}): {status}: {}",
@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nagios_notices_do_not_share_the_problem_key() {
+    fn nagios_notice_does_not_reuse_dedup_key_of_problem_alert() {
         let result = |object: &str, kind: &str, state: &str| {
             let form = json!({
                 "pd_nagios_object": object, "NOTIFICATIONTYPE": kind, "NOTIFICATIONCOMMENT": "a test", "HOSTNAME": "db",

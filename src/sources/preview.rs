@@ -8,8 +8,8 @@ use super::json::parse_any;
 use super::{Translation, Translator, opsgenie, pagerduty};
 
 impl Translator {
-    /// Returns a JSON object with the `events` in Events API v2 format, the `change` event, and the reason if the
-    /// payload is `ignored`.
+    /// Translates a payload and returns the result as a JSON object. `events` holds the events in Events API v2
+    /// format, `change` holds any change event, and `ignored` holds the reason if the payload is ignored.
     pub fn preview(&self, kind: IntegrationKind, raw: &[u8]) -> Value {
         let mut translation = if kind == IntegrationKind::Email {
             let mut collector = Collector::default();

@@ -9,10 +9,12 @@ use http::HeaderMap;
 use pd_base::time::Timestamp;
 
 const HEADERS: [&str; 3] = ["x-grafana-alerting-signature", "sentry-hook-signature", "x-hub-signature-256"];
-/// Grafana also signs a timestamp if the user configures a header for it.
+/// The header for the timestamp that Grafana also signs, if the user configures it to.
 pub(super) const TIME_HEADER: &str = "X-Grafana-Alerting-Timestamp";
 const AGE_MAX: Duration = Duration::from_secs(5 * 60);
 
+/// Verifies the signature of a webhook request.
+///
 /// # Errors
 /// Returns an error if the signature is missing or invalid, or if its timestamp is too far from `now`.
 pub fn check(secret: &[u8], headers: &HeaderMap, body: &[u8], now: Timestamp) -> Result<(), &'static str> {

@@ -34,9 +34,13 @@ fn encoded(translator: &Translator, body: &Value) -> Translation {
 }
 
 #[test]
-fn overflow_alert_replaces_omitted_alerts_and_resolves_with_group() {
+fn one_overflow_alert_represents_all_omitted_alerts() {
     let plain = Translator::default();
-    assert_eq!(encoded(&plain, &group(1_200, "firing")).events.len(), 1_200, "they lose details first");
+    assert_eq!(
+        encoded(&plain, &group(1_200, "firing")).events.len(),
+        1_200,
+        "alerts should lose their details before any alert is omitted"
+    );
     for count in [2_500, 15_000] {
         let [mut firing, mut resolved] =
             ["firing", "resolved"].map(|status| encoded(&plain, &group(count, status)));
@@ -58,7 +62,7 @@ fn overflow_alert_replaces_omitted_alerts_and_resolves_with_group() {
 }
 
 #[test]
-fn alerts_truncated_by_source_trigger_until_group_resolves() {
+fn overflow_alert_resolves_only_when_whole_group_resolves() {
     for (status, reason, action) in [
         ("firing", "", Trigger),
         ("resolved", "", Resolve),
@@ -73,7 +77,7 @@ fn alerts_truncated_by_source_trigger_until_group_resolves() {
 }
 
 #[test]
-fn long_list_of_recoveries_triggers_nothing() {
+fn oversized_list_of_recoveries_triggers_no_overflow_alert() {
     let list = |status: &str| (0..80_000).map(|n| json!({"title": n, "status": status})).collect::<Value>();
     assert!(encoded(&Translator::default(), &list("ok")).events.iter().all(|event| event.action == Resolve));
     let nested = translator("templates.each = 'data.list'").unwrap();

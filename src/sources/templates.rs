@@ -39,7 +39,8 @@ pub struct Templates {
     acknowledge_if: Option<Condition>,
     fields: Vec<(Template, Setter)>,
     links: Vec<(String, Template)>,
-    /// The paths that the expressions read in the payload and in each alert, with one item per mention.
+    /// The field paths that the expressions read from the whole payload (`group`) and from each alert (`event`). A
+    /// path is listed once for each time it appears.
     group_paths: Vec<Vec<String>>,
     event_paths: Vec<Vec<String>>,
 }
@@ -101,8 +102,8 @@ impl Templates {
         self.each.iter().flat_map(|path| path.split('.')).collect()
     }
 
-    /// Translates each alert in the payload. Alerts beyond the budget are not evaluated, so they are counted as
-    /// omitted triggers.
+    /// Translates each alert in the payload. Once the budget is exhausted, the remaining alerts are not evaluated.
+    /// Their action is therefore unknown, and they are counted as omitted triggers.
     pub(super) fn translate(&self, body: &Value, budget: &mut Budget) -> Translation {
         let alerts =
             items(self.path().into_iter().try_fold(body, |value, name| value.get(name)).unwrap_or(body));
@@ -123,8 +124,8 @@ impl Templates {
         if alerts.is_empty() { translation.or_ignored() } else { translation }
     }
 
-    /// Builds the event for one alert, or returns `None` if it is ignored. An expression that fails is skipped and
-    /// reported in the details, so the alert triggers when in doubt.
+    /// Builds the event for one alert, or returns `None` if the alert is ignored. An expression that fails is
+    /// skipped and its error is reported in the details, so a broken condition cannot suppress an alert.
     fn event(&self, item: &Value, fields: &Fields) -> Option<NewEvent> {
         let mut event = from_common_fields(item);
         let mut errors = Vec::new();

@@ -10,8 +10,8 @@ use super::*;
 use pd_domain::event::EventAction::{Acknowledge, Resolve, Trigger};
 use pd_wire::event::Enqueue;
 
-/// Each item has a fixture name, the replacement that turns the fixture into a recovery, and the first event's
-/// expected key, severity, source, summary and link count.
+/// Test cases. Each has a fixture name, the text replacement that turns the fixture into a recovery, and the first
+/// event's expected key, severity, source, summary and link count.
 const BODIES: [(&str, [&str; 2], &str); 13] = [
     ("alertmanager", ["firing", "resolved"], "1a2b3c4d5e6f7081|critical|db-1|Disk of db-1 is full|2"),
     ("grafana", ["firing", "resolved"], "c0ffee00c0ffee00|-|checkout|Slow checkout on checkout|3"),
@@ -64,8 +64,8 @@ pub(super) fn translator(settings: &str) -> Result<Translator, String> {
     Translator::new(&toml::from_str(settings).unwrap())
 }
 
-/// Translates `body` using the integration kind or the example settings file with this name. If there is neither,
-/// the source is detected automatically.
+/// Translates `body` using the integration kind or the example settings file called `name`. If neither exists, the
+/// alert source is detected automatically.
 pub(super) fn translate(name: &str, body: &str) -> Translation {
     let translator = translator(&file(&format!("docs/senders/{name}.toml")).unwrap_or_default()).unwrap();
     translator.webhook(name.parse().unwrap_or(IntegrationKind::Webhook), &parse_any(body.as_bytes(), None))
@@ -93,7 +93,11 @@ fn trigger_and_resolve_share_a_dedup_key() {
         assert_eq!((last.action, &last.key), (Resolve, &first.key), "{name}");
         assert!(!String::from_utf8(first.encode()).unwrap().contains("not for pages"), "{name}");
         if name.parse::<IntegrationKind>().is_ok() {
-            assert_eq!(translate("webhook", &body(name)), triggered, "{name} is recognised");
+            assert_eq!(
+                translate("webhook", &body(name)),
+                triggered,
+                "the {name} payload should be detected automatically"
+            );
         }
     }
 }
@@ -154,7 +158,7 @@ fn unrecognized_payload_still_becomes_an_alert() {
 }
 
 #[test]
-fn templates_read_event_and_group_and_report_errors() {
+fn template_is_rendered_per_alert_and_errors_are_reported() {
     let settings = "[templates]\neach = 'a.list'\nsummary = '{{ group.t }}: {{ event.n }}'\nignore_if = 'event.n + 1 == 3'";
     let body = json!({"t": "disk", "a": {"list": [{"n": 1}, {"n": 2}, {"n": "x"}]}});
     let events = translator(settings).unwrap().webhook(IntegrationKind::Webhook, &body).events;
@@ -187,7 +191,7 @@ fn only_genuine_sns_urls_are_accepted() {
 
 proptest! {
     #[test]
-    fn fuzz_bodies(
+    fn fuzz_mutated_payload_yields_valid_events_or_is_ignored(
         (name, ..) in select(BODIES.to_vec()),
         edits in prop::collection::vec((any::<Index>(), r#"null|""|\[\]|\{\}|-1e9|"\PC{0,9}"|[\[{"\\]"#), 0..5),
     ) {

@@ -106,8 +106,9 @@ impl Translation {
         self.group = self.group.take().or(part.group);
     }
 
-    /// Keeps only the events that fit into one journal entry, and returns their encoded bodies. One additional
-    /// alert represents the omitted triggers, and is resolved when their group is.
+    /// Keeps only the events that fit into one journal entry, and returns their encoded bodies. If any triggers are
+    /// omitted, one overflow alert is added to represent them. The overflow alert is resolved when their group
+    /// resolves.
     pub fn encode(&mut self) -> Vec<Vec<u8>> {
         let mut bodies = encode_all(&self.events);
         let client = self.events.first().map_or("a webhook", |first| first.client);

@@ -72,6 +72,7 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
         links: links([("Runbook", &body["trigger_url"]), ("Event", &page.into())]),
         ..NewEvent::new(CLIENT, action, id)
     }
-    // Each problem has a unique ID, so its recovery is always its last event.
+    // Zabbix never reuses a problem ID, so a recovery can always be ordered after the other events with the same
+    // ID.
     .ordered(Some(SourceOrder::Numbered(u64::from(action == EventAction::Resolve), 1)))]))
 }

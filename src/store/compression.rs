@@ -9,8 +9,8 @@ use zstd::bulk::{Compressor, Decompressor};
 const PLAIN: u8 = 0;
 const ZSTD: u8 = 1;
 
-/// A level that is fast enough for any ingest rate. Events in a batch are so similar that even this level removes
-/// most of the redundancy.
+/// The zstd compression level, which is fast enough for any ingest rate. Events in a batch are so similar that even
+/// this low level removes most of the redundancy.
 const LEVEL: i32 = 1;
 
 /// Bodies shorter than this are stored uncompressed.
@@ -88,7 +88,7 @@ mod tests {
         assert_eq!(
             unpack(&small, usize::MAX >> 1).map(|body| body.len()),
             Ok(1000),
-            "no more room than it needs"
+            "a huge size limit should not cause a huge allocation"
         );
     }
 }

@@ -1,5 +1,5 @@
-//! Storage. Defines the [`journal::JournalStore`] and [`archive::Archive`] traits and their guarantees, with one
-//! module per database that implements both.
+//! The storage layer. Defines the [`journal::JournalStore`] and [`archive::Archive`] traits and their guarantees.
+//! Each supported database has a module that implements both traits.
 //!
 //! Journal entries are opaque to this crate.
 

@@ -43,8 +43,8 @@ pub(super) async fn run(
             if messages.send(Message::TokenRejected { reason: message }).await.is_err() {
                 return;
             }
-            // Retrying with the same token is pointless, so wait for a manual reconnect. The user may replace the
-            // token.
+            // Retrying with the same token is pointless, so wait for the user to reconnect manually, possibly after
+            // replacing the token.
             reconnect.notified().await;
             continue;
         }

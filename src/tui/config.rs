@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_tui_table_and_ignores_context_keys() {
+    fn tui_table_is_parsed_from_client_config() {
         let text = "current = \"a\"\n[contexts.a]\nurl = \"x\"\n[tui]\ntheme = \"light\"\nmouse = true\n\
                     [tui.keys]\nacknowledge = [\"f2\", \"x\"]\nquit = \"ctrl-q\"\n";
         let file = File::parse("f", text).unwrap();

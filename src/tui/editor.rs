@@ -79,7 +79,8 @@ fn read(path: &Path) -> Result<Option<String>, String> {
     Ok((!text.is_empty()).then(|| text.to_owned()))
 }
 
-/// Never overwrites a file, because an earlier draft may have been edited.
+/// Saves a postmortem draft in `directory`. An existing file is never overwritten, because the user may have edited
+/// an earlier draft.
 pub(super) fn save_postmortem(directory: &Path, number: u64, markdown: &str) -> Message {
     let path = directory.join(format!("postmortem-{number}.md"));
     let saved = std::fs::File::create_new(&path).and_then(|mut file| writeln!(file, "{markdown}"));

@@ -110,7 +110,7 @@ impl Chart<'_> {
             return Vec::new();
         };
         let first = zone.to_datetime(first).date().to_datetime(Time::midnight());
-        // The range begins up to a day after that midnight.
+        // Generate extra hours, because the range can begin up to a day after that first midnight.
         let ticks = (0..hours + 48).step_by(usize::try_from(step).unwrap_or(24)).map_while(|hour| {
             let local = first.saturating_add(i64::try_from(hour).ok()?.hours());
             Some((instant(zone, local)?, local))
@@ -158,7 +158,7 @@ impl Chart<'_> {
             }
         }
         let shows_start = shift.start > visible.from || self.window.from < visible.from;
-        // Clip a long name without an ellipsis, because its first letters are more useful.
+        // Clip a long name without an ellipsis, because the space is better spent on the name's first letters.
         let text = format!("{}{}", if shows_start { self.glyphs.shift_start } else { "" }, shift.user.name);
         buffer.set_stringn(area.x + columns.start, area.y, &text, columns.len(), style);
     }

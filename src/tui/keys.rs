@@ -328,7 +328,7 @@ impl Default for Keymap {
 
 impl Keymap {
     /// Builds a keymap from the defaults and the `remapped` actions. A remapped action loses all of its default
-    /// keys, and each of its new keys is unbound from the action that has it by default.
+    /// keys. If one of its new keys is another action's default, that other action loses the key.
     ///
     /// # Errors
     /// If two actions are remapped to the same key, returns both actions and the key.
@@ -370,7 +370,7 @@ impl Keymap {
         keys
     }
 
-    /// Returns the primary key for `action`, which is shown where only one key fits.
+    /// Returns the primary key binding for `action`, which is shown where there is room for only one key.
     pub fn first(&self, action: Action) -> Option<String> {
         self.keys(action).into_iter().next()
     }
@@ -416,7 +416,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn default_keys_are_valid_and_unique() {
+    fn default_key_bindings_are_valid_and_unique() {
         let mut keys = BTreeSet::new();
         for key in Action::ALL.iter().flat_map(|action| action.binding().keys.split_whitespace()) {
             assert_eq!(Key::parse(key).unwrap().to_string(), key);
@@ -425,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn guide_contains_current_key_table() {
+    fn key_binding_table_in_guide_is_up_to_date() {
         let mut table = String::from("| Keys | Name | What it does |\n|---|---|---|\n");
         for HelpLine { keys, name, help } in help(&Keymap::default()).into_iter().flat_map(|(_, lines)| lines)
         {
@@ -438,7 +438,7 @@ mod tests {
     }
 
     #[test]
-    fn remapping_replaces_defaults_and_rejects_conflicts() {
+    fn remapping_replaces_defaults_unless_keys_conflict() {
         let key = |text| Key::parse(text).unwrap();
         let map = Keymap::with(&BTreeMap::from([(Action::Acknowledge, vec![key("x"), key("r")])])).unwrap();
         assert_eq!(map.action(key("x")), Some(Action::Acknowledge));
@@ -450,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn key_events_are_normalized_and_invalid_names_rejected() {
+    fn key_events_and_names_are_normalized() {
         let pressed = |code, modifiers| Key::from_event(&KeyEvent::new(code, modifiers)).to_string();
         assert_eq!(pressed(KeyCode::Char('a'), KeyModifiers::NONE), "a");
         assert_eq!(pressed(KeyCode::Char('A'), KeyModifiers::SHIFT), "A");

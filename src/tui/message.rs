@@ -27,7 +27,7 @@ pub enum Message {
     Paste(String),
     Mouse(MouseEvent),
     Resize(u16, u16),
-    /// Whether the terminal has the focus.
+    /// Whether the terminal has focus.
     Focus(bool),
     /// The server sent a change.
     Change(Change),

@@ -75,7 +75,8 @@ pub(super) async fn postmortem(client: Client, number: u64, id: String, zone: St
     Message::Postmortem { number, result }
 }
 
-/// Loads recently resolved incidents. The change stream only carries those that are resolved while it is open.
+/// Loads recently resolved incidents. They must be fetched separately, because the change stream reports only
+/// incidents that are resolved while it is connected.
 pub(super) async fn recently_resolved(client: Client) -> Message {
     let request = endpoints::LIST_INCIDENTS
         .call()
@@ -88,7 +89,7 @@ pub(super) async fn recently_resolved(client: Client) -> Message {
     Message::RecentlyResolved(result)
 }
 
-/// A prompt works without its hint, so a failure is not reported.
+/// Loads the hint to show in a text prompt. A failure is not reported, because the prompt works without its hint.
 pub(super) async fn hint(client: Client, purpose: TextPurpose) -> Message {
     let hint = match &purpose {
         TextPurpose::StatusUpdate(target) => {
@@ -104,7 +105,7 @@ pub(super) async fn hint(client: Client, purpose: TextPurpose) -> Message {
     Message::Hint { purpose, hint }
 }
 
-/// `me` is the ID of the current user.
+/// Loads the objects of the given kinds for a chooser. `me` is the ID of the current user.
 pub(super) async fn choices(client: Client, kinds: &'static [ChoiceKind], me: Option<String>) -> Message {
     let mut choices = Vec::new();
     for kind in kinds {

@@ -1,5 +1,5 @@
-//! The event loop, which waits for keys, the server and the clock, and executes the model's commands. No other part
-//! of the UI waits.
+//! The event loop, which waits for key presses, server messages and timers, and executes the model's commands. It
+//! is the only part of the UI that waits on I/O.
 
 use std::io;
 use std::path::Path;
@@ -31,7 +31,8 @@ const CONCURRENT_REQUESTS_MAX: usize = 4;
 const FRAME_INTERVAL: Duration = Duration::from_millis(40);
 /// Interval at which the time on the screen is updated.
 const TICK: Duration = Duration::from_secs(1);
-/// How long a request is retried while the server is unreachable. The action queue keeps retrying beyond this.
+/// How long a single request is retried while the server is unreachable. After that, the action queue schedules
+/// further attempts itself.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why the terminal UI exited.
@@ -181,7 +182,8 @@ impl EventLoop {
                 LoopEvent::EditorClosed(text) => self.handle_editor_exit(text)?,
                 LoopEvent::Stop => self.suspend()?,
                 LoopEvent::Continue if self.keys.is_some() => {
-                    // However the process was stopped, the shell has used the terminal since, so set it up again.
+                    // Regardless of how the process was stopped, the shell has used the terminal in the meantime,
+                    // so set the terminal up again.
                     self.terminal.release();
                     self.terminal.reclaim()?;
                 }
@@ -239,7 +241,8 @@ impl EventLoop {
             Command::Alerts { number, id } => self.spawn(requests::alerts(client, number, id)),
             Command::Summary { number, id } => self.spawn(requests::summary(client, number, id)),
             Command::Postmortem { number, id } => {
-                // The draft names its time zone, so UTC is a safe choice where the local one has no name.
+                // Fall back to UTC if the local time zone has no name. This is unambiguous, because the draft
+                // states which time zone it uses.
                 let zone = self.model.settings.zone.iana_name().unwrap_or("UTC").to_owned();
                 self.spawn(requests::postmortem(client, number, id, zone));
             }
@@ -304,7 +307,7 @@ impl EventLoop {
 
     /// Hands the terminal over to the editor.
     fn open_editor(&mut self, targets: Vec<Target>, about: &str) {
-        // Reading keys would steal them from the editor.
+        // Stop reading keys, so that they are not stolen from the editor.
         self.keys = None;
         self.terminal.release();
         match editor::NoteEditor::open(targets, about) {

@@ -33,7 +33,7 @@ pub(crate) const SCREEN_KEYS: &[ScreenKey] = &[
     on(Screen::Me, &[Action::Open], "open", "open the incident, or accept the cover request"),
 ];
 
-/// Returns the primary key of each action, separated by spaces, as in `h l`.
+/// Returns the first key bound to each action, separated by spaces, as in `h l`.
 pub(crate) fn first_keys(actions: &[Action], keymap: &Keymap) -> String {
     let keys = actions.iter().filter_map(|action| keymap.first(*action));
     keys.collect::<Vec<_>>().join(" ")
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn footer_and_help_list_screen_specific_keys() {
+    fn screen_specific_shortcuts_appear_in_footer_and_help() {
         let keymap = Keymap::default();
         assert_eq!(footer(Screen::Services, &keymap), [("enter".to_owned(), "incidents".to_owned())]);
         assert_eq!(footer(Screen::Oncall, &keymap)[1], ("+ -".to_owned(), "zoom".to_owned()));

@@ -47,7 +47,8 @@ fn fitting_prefix(text: &str, columns: usize) -> (&str, usize) {
         taken += grapheme_width;
         end += grapheme.symbol.len();
     }
-    // The iterator skips invisible characters, so the byte count may be too small.
+    // The iterator skips invisible characters, so the byte count may be too small and end in the middle of a
+    // character.
     while !text.is_char_boundary(end) {
         end -= 1;
     }
@@ -98,7 +99,7 @@ pub fn wrap(text: &str, columns: usize) -> Vec<String> {
         }
         while width(rest) > columns {
             let (kept, _) = fitting_prefix(rest, columns);
-            // A character that is wider than the whole line is placed on it anyway.
+            // A character that is wider than the whole line is still placed on a line, even though it overflows.
             let kept =
                 if kept.is_empty() { &rest[..rest.chars().next().map_or(0, char::len_utf8)] } else { kept };
             if let Some(last) = lines.last_mut() {
@@ -187,20 +188,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clean_replaces_control_characters_but_keeps_joiners() {
+    fn control_characters_are_replaced_but_joiners_are_kept() {
         assert_eq!(
             clean("a\x1b[31mb\nc\u{202e}d\u{200b}e\x07"),
             "a\u{fffd}[31mb c\u{fffd}d\u{fffd}e\u{fffd}"
         );
         for text in ["می\u{200c}خواهم", "क्\u{200d}ष", "👩\u{200d}🚒"] {
-            assert_eq!(clean(text), text, "it is written so");
+            assert_eq!(clean(text), text, "joiners that are part of the text should be preserved");
         }
         assert_eq!(clean_lines("a\x07\r\n\tb\n\n"), "a\u{fffd}\n    b");
         assert_eq!(clean("plain ü 漢"), "plain ü 漢");
     }
 
     #[test]
-    fn fits_by_columns_not_by_characters() {
+    fn text_is_fitted_by_display_width_not_character_count() {
         for (text, columns, expected) in [
             ("plain", 7, "plain  "),
             ("plain", 4, "pla…"),

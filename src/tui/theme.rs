@@ -26,6 +26,8 @@ impl ThemeName {
         self.into()
     }
 
+    /// Parses a theme name.
+    ///
     /// # Errors
     /// Returns an error that lists the available themes if `text` is not one of them.
     pub fn parse(text: &str) -> Result<Self, String> {

@@ -8,7 +8,7 @@ use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-/// Whether the value holds no information, except perhaps its type.
+/// Whether the value is recursively empty, ignoring any `type` field.
 fn is_empty(value: &Value) -> bool {
     match value {
         Value::Null => true,
@@ -38,8 +38,8 @@ pub(crate) fn omitted<'de, D: Deserializer<'de>, T: DeserializeOwned>(
     parse_unless(is_empty(&value), &value)
 }
 
-/// Treats an empty value as omitted only if it is not a valid `T`. Use this if a valid empty value has a meaning,
-/// such as clearing a setting.
+/// Treats an empty value as omitted only if it is not a valid `T`. Use this for fields where a valid empty value is
+/// meaningful, for example because it clears a setting.
 pub(crate) fn omitted_if_invalid<'de, D: Deserializer<'de>, T: DeserializeOwned>(
     deserializer: D,
 ) -> Result<Option<T>, D::Error> {

@@ -1,8 +1,8 @@
-//! Types for declaring an endpoint and for making a typed call to it. [`endpoints`](crate::endpoints) has the
-//! declarations.
+//! Types for declaring an endpoint and for making a typed call to it. The declarations themselves are in
+//! [`endpoints`](crate::endpoints).
 //!
-//! The router binds each [`Endpoint`] to a handler with matching types. Clients build their requests from it, and the
-//! OpenAPI document and the permissions reference are generated from it.
+//! The router binds each [`Endpoint`] to a handler with matching types. The same declarations are used to build
+//! client requests, and to generate the OpenAPI document and the permissions reference.
 
 use std::marker::PhantomData;
 use std::time::Duration;
@@ -26,17 +26,17 @@ const SMALL_BYTES_MAX: usize = 64 << 10;
 const DOCUMENT_BYTES_MAX: usize = 1 << 20;
 const FILE_BYTES_MAX: usize = 16 << 20;
 
-/// Everything that is not an unreserved character in URLs.
+/// The characters to percent-encode: everything except the unreserved URL characters.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-/// The path parameter of an endpoint that has one.
+/// The path parameter type of an endpoint with one path parameter.
 pub type Id = String;
-/// The path parameters of an endpoint that has two.
+/// The path parameter type of an endpoint with two path parameters.
 pub type Ids = (String, String);
 
 pub type SchemaFn = fn(&mut SchemaGenerator) -> Schema;
 
-/// An endpoint with path parameters `P`, request body `B` and response body `R`. `()` means that there are none.
+/// An endpoint with path parameters `P`, request body `B` and response body `R`. Each is `()` if it is absent.
 #[derive(Debug)]
 pub struct Endpoint<P, B, R> {
     pub route: Route,
@@ -53,7 +53,8 @@ pub struct Route {
     pub summary: &'static str,
     /// The access level required to call the endpoint for any user or object.
     pub access: Access,
-    /// What users with a lower access level may still do for themselves.
+    /// The self-service exception, if any, that lets users with a lower access level call the endpoint for
+    /// themselves.
     pub self_service: Option<SelfService>,
     /// Whether the endpoint can be called without a token.
     pub is_public: bool,
@@ -78,12 +79,12 @@ pub struct Route {
 /// The maximum size of a request body.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BodyLimit {
-    /// Sign-in forms, which anyone can send.
+    /// For sign-in forms, which anyone can submit.
     SignIn,
     Small,
-    /// Objects with long lists or text fields, which clients send back in full.
+    /// For objects with long lists or text fields, which clients send back in full.
     Document,
-    /// Configuration files, calendars and emails.
+    /// For configuration files, calendars and emails.
     File,
 }
 
@@ -98,12 +99,13 @@ impl BodyLimit {
     }
 }
 
-/// What users may do for themselves, as worded in `docs/reference/permissions.md`.
+/// A self-service exception to an endpoint's access level. The string describes it in
+/// `docs/reference/permissions.md`.
 #[derive(Clone, Copy, Debug)]
 pub enum SelfService {
-    /// Allowed if the path starts with the caller's own user.
+    /// Allowed if the user ID at the start of the path is the caller's own.
     OwnPath(&'static str),
-    /// The handler checks that the request concerns the caller, with `RequestContext::require_permission_for`.
+    /// The handler calls `RequestContext::require_permission_for` to check that the request concerns the caller.
     CheckedByHandler(&'static str),
 }
 
@@ -149,7 +151,7 @@ pub const fn extension<P, B: JsonSchema, R: JsonSchema>(
     endpoint
 }
 
-/// A route without a summary, which the OpenAPI document omits.
+/// Declares a route without a summary, which is therefore omitted from the OpenAPI document.
 pub const fn undocumented(method: &'static str, path: &'static str, access: Access) -> Endpoint<(), (), ()> {
     let mut endpoint = standard("GET /", access, "");
     endpoint.route.method = method;
@@ -241,8 +243,8 @@ impl<B: Serialize, R> Endpoint<(), B, R> {
         self.forward(body)
     }
 
-    /// Sends JSON from a user or a server unchanged. Parsing it as a `B` first could hide a mistake or drop a newer
-    /// field.
+    /// Builds a call whose body is raw JSON from a user or a server, passed through unchanged. Parsing the JSON as
+    /// a `B` first could hide a mistake in it, or drop a field from a newer release.
     pub fn forward(&self, json: impl Serialize) -> Call<R> {
         Call::new(self.route, &[], Some(serde_json::json!(json)))
     }

@@ -118,8 +118,8 @@ impl<'de: 'a, 'a> Deserialize<'de> for Text<'a> {
     }
 }
 
-/// Accepts strings. It also accepts numbers if it is driven by `deserialize_any`, because the JSON deserializer
-/// never passes a number to `deserialize_str`.
+/// A visitor that accepts strings, and optionally numbers. Accepting numbers requires `deserialize_any`, because
+/// the JSON deserializer never passes a number to the visitor from `deserialize_str`.
 struct TextVisitor {
     numbers: bool,
 }
@@ -244,7 +244,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn strings_are_borrowed_and_custom_details_kept_verbatim() {
+    fn parsing_borrows_strings_and_keeps_custom_details_verbatim() {
         let body = r#"{"routing_key":"k","event_action":"trigger","dedup_key":17,"service_key":null,"links":[{"href":"h","text":""}],
             "payload":{"summary":"a \u00fc","source":"db","severity":"info","group":null,"custom_details":{"a": [1, "x"]}}}"#;
         let event: Enqueue<'_> = serde_json::from_str(body).unwrap();
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn type_errors_name_the_expected_type() {
+    fn type_error_mentions_the_expected_type() {
         for (body, error) in [
             (r#"{"routing_key":5}"#, "invalid type: integer `5`, expected a string"),
             (r#"{"dedup_key":[]}"#, "invalid type: sequence, expected a string or a number"),

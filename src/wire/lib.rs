@@ -1,6 +1,7 @@
 //! The endpoints and data types of the HTTP API, shared by the server and its clients.
 //!
-//! This crate has no business logic and no I/O, so that a change to the domain cannot change the API unnoticed.
+//! This crate has no business logic and no I/O. Its types are separate from the domain types, so that a change to
+//! the domain cannot accidentally change the API.
 
 pub mod buffer;
 pub mod configuration;

@@ -107,8 +107,8 @@ fn operation(route: &Route, requests: &mut SchemaGenerator, responses: &mut Sche
     operation
 }
 
-/// Splits a body's schema into the schema of its content, if any, and whether the body can be absent (`()` or
-/// `None`).
+/// Removes the null case from a body's schema. Returns the remaining schema, if any, and whether the body can be
+/// absent (`()` or `None`).
 fn without_null(schema: Value) -> (Option<Value>, bool) {
     let null = json!({"type": "null"});
     if schema == null {

@@ -4,7 +4,7 @@ use self::ValueType::{Flag, Integer, OneOf, Text, Time};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Param {
-    /// Ends in `[]` if the parameter is a list.
+    /// The parameter's name, which ends in `[]` if the parameter is a list.
     pub name: &'static str,
     pub value_type: ValueType,
     pub description: &'static str,

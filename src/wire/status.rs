@@ -19,11 +19,12 @@ pub const BACKLOG_AGE: Duration = Duration::from_secs(5);
 /// A server whose last report is older than this is considered down. Servers report four times per minute.
 const REPORT_AGE_MAX: Duration = Duration::from_secs(60);
 
-/// Marks a response from a server that could not check the store for newer data. The value is the data's age in seconds.
+/// The header that marks a response from a server that could not check the store for newer data. Its value is the
+/// data's age in seconds.
 pub const STALE_HEADER: &str = "pd-stale-seconds";
 
-/// Marks the response to an event that has so far been stored only in the server's outage buffer. The value is
-/// `true`.
+/// The header that marks the response to an event that is stored only in the server's outage buffer so far. Its
+/// value is `true`.
 pub const BUFFERED_HEADER: &str = "pd-buffered";
 
 /// The result of `GET /health`, which reports whether the server can page.
@@ -284,7 +285,7 @@ impl Status {
     /// The newest storage format that any running server supports.
     pub fn target_format(&self) -> u16 {
         let formats = running(&self.processes, self.time()).map(|process| process.newest_format);
-        // The first release reports no format.
+        // The first release does not report a format, so treat 0 as format 1.
         formats.fold(self.process.newest_format.max(1), u16::max)
     }
 
@@ -299,8 +300,8 @@ impl Status {
         self.process.health.ready || self.process.stores.iter().all(|store| store.error.is_none())
     }
 
-    /// Returns this server's providers, merged with the problems that other servers report. Only the server that
-    /// sends through a provider notices a problem with it.
+    /// Returns this server's providers, merged with the provider problems that other servers report. The merge is
+    /// needed because only the server that sends through a provider notices that it is failing.
     pub fn providers(&self) -> Vec<Provider> {
         let mut providers = self.process.providers.clone();
         let others = running(&self.processes, self.time())
@@ -346,8 +347,8 @@ pub fn upgrade_blocker(format: u16, reports: &[ProcessReport], now: Timestamp) -
     ))
 }
 
-/// Returns the servers that may still be running. The cutoff is generous, because a format upgrade cannot be
-/// undone.
+/// Returns the servers that may still be running. The cutoff is generous because a format upgrade cannot be undone,
+/// so a live server must not be overlooked.
 fn running(reports: &[ProcessReport], now: Timestamp) -> impl Iterator<Item = &Process> {
     reports
         .iter()

@@ -3,14 +3,15 @@
 //! A connection starts with [`Hello`]. Unless it resumes an earlier connection, the server then sends the current
 //! state (one event per open incident). `synced` comes next, followed by live changes.
 //!
-//! Each event is self-contained and replaces the client's copy of the object with that ID. An event's `id` confirms
-//! that everything up to that point has been sent. To resume, a client passes it as `Last-Event-ID`.
+//! Each event is self-contained and replaces the client's copy of the object with the same ID. An event's SSE `id`
+//! is a checkpoint: everything up to that point has been sent. To resume, a client passes that `id` as
+//! `Last-Event-ID`.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// The `hello` event, which is the first on every connection.
+/// The `hello` event, which is the first event on every connection.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Hello {
     pub version: String,
@@ -18,8 +19,8 @@ pub struct Hello {
     pub node: String,
     /// The current time on the server's clock, in ISO 8601 format.
     pub at: String,
-    /// Whether only the changes since `Last-Event-ID` follow. If not, the full state is sent again and the client
-    /// must discard its copy.
+    /// Whether the stream was resumed, so that only the changes since `Last-Event-ID` follow. Otherwise, the full
+    /// state is sent again and the client must discard its copy.
     pub resumed: bool,
     /// The token's user, as returned by `GET /users/me`, or `None` for an account token.
     #[serde(default)]

@@ -21,13 +21,14 @@ pub fn read<T: DeserializeOwned>(json: &Value) -> Result<T, Error> {
     T::deserialize(Reader(json))
 }
 
-/// Deserializes a field leniently, falling back to its default. Use this for a flattened field, which [`read`]
-/// cannot reach, or for one that shares its enums with requests, which it may reject.
+/// Deserializes a field leniently, falling back to its default. Use this for a flattened field, which bypasses
+/// [`read`]. Also use it for a field that shares its enums with requests, because those enums reject unknown
+/// values.
 pub(crate) fn or_default<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(
     deserializer: D,
 ) -> Result<T, D::Error> {
     let json = Value::deserialize(deserializer)?;
-    // Try strict parsing first, because only that applies the type's own serde defaults.
+    // Try strict parsing first, because the lenient reader does not apply the type's own serde defaults.
     Ok(T::deserialize(&json).or_else(|_| read(&json)).unwrap_or_default())
 }
 
@@ -139,8 +140,8 @@ impl<'j> Deserializer<'j> for Reader<'j> {
     }
 
     fn deserialize_map<V: Visitor<'j>>(self, visitor: V) -> Result<V::Value, Error> {
-        // Serde deserializes flattened fields from a buffered copy, bypassing this reader, so a null could make
-        // them fail.
+        // Drop null entries. Serde deserializes flattened fields from a buffered copy, bypassing this reader, so a
+        // null could make those fields fail to parse.
         let present = self.0.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
         visitor.visit_map(MapDeserializer::new(present.map(|(key, value)| (key.as_str(), Reader(value)))))
     }

@@ -20,7 +20,7 @@ pub struct Body {
 pub struct Event {
     /// The event ID, which is stable across retries. It is also sent in the `X-Webhook-Id` header.
     pub id: String,
-    /// Such as `incident.triggered`.
+    /// The event type, such as `incident.triggered`.
     pub event_type: String,
     /// `incident` for an incident event, or `pagey` for a test message.
     pub resource_type: String,
@@ -28,8 +28,8 @@ pub struct Event {
     pub occurred_at: String,
     /// Who or what caused the event.
     pub agent: Option<Reference>,
-    /// The client that sent the event, if it gave its name. Serialized as null otherwise, because receivers expect
-    /// the field.
+    /// The client that sent the event, if it provided its name. Otherwise the field is serialized as null, because
+    /// receivers expect it to be present.
     pub client: Option<Client>,
     pub data: Data,
 }
@@ -64,14 +64,14 @@ pub struct Responder {
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct StatusUpdate {
-    /// Included only in payloads for webhook subscriptions.
+    /// The status update's ID. It is included only in payloads for webhook subscriptions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
     /// Always `incident_status_update`.
     #[serde(rename = "type")]
     pub kind: String,
     pub incident: Reference,
-    /// The text of the update. When it is sent to a user, it includes the author.
+    /// The text of the update. In a payload sent to a user, the text also names the author.
     pub message: String,
     /// Whether `message` was truncated to fit the size limit.
     pub trimmed: bool,
@@ -171,7 +171,7 @@ pub struct Reference {
     pub self_url: Option<String>,
     /// The object's name, if known.
     pub summary: Option<String>,
-    /// Such as `service_reference`.
+    /// The reference type, such as `service_reference`.
     #[serde(rename = "type")]
     pub kind: String,
 }

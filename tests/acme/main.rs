@@ -38,7 +38,7 @@ fn certificate_is_issued_persisted_and_renewed() {
     let fetch_root = format!(
         "curl -sSf --noproxy '*' --cacert cert.pem https://127.0.0.1:{management}/roots/0 > root.pem"
     );
-    rig.wait_until("pebble answers", LIMIT, || rig.shell(&fetch_root).status.success());
+    rig.wait_until("Pebble responds", LIMIT, || rig.shell(&fetch_root).status.success());
     rig.set_env("SSL_CERT_FILE", "cert.pem");
     rig.control_clock();
     let configure = |rig: &mut Rig, port: u16| {
@@ -64,9 +64,15 @@ fn certificate_is_issued_persisted_and_renewed() {
     let first = served_certificate(&rig);
     own_incident(&rig, "resolved", "no TLS certificate");
     rig.restart();
-    assert_eq!(served_certificate(&rig), first, "a start has ordered another one");
+    assert_eq!(
+        served_certificate(&rig),
+        first,
+        "a restart should reuse the certificate instead of ordering a new one"
+    );
 
     // Pebble's certificates are valid for five years.
     rig.advance_clock(4 * YEAR);
-    rig.wait_until("it is renewed", LIMIT, || served_certificate(&rig).is_some_and(|now| Some(now) != first));
+    rig.wait_until("the certificate is renewed", LIMIT, || {
+        served_certificate(&rig).is_some_and(|now| Some(now) != first)
+    });
 }

@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::fixture::{Fixture, TOKEN};
 
 #[tokio::test]
-async fn only_valid_tokens_in_supported_schemes_authenticate() {
+async fn authentication_requires_valid_token_and_supported_scheme() {
     let fixture = Fixture::new();
     for (value, status) in [
         (format!("Token token={TOKEN}"), 200),
@@ -28,7 +28,7 @@ async fn only_valid_tokens_in_supported_schemes_authenticate() {
 }
 
 #[tokio::test]
-async fn token_is_shown_once_and_expires() {
+async fn token_is_shown_only_once_and_eventually_expires() {
     let fixture = Fixture::new();
     let body = json!({"token": {"label": "ci", "scope": "read", "expires_at": "2026-01-01T01:00:00Z"}});
     let created = fixture.call("POST", "/tokens", Some(body)).await.expect(201);
@@ -40,7 +40,7 @@ async fn token_is_shown_once_and_expires() {
 
     let listed = fixture.get("/tokens").await;
     assert_eq!(listed["tokens"].as_array().unwrap().len(), 2);
-    assert!(!listed.to_string().contains(&token), "shown again: {listed}");
+    assert!(!listed.to_string().contains(&token), "the token list should not reveal the secret: {listed}");
 
     let denied = fixture.send("POST", "/incidents", &headers, Some("{}".to_owned())).await;
     assert_eq!(denied.error(403), (2010, "the token `ci` can only read".to_owned()));
@@ -103,7 +103,7 @@ async fn rate_limit_is_enforced_and_reported_in_headers() {
 }
 
 #[tokio::test]
-async fn submit_errors_indicate_whether_to_retry() {
+async fn submit_error_tells_client_whether_to_retry() {
     let after = Duration::from_millis(1500);
     for (error, status, text, retry) in [
         (
@@ -143,7 +143,7 @@ async fn request_with_repeated_idempotency_key_is_applied_once() {
 }
 
 #[tokio::test]
-async fn health_and_metrics_are_public_but_status_is_not() {
+async fn status_requires_authentication_but_health_and_metrics_do_not() {
     let fixture = Fixture::new();
     assert_eq!(
         fixture.send("GET", "/health", &[], None).await.expect(200),

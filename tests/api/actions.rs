@@ -56,7 +56,7 @@ async fn snooze_returns_201_with_pending_action() {
 }
 
 #[tokio::test]
-async fn bulk_actions_with_if_open_skip_resolved_incidents() {
+async fn bulk_action_skips_resolved_incidents_when_if_open_is_set() {
     let fixture = Fixture::new();
     let one = fixture.create_incident("one").await;
     let two = fixture.create_incident("two").await;
@@ -82,7 +82,7 @@ async fn bulk_actions_with_if_open_skip_resolved_incidents() {
 }
 
 #[tokio::test]
-async fn merge_moves_alerts_and_references_target_incident() {
+async fn merge_moves_alerts_to_target_incident() {
     let fixture = Fixture::new();
     fixture.send_event(EventAction::Trigger, "a");
     fixture.send_event(EventAction::Trigger, "b");
@@ -103,8 +103,8 @@ async fn merge_moves_alerts_and_references_target_incident() {
     assert_eq!(fixture.get("/incidents/2/alerts").await["alerts"], json!([]));
     let (_, message) = fixture.call("GET", &format!("/incidents/2/alerts/{alert}"), None).await.error(404);
     assert!(message.contains("incident #1"), "{message}");
-    // Repeating the merge succeeds. Merging into a different incident, into an already merged one, or into itself
-    // fails.
+    // Repeating the merge succeeds. It is an error to merge the source into a different incident, to merge into an
+    // incident that was itself merged, or to merge an incident into itself.
     fixture.call("PUT", &path, merge(two)).await.expect(200);
     let three = fixture.create_incident("three").await;
     assert_eq!(
@@ -121,7 +121,7 @@ async fn merge_moves_alerts_and_references_target_incident() {
 }
 
 #[tokio::test]
-async fn responder_request_is_created_accepted_and_canceled() {
+async fn responder_request_can_be_created_accepted_and_canceled() {
     let fixture = Fixture::new();
     let id = fixture.create_incident("slow").await;
     let eve = fixture.first_id("users").await;
@@ -287,7 +287,7 @@ async fn undo_reverts_callers_last_incident_action() {
 }
 
 #[tokio::test]
-async fn support_hours_and_reminder_settings_are_validated_and_stored() {
+async fn support_hours_and_reminder_settings_are_configurable() {
     let fixture = Fixture::new();
     let path = format!("/services/{}", fixture.first_id("services").await);
     let hours = json!({"type": "fixed_time_per_day", "time_zone": "Europe/Berlin", "days_of_week": [1, 2, 3, 4, 5],
@@ -308,7 +308,7 @@ async fn support_hours_and_reminder_settings_are_validated_and_stored() {
     for (field, value) in settings.as_object().unwrap() {
         assert_eq!(&service[field], value, "{field}");
     }
-    // The service can be sent back as it was read.
+    // The service that the API returned can be sent back unchanged.
     assert_eq!(put(service.clone()).await.expect(200)["service"], service);
     let id = fixture.create_incident("slow").await;
     let opened = incident(&fixture, &id).await;

@@ -1,5 +1,5 @@
-//! Tests request fields that were added after 0.3.0. That release ignored them, so empty, null and partial values
-//! must still be accepted.
+//! Tests request fields that were added after 0.3.0. Version 0.3.0 ignored these fields, so empty, null and partial
+//! values must still be accepted.
 
 use serde_json::{Value, json};
 
@@ -30,8 +30,8 @@ async fn empty_null_and_partial_values_are_accepted() {
     let end = "2036-01-07T00:00:00Z";
     let webhook =
         json!({"delivery_method": {"url": "https://example.org"}, "filter": {"type": "account_reference"}});
-    // Each row has the object's kind, a body that creates it, the added fields for creation, and the added fields
-    // that only an update accepts.
+    // Each row has the object's kind, a body that creates the object, the added fields that a create request
+    // accepts, and the added fields that only an update accepts.
     let table: [(&str, Value, &[&str], &[&str]); 8] = [
         (
             "incident",
@@ -76,7 +76,7 @@ async fn empty_null_and_partial_values_are_accepted() {
     for (kind, object, fields, update_only_fields) in table {
         // Use a new fixture, because command IDs repeat after many requests. Every fixture has the same object IDs.
         let fixture = Fixture::new();
-        // Set all fields in one request, because the number of objects is limited.
+        // Set all fields in a single request, because only a limited number of objects can be created.
         for value in empty_values() {
             let with_fields = |mut object: Value, fields: &[&str]| {
                 for field in fields {
@@ -102,7 +102,7 @@ async fn empty_null_and_partial_values_are_accepted() {
 }
 
 #[tokio::test]
-async fn lead_is_kept_without_id_and_removed_by_null() {
+async fn incident_lead_is_removed_only_by_explicit_null() {
     let fixture = Fixture::new();
     let path = format!("/incidents/{}", fixture.create_incident("slow").await);
     let user = fixture.first_id("users").await;

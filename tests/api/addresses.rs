@@ -26,7 +26,7 @@ async fn phone_number_is_split_into_country_code_and_address() {
 }
 
 #[tokio::test]
-async fn check_reports_unusable_addresses() {
+async fn unusable_addresses_are_flagged_by_configuration_check() {
     let fixture = Fixture::new();
     let eve = fixture.state().users.values().next().unwrap().clone();
     // Earlier releases validated less strictly and accepted these addresses.

@@ -10,11 +10,11 @@ fn event(summary: &str) -> Value {
 }
 
 #[tokio::test]
-async fn check_covers_requested_weeks_and_reports_findings() {
+async fn configuration_check_covers_requested_number_of_weeks() {
     let fixture = Fixture::new();
     let clean = fixture.get("/check").await["check"].take();
     assert_eq!((&clean["ok"], &clean["policies"]), (&json!(true), &json!(1)), "{clean}");
-    assert_eq!(clean["until"], "2026-01-29T00:00:00Z", "four weeks");
+    assert_eq!(clean["until"], "2026-01-29T00:00:00Z", "the check should cover four weeks by default");
     // A schedule without layers, and a policy with no other target.
     let new = json!({"configuration": {
         "schedules": [{"name": "empty", "time_zone": "UTC", "layers": []}],
@@ -65,7 +65,7 @@ async fn simulation_returns_plan_without_opening_incident() {
 }
 
 #[tokio::test]
-async fn explanation_lists_paged_users_or_returns_404() {
+async fn incident_explanation_mentions_who_was_paged() {
     let fixture = Fixture::new();
     let incident = fixture.create_incident("broken").await;
     let explanation = fixture.get(&format!("/incidents/{incident}/explanation")).await;

@@ -101,7 +101,7 @@ async fn incident_metrics_cover_open_resolved_and_archived_incidents() {
 }
 
 #[tokio::test]
-async fn a_range_that_ends_just_after_an_incident_opened_includes_it() {
+async fn date_range_end_has_millisecond_precision() {
     let fixture = three_incidents().await;
     // Backstage sends the current time, with milliseconds.
     for (end, count) in [("2026-01-02T10:00:00.000Z", 2), ("2026-01-02T10:00:00.250Z", 3)] {
@@ -133,7 +133,7 @@ async fn aggregation_respects_time_zone_and_sort_order() {
 }
 
 #[tokio::test]
-async fn every_filter_narrows_the_incidents_or_is_rejected() {
+async fn valid_filters_are_applied_and_invalid_filters_are_rejected() {
     let fixture = three_incidents().await;
     for (filters, expected) in [
         (json!({"urgency": "low"}), 1),
@@ -169,7 +169,7 @@ async fn every_filter_narrows_the_incidents_or_is_rejected() {
 }
 
 #[tokio::test]
-async fn responder_metrics_count_escalations_and_time_on_call() {
+async fn responder_metrics_include_escalations_and_on_call_time() {
     let fixture = three_incidents().await;
     let bob = json!({"user": {"name": "bob", "email": "bob@example.org"}});
     let bob = fixture.call("POST", "/users", Some(bob)).await.expect(201)["user"]["id"].clone();

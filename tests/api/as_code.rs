@@ -105,7 +105,7 @@ fn ann_and_bob() -> Value {
 }
 
 #[tokio::test]
-async fn apply_creates_everything_and_is_idempotent() {
+async fn applying_configuration_creates_all_objects_and_is_idempotent() {
     let fixture = Fixture::new();
     let plan = dry_run(&fixture, ann_and_bob()).await;
     assert_eq!(
@@ -114,7 +114,10 @@ async fn apply_creates_everything_and_is_idempotent() {
          create escalation policy on call; create service api; update global event rules , [\"to api\"]",
     );
     assert_eq!(plan["applied"], false);
-    assert!(fixture.get("/users").await["users"].as_array().unwrap().len() == 1, "a dry run does nothing");
+    assert!(
+        fixture.get("/users").await["users"].as_array().unwrap().len() == 1,
+        "a dry run should not create users"
+    );
     // Existing objects that the file does not mention are listed but not deleted.
     let unnamed: Vec<&str> =
         plan["unnamed"].as_array().unwrap().iter().map(|object| object["name"].as_str().unwrap()).collect();
@@ -128,7 +131,11 @@ async fn apply_creates_everything_and_is_idempotent() {
     assert_eq!(ann["contact_methods"].as_array().unwrap().len(), 3, "{ann}");
     assert_eq!(ann["notification_rules"].as_array().unwrap().len(), 3, "{ann}");
     let bob = users["users"].as_array().unwrap().iter().find(|user| user["name"] == "Bob").unwrap();
-    assert_eq!(bob["notification_rules"].as_array().unwrap().len(), 2, "as by hand: {bob}");
+    assert_eq!(
+        bob["notification_rules"].as_array().unwrap().len(),
+        2,
+        "Bob should get the same default rules as a manually created user: {bob}"
+    );
     let services = fixture.get("/services?query=api&include[]=integrations").await;
     let keys: Vec<&str> = services["services"][0]["integrations"]
         .as_array()
@@ -147,12 +154,12 @@ async fn apply_creates_everything_and_is_idempotent() {
 }
 
 #[tokio::test]
-async fn export_reproduces_configuration_on_any_installation() {
+async fn exported_configuration_can_be_applied_to_fresh_installation() {
     let fixture = Fixture::new();
     apply(&fixture, ann_and_bob()).await;
     let exported = export(&fixture).await;
     assert_eq!(plan_text(&apply(&fixture, exported.clone()).await), "");
-    assert!(!exported.to_string().contains("hush"), "secrets are left out");
+    assert!(!exported.to_string().contains("hush"), "the export should not contain secrets");
     // In a fresh installation, everything is new except the first user and the objects that bootstrap created.
     let other = Fixture::new();
     let mut portable = exported.clone();
@@ -162,7 +169,7 @@ async fn export_reproduces_configuration_on_any_installation() {
 }
 
 #[tokio::test]
-async fn plan_shows_effects_on_who_is_on_call() {
+async fn plan_shows_how_on_call_shifts_would_change() {
     let fixture = Fixture::new();
     apply(&fixture, ann_and_bob()).await;
     let mut swapped = ann_and_bob();
@@ -195,7 +202,7 @@ async fn plan_shows_effects_on_who_is_on_call() {
 }
 
 #[tokio::test]
-async fn layer_order_follows_the_file() {
+async fn schedule_layer_order_matches_configuration_file() {
     let fixture = Fixture::new();
     apply(&fixture, ann_and_bob()).await;
     let mut reversed = ann_and_bob();
@@ -215,7 +222,7 @@ async fn layer_order_follows_the_file() {
 }
 
 #[tokio::test]
-async fn invalid_configuration_names_the_field_and_changes_nothing() {
+async fn invalid_configuration_is_rejected_atomically_with_field_path() {
     let fixture = Fixture::new();
     for (invalid, expected) in [
         (
@@ -346,7 +353,7 @@ async fn invalid_configuration_names_the_field_and_changes_nothing() {
             "maintenance_windows[\"w\"]: end_time cannot be empty",
         ),
     ] {
-        // A valid object in the same request is not created either.
+        // Add a valid object to the same request, to check that it is not created either.
         let mut both = invalid.clone();
         let services = both.as_object_mut().unwrap().entry("services").or_insert(json!([]));
         services.as_array_mut().unwrap().insert(0, json!({"name": "right", "escalation_policy": "default"}));
@@ -412,7 +419,7 @@ async fn prune_removes_unlisted_objects_unless_in_use() {
 }
 
 #[tokio::test]
-async fn apply_updates_teams_and_keeps_omitted_fields() {
+async fn team_membership_and_ownership_are_kept_when_omitted() {
     let fixture = Fixture::new();
     apply(&fixture, ann_and_bob()).await;
     let policy = fixture.get("/escalation_policies?query=on%20call").await["escalation_policies"][0].take();
@@ -446,7 +453,7 @@ async fn apply_updates_teams_and_keeps_omitted_fields() {
 }
 
 #[tokio::test]
-async fn apply_preserves_heartbeat_keys_and_paused_state() {
+async fn applying_configuration_preserves_heartbeat_key_and_paused_state() {
     let fixture = Fixture::new();
     apply(&fixture, ann_and_bob()).await;
     let heartbeats = fixture.get("/heartbeats").await["heartbeats"].take();
@@ -461,7 +468,7 @@ async fn apply_preserves_heartbeat_keys_and_paused_state() {
         (&probe["grace"], &probe["max_runtime"], &probe["status"]),
         (&json!(60), &Value::Null, &json!("new"))
     );
-    assert_eq!(probe["key"].as_str().map(str::len), Some(32), "one was drawn");
+    assert_eq!(probe["key"].as_str().map(str::len), Some(32), "a 32-character key should be generated");
     // A manually paused heartbeat stays paused unless the file says otherwise. Its key never changes.
     let path = format!("/heartbeats/{}", probe["id"].as_str().unwrap());
     fixture.call("PUT", &path, Some(json!({"heartbeat": {"paused": true}}))).await.expect(200);
@@ -502,7 +509,7 @@ async fn apply_preserves_heartbeat_keys_and_paused_state() {
 }
 
 #[tokio::test]
-async fn apply_preserves_schedule_overrides() {
+async fn applying_configuration_preserves_schedule_overrides() {
     let fixture = Fixture::new();
     apply(&fixture, ann_and_bob()).await;
     let schedule = fixture.first_id("schedules").await;
@@ -530,7 +537,7 @@ async fn apply_is_rejected_if_plan_digest_is_stale() {
 }
 
 #[tokio::test]
-async fn changed_secret_is_detected_and_omitted_secret_is_kept() {
+async fn secret_is_updated_when_changed_and_kept_when_omitted() {
     let fixture = Fixture::new();
     apply(&fixture, ann_and_bob()).await;
     let mut changed = ann_and_bob();
@@ -588,7 +595,7 @@ fn layer() -> impl Strategy<Value = Value> {
     )
 }
 
-/// A generated service: its acknowledgement timeout, whether it is disabled, its urgency, its auto-resolve timeout,
+/// A generated service: its acknowledgment timeout, whether it is disabled, its urgency, its auto-resolve timeout,
 /// and its number of integrations.
 type GeneratedService = (Option<String>, bool, usize, Option<String>, usize);
 
@@ -632,7 +639,7 @@ fn configuration() -> impl Strategy<Value = Value> {
             }
             team
         };
-        // Only the first object of each kind has owners.
+        // Only the first object of each kind is owned by teams.
         let owned = |n: usize, owners: &Option<Vec<usize>>, mut object: Value| {
             if let Some(teams) = owners.as_ref().filter(|_| n == 0) {
                 object["teams"] = teams.iter().map(|team| format!("Team {team}")).collect();
@@ -691,20 +698,20 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
-    fn any_configuration_is_idempotent_and_survives_export(first in configuration(), second in configuration()) {
+    fn any_configuration_applies_idempotently_and_exports_losslessly(first in configuration(), second in configuration()) {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
             let fixture = Fixture::new();
             for desired in [first, second] {
                 let plan = dry_run(&fixture, desired.clone()).await;
                 let applied = apply(&fixture, desired.clone()).await;
-                assert_eq!(plan["changes"], applied["changes"], "what is planned is done");
-                assert_eq!(plan_text(&apply(&fixture, desired).await), "", "nothing is left to do");
+                assert_eq!(plan["changes"], applied["changes"], "the applied changes should match the dry run");
+                assert_eq!(plan_text(&apply(&fixture, desired).await), "", "applying the same configuration again should change nothing");
                 let exported = export(&fixture).await;
-                assert_eq!(plan_text(&apply(&fixture, exported.clone()).await), "", "what is exported is there");
+                assert_eq!(plan_text(&apply(&fixture, exported.clone()).await), "", "applying the export should change nothing");
                 let elsewhere = Fixture::new();
                 apply(&elsewhere, exported.clone()).await;
-                assert_eq!(export(&elsewhere).await, exported, "and may be carried elsewhere");
+                assert_eq!(export(&elsewhere).await, exported, "applying the export to a new installation should reproduce it");
             }
         });
     }

@@ -33,8 +33,8 @@ async fn only_admin_tokens_can_act_as_another_user() {
     let fixture = Fixture::new();
     let owner = fixture.get("/users/me").await["user"]["id"].clone();
     let (zoe, _) = create_user(&fixture, "zoe", "limited_user", None).await;
-    // Each row has the user's name and role, the token's role, and the effective requester when `From` names the
-    // owner.
+    // Each row has the user's name and role, the token's role, and the user that the request acts as when `From`
+    // names the owner.
     for (name, role, token_role, acts_as) in [
         ("ann", "limited_user", None, "ann"),
         ("bob", "user", None, "bob"),
@@ -65,8 +65,8 @@ async fn permissions_are_limited_by_user_and_token_roles() {
     let rename = json!({"service": {"type": "service", "description": "d"}});
     let method =
         json!({"contact_method": {"type": "email_contact_method", "label": "w", "address": "x@example.org"}});
-    // Each row has the user's role, the token's role, and whether it may act on incidents, change its own user's
-    // data, configure, and administer.
+    // Each row has the user's role, the token's role, and four flags: whether the token may act on incidents,
+    // change its own user's data, change the configuration, and administer the account.
     for (n, (role, token_role, allowed)) in [
         ("admin", None, [true, true, true, true]),
         ("user", None, [true, true, true, false]),
@@ -109,14 +109,18 @@ async fn permissions_are_limited_by_user_and_token_roles() {
 }
 
 #[tokio::test]
-async fn audit_log_records_actor_and_changed_fields() {
+async fn audit_record_includes_actor_and_changed_fields() {
     let fixture = Fixture::new();
-    assert_eq!(fixture.get("/audit/records").await["records"], json!([]), "the founding is the beginning");
+    assert_eq!(
+        fixture.get("/audit/records").await["records"],
+        json!([]),
+        "the audit log should be empty after initial setup"
+    );
     let (_, token) = create_user(&fixture, "ann", "admin", None).await;
     let service = fixture.first_id("services").await;
     let change = json!({"service": {"type": "service", "description": "the front door"}});
     send(&fixture, &token, &format!("PUT /services/{service}"), change.clone()).await.expect(200);
-    // Repeating a change is not recorded, since it changes nothing.
+    // Repeating the same update changes nothing, so no audit record is written.
     send(&fixture, &token, &format!("PUT /services/{service}"), change).await.expect(200);
     let all = fixture.get("/audit/records").await;
     let records = all["records"].as_array().unwrap();
@@ -160,7 +164,7 @@ async fn audit_log_records_actor_and_changed_fields() {
 }
 
 #[tokio::test]
-async fn apply_writes_one_audit_record_per_object() {
+async fn applying_configuration_writes_one_audit_record_per_object() {
     let fixture = Fixture::new();
     let body = json!({"configuration": {
         "users": [{"email": "ann@example.org", "name": "Ann"}],

@@ -20,7 +20,7 @@ fn id(object: &Value) -> &str {
 }
 
 #[tokio::test]
-async fn integration_type_defaults_to_vendors_type() {
+async fn integration_type_is_inferred_from_vendor() {
     let fixture = Fixture::new();
     let path = format!("/services/{}/integrations", fixture.first_id("services").await);
     for (vendor, requested_type, name, expected) in [
@@ -38,7 +38,7 @@ async fn integration_type_defaults_to_vendors_type() {
 }
 
 #[tokio::test]
-async fn dependencies_are_listed_by_both_services_until_one_is_deleted() {
+async fn dependency_is_listed_on_both_services_until_deletion() {
     let fixture = Fixture::new();
     let service = fixture.first_id("services").await;
     let mut business = Vec::new();
@@ -84,7 +84,7 @@ async fn dependencies_are_listed_by_both_services_until_one_is_deleted() {
 }
 
 #[tokio::test]
-async fn only_full_business_service_update_clears_omitted_fields() {
+async fn partial_business_service_update_keeps_omitted_fields() {
     let fixture = Fixture::new();
     let team = create(&fixture, "/teams", "team", json!({"name": "web"})).await;
     let fields = json!({"name": "Checkout", "point_of_contact": "Ann", "team": {"id": team["id"]}});
@@ -108,7 +108,7 @@ async fn only_full_business_service_update_clears_omitted_fields() {
 }
 
 #[tokio::test]
-async fn tags_are_assigned_by_id_or_label_and_outlive_their_objects() {
+async fn tags_can_be_assigned_by_id_or_label() {
     let fixture = Fixture::new();
     let tag = create(&fixture, "/tags", "tag", json!({"label": "prod"})).await;
     assert_rejected(&fixture, "POST", "/tags", Some(json!({"tag": {"label": "PROD"}})), "already exists")
@@ -132,7 +132,7 @@ async fn tags_are_assigned_by_id_or_label_and_outlive_their_objects() {
 }
 
 #[tokio::test]
-async fn teams_form_a_tree_and_are_never_private() {
+async fn invalid_team_hierarchies_and_private_teams_are_rejected() {
     let fixture = Fixture::new();
     let private = json!({"team": {"name": "secret", "default_role": "none"}});
     assert_rejected(&fixture, "POST", "/teams", Some(private), "team.default_role: `none` is not supported")
@@ -157,7 +157,7 @@ async fn teams_form_a_tree_and_are_never_private() {
 }
 
 #[tokio::test]
-async fn a_conference_bridge_is_kept_even_after_archiving() {
+async fn conference_bridge_is_kept_after_archiving() {
     let fixture = Fixture::new();
     let bridge = json!({"conference_number": "+1 415-555-1212,,,,1234#", "conference_url": null});
     let service = json!({"id": fixture.first_id("services").await});
@@ -177,7 +177,7 @@ async fn a_conference_bridge_is_kept_even_after_archiving() {
 }
 
 #[tokio::test]
-async fn the_default_email_contact_method_is_adopted_once() {
+async fn adding_login_email_reuses_default_contact_method() {
     let fixture = Fixture::new();
     let user = create(&fixture, "/users", "user", json!({"name": "Ann", "email": "ann@example.org"})).await;
     let path = format!("/users/{}/contact_methods", id(&user));
@@ -189,7 +189,7 @@ async fn the_default_email_contact_method_is_adopted_once() {
 }
 
 #[tokio::test]
-async fn a_schedule_returns_its_teams_in_the_given_order() {
+async fn schedule_preserves_team_order() {
     let fixture = Fixture::new();
     let mut teams = Vec::new();
     for name in ["web", "db"] {

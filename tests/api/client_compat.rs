@@ -1,4 +1,4 @@
-//! Details of the API that unmodified PagerDuty clients depend on.
+//! Tests details of the API that unmodified PagerDuty clients depend on.
 
 use pd_api::deps::Settings;
 use pd_domain::event::EventAction;
@@ -98,7 +98,7 @@ async fn self_links_can_be_fetched() {
 }
 
 #[tokio::test]
-async fn single_objects_have_one_key_and_lists_are_never_null() {
+async fn response_shapes_match_client_expectations() {
     let fixture = fixture_with_objects(Settings::default()).await;
     for body in all_responses(&fixture).await {
         let map = body.as_object().unwrap();
@@ -120,7 +120,7 @@ async fn extra_slashes_are_accepted_without_redirect() {
 }
 
 #[tokio::test]
-async fn get_and_delete_ignore_request_body() {
+async fn request_body_is_ignored_for_get_and_delete() {
     let fixture = Fixture::new();
     let authorization = format!("Token token={TOKEN}");
     let headers = [
@@ -179,7 +179,7 @@ async fn links_use_configured_public_url_and_html_origin() {
 }
 
 #[tokio::test]
-async fn only_notes_are_annotations() {
+async fn annotate_log_entry_is_created_only_for_notes() {
     let fixture = fixture_with_objects(Settings::default()).await;
     let priority = json!({"id": fixture.first_id("priorities").await, "type": "priority_reference"});
     let change = json!({"incident": {"title": "other", "priority": priority}});
@@ -198,7 +198,7 @@ async fn only_notes_are_annotations() {
 }
 
 #[tokio::test]
-async fn abilities_grouping_settings_and_service_rules_are_exposed() {
+async fn alert_grouping_and_service_rules_are_exposed_in_pagerduty_format() {
     let fixture = Fixture::new();
     for ability in
         ["coordinated_responding", "event_rules", "service_support_hours", "time_based_alert_grouping"]

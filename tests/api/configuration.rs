@@ -98,7 +98,7 @@ async fn service_can_be_created_updated_and_deleted() {
 }
 
 #[tokio::test]
-async fn an_email_integration_can_accept_automatic_emails() {
+async fn email_integration_can_be_configured_to_accept_bounces() {
     let fixture = Fixture::new();
     let path = format!("/services/{}/integrations", fixture.first_id("services").await);
     let new =
@@ -146,7 +146,10 @@ async fn user_can_be_created_updated_and_deleted() {
     let body = json!({"user": {"type": "user", "name": "Ann", "email": "Ann@example.org", "time_zone": "Europe/Berlin", "job_title": "SRE"}});
     let user = create(&fixture, "/users", body.clone()).await["user"].clone();
     assert_eq!((&user["email"], &user["role"]), (&json!("Ann@example.org"), &json!("user")));
-    assert!(!format!("{:?}", fixture.state().users).contains("Ann@example.org"), "in clear in the state");
+    assert!(
+        !format!("{:?}", fixture.state().users).contains("Ann@example.org"),
+        "the email address should not be stored in plaintext"
+    );
     fixture.call("POST", "/users", Some(body)).await.error(400);
     let path = format!("/users/{}", id(&user));
     assert_eq!(fixture.get(&path).await["user"], user);
@@ -188,7 +191,7 @@ async fn user_can_be_created_updated_and_deleted() {
 }
 
 #[tokio::test]
-async fn contact_methods_and_rules_can_be_created_updated_and_deleted() {
+async fn contact_methods_and_notification_rules_support_crud() {
     let fixture = Fixture::new();
     let user = fixture.first_id("users").await;
     let methods = format!("/users/{user}/contact_methods");
@@ -227,7 +230,11 @@ async fn contact_methods_and_rules_can_be_created_updated_and_deleted() {
         .await
         .error(400);
     let listed = fixture.get(&methods).await;
-    assert_eq!(listed.as_object().unwrap().len(), 1, "one key: {listed}");
+    assert_eq!(
+        listed.as_object().unwrap().len(),
+        1,
+        "the response should have exactly one top-level key: {listed}"
+    );
 
     let rules = format!("/users/{user}/notification_rules");
     let rule = json!({"notification_rule": {
@@ -265,7 +272,7 @@ async fn contact_methods_and_rules_can_be_created_updated_and_deleted() {
 }
 
 #[tokio::test]
-async fn escalation_policy_can_be_managed_and_appears_in_oncalls() {
+async fn escalation_policy_changes_are_reflected_in_oncalls() {
     let fixture = Fixture::new();
     let user = fixture.first_id("users").await;
     let rule = |minutes: u64| json!({"escalation_delay_in_minutes": minutes, "targets": [{"id": user, "type": "user_reference"}]});
@@ -280,7 +287,8 @@ async fn escalation_policy_can_be_managed_and_appears_in_oncalls() {
     assert_eq!(level["escalation_rule_assignment_strategy"], json!({"type": "assign_to_everyone"}));
     assert_eq!(level["targets"][0]["type"], "user");
 
-    // An escalation rule that is sent back keeps its ID. Delays in seconds are an extension to PagerDuty's API.
+    // An escalation rule that is sent back in an update keeps its ID. Delays in seconds are an extension to
+    // PagerDuty's API.
     let mut first = policy["escalation_rules"][0].clone();
     first["escalation_delay_in_seconds"] = json!(3);
     first.as_object_mut().unwrap().remove("escalation_delay_in_minutes");
@@ -333,7 +341,7 @@ async fn escalation_policy_can_be_managed_and_appears_in_oncalls() {
 }
 
 #[tokio::test]
-async fn abilities_and_small_collections_have_expected_shape() {
+async fn listed_abilities_and_objects_can_be_fetched_individually() {
     let fixture = Fixture::new();
     let abilities = fixture.get("/abilities").await;
     for ability in abilities["abilities"].as_array().unwrap() {

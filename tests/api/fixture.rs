@@ -94,7 +94,7 @@ struct StageStub {
     clock: Arc<TestClock>,
     ids: Arc<CountingIds>,
     rejection: Mutex<Option<SubmitError>>,
-    /// The current state, with the slot that it would have reached in a real journal.
+    /// The current state, and the slot that a real journal would have reached.
     state_at: Mutex<StateAt>,
 }
 
@@ -151,7 +151,7 @@ pub(super) struct Fixture {
     pub(super) keyring: Arc<Keyring>,
     pub(super) process: watch::Sender<Arc<Process>>,
     seq: AtomicU64,
-    /// Taken by the hub when it starts.
+    /// The queue of stream subscriptions, which the hub takes when it starts.
     subscribe_queue: Mutex<Option<SubscribeQueue>>,
     pub(super) deps: Deps,
     pub(super) shutdown: CancellationToken,
@@ -286,7 +286,7 @@ impl Fixture {
         *self.stage.rejection.lock().unwrap() = error.into();
     }
 
-    /// Processes a fact of the notify stage.
+    /// Processes a fact from the notify stage.
     pub(super) fn notify(&self, fact: notify::Fact) {
         self.stage.decide(Input::Notify(fact));
     }

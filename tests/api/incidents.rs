@@ -16,7 +16,7 @@ fn summaries(list: &Value, key: &str) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn incident_response_matches_snapshot_and_expands_includes() {
+async fn incident_response_matches_snapshot() {
     let fixture = Fixture::new();
     fixture.send_event(EventAction::Trigger, "db");
     let incident = fixture.get("/incidents/1").await;
@@ -178,7 +178,7 @@ async fn timeline_entries_include_their_reasons() {
 }
 
 #[tokio::test]
-async fn notes_are_listed_newest_first_and_cannot_be_blank() {
+async fn notes_are_listed_newest_first() {
     let fixture = Fixture::new();
     let id = fixture.create_incident("broken").await;
     for content in ["first", "second"] {
@@ -188,7 +188,11 @@ async fn notes_are_listed_newest_first_and_cannot_be_blank() {
         assert_eq!(created["note"]["user"]["summary"], "eve");
     }
     let notes = fixture.get("/incidents/1/notes").await;
-    assert_eq!(notes.as_object().unwrap().len(), 1, "one key: {notes}");
+    assert_eq!(
+        notes.as_object().unwrap().len(),
+        1,
+        "the response should have exactly one top-level key: {notes}"
+    );
     assert_eq!(notes["notes"][0]["content"], "second");
     assert_eq!(notes["notes"].as_array().unwrap().len(), 2);
     let empty = fixture.call("POST", "/incidents/1/notes", Some(json!({"note": {"content": " "}}))).await;
@@ -196,7 +200,7 @@ async fn notes_are_listed_newest_first_and_cannot_be_blank() {
 }
 
 #[tokio::test]
-async fn alerts_show_event_details_and_can_be_resolved() {
+async fn alert_includes_event_details_and_can_be_resolved() {
     let fixture = Fixture::new();
     fixture.send_event(EventAction::Trigger, "db");
     fixture.send_event(EventAction::Trigger, "db");
@@ -329,7 +333,7 @@ async fn invalid_incident_is_rejected_with_a_reason() {
 }
 
 #[tokio::test]
-async fn priority_assignees_and_details_are_kept() {
+async fn created_incident_keeps_priority_assignees_and_details() {
     let fixture = Fixture::new();
     let service = fixture.first_id("services").await;
     let user = fixture.first_id("users").await;
@@ -370,7 +374,7 @@ async fn archived_incident_is_read_only() {
     let entries = fixture.get("/incidents/1/log_entries").await;
     fixture.archive_incident(1).await;
     let after = fixture.get("/incidents/1").await;
-    // Links issued before archiving have expired, so each response contains a new one.
+    // Links issued before archiving have expired, so each response contains a newly signed link.
     assert_ne!(after["incident"]["html_url"], before["incident"]["html_url"]);
     assert_eq!(without_signatures(&after), without_signatures(&before));
     let entries_after = fixture.get("/incidents/1/log_entries").await;
@@ -390,7 +394,7 @@ async fn archived_incident_is_read_only() {
 }
 
 #[tokio::test]
-async fn incident_page_requires_signed_link() {
+async fn incident_web_page_requires_signed_link() {
     let fixture = Fixture::new();
     fixture.send_event(EventAction::Trigger, "<db>");
     let html = fixture.get("/incidents/1").await["incident"]["html_url"].as_str().unwrap().to_owned();
@@ -398,7 +402,7 @@ async fn incident_page_requires_signed_link() {
     let page = fixture.send("GET", path, &[], None).await;
     assert_eq!(page.status.as_u16(), 200);
     assert!(page.text.contains("Triggered by integration"), "{}", page.text);
-    assert!(!page.text.contains("<db>"), "not escaped: {}", page.text);
+    assert!(!page.text.contains("<db>"), "HTML in the page should be escaped: {}", page.text);
     assert_eq!(page.headers["referrer-policy"], "no-referrer");
     for other in ["/i/1", "/i/1?s=", "/i/1?s=AAAA", "/i/x?s=AAAA", &path.replace("/i/1", "/i/2")] {
         assert_eq!(fixture.send("GET", other, &[], None).await.status.as_u16(), 403, "{other}");

@@ -20,11 +20,14 @@ fn operations(document: &Value) -> Vec<(String, &str, &Value)> {
 }
 
 #[test]
-fn names_are_unique_and_references_resolve() {
+fn openapi_names_are_unique_and_references_resolve() {
     let document = pd_api::openapi();
     let mut ids = BTreeSet::new();
     for (method, path, operation) in operations(&document) {
-        assert!(ids.insert(operation["operationId"].as_str().unwrap()), "{method} {path} repeats a summary");
+        assert!(
+            ids.insert(operation["operationId"].as_str().unwrap()),
+            "{method} {path} has a duplicate operationId"
+        );
     }
     for name in document["components"]["schemas"].as_object().unwrap().keys() {
         let is_numbered = name.contains(|c: char| c.is_ascii_digit());
@@ -37,7 +40,7 @@ fn names_are_unique_and_references_resolve() {
 }
 
 #[test]
-fn the_api_reference_is_current() {
+fn api_reference_is_up_to_date() {
     let document = pd_api::openapi();
     let mut by_tag: BTreeMap<&str, String> = BTreeMap::new();
     let mut parameters: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
@@ -78,7 +81,7 @@ fn the_api_reference_is_current() {
 }
 
 #[test]
-fn the_api_object_reference_is_current() {
+fn api_object_reference_is_up_to_date() {
     let document = pd_api::openapi();
     let mut page = String::new();
     for (name, schema) in document["components"]["schemas"].as_object().unwrap() {

@@ -20,14 +20,14 @@ fn start_set(expression: &str, actions: Value) -> Value {
     json!([{"id": "start", "rules": [{"conditions": [{"expression": expression}], "actions": actions}]}])
 }
 
-/// Triggers an alert with this key, and returns whether its incident pages.
+/// Triggers an alert with this dedup key, and returns whether the resulting incident pages rather than being held.
 fn pages(fixture: &Fixture, key: &str) -> bool {
     fixture.send_event(EventAction::Trigger, key);
     fixture.state().incidents.values().next_back().unwrap().hold.is_none()
 }
 
 #[tokio::test]
-async fn orchestration_is_stored_verbatim_and_runs_while_active() {
+async fn orchestration_is_stored_verbatim_and_applied_while_active() {
     let fixture = Fixture::new();
     let path = path(&fixture).await;
     let empty = fixture.get(&path).await;
@@ -54,7 +54,7 @@ async fn orchestration_is_stored_verbatim_and_runs_while_active() {
 }
 
 #[tokio::test]
-async fn untranslatable_rules_are_rejected_with_a_reason() {
+async fn untranslatable_orchestration_rule_is_rejected_with_a_reason() {
     let fixture = Fixture::new();
     let valid = "event.group exists";
     let unbalanced = json!([{"expression": "(event.group exists"}, {"expression": "event.class exists)"}]);
@@ -85,7 +85,7 @@ async fn untranslatable_rules_are_rejected_with_a_reason() {
 }
 
 #[tokio::test]
-async fn event_rules_and_configuration_files_leave_an_orchestration_alone() {
+async fn orchestration_coexists_with_event_rules_and_configuration_files() {
     let fixture = Fixture::new();
     let rules_path = format!("/services/{}/event_rules", fixture.first_id("services").await);
     let own = json!([{"name": "own", "condition": "severity == 'info'", "actions": {"suppress": true}}]);
@@ -94,7 +94,7 @@ async fn event_rules_and_configuration_files_leave_an_orchestration_alone() {
     let stored =
         put(&fixture, start_set("event.summary matches part 'lab'", actions), json!({})).await.expect(200);
     assert!(stored["warnings"][0]["message"].as_str().unwrap().contains("also has event rules"));
-    assert!(!pages(&fixture, "lab"), "the service's rules see the orchestration's changes");
+    assert!(!pages(&fixture, "lab"), "the service's rules should see the orchestration's changes");
 
     let exported = fixture.get("/configuration").await;
     let in_file = &exported["configuration"]["services"][0]["orchestration"];

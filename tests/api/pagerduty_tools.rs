@@ -1,5 +1,5 @@
-//! Tests requests that tools written for PagerDuty send. Each is either honored or rejected with an error that
-//! names the unsupported field.
+//! Tests the requests sent by tools that were written for PagerDuty. Each request is either honored, or rejected
+//! with an error that names the unsupported field.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,7 +38,7 @@ async fn services_are_found_by_id_or_exact_routing_key() {
 }
 
 #[tokio::test]
-async fn canceling_flat_targets_reports_a_result_for_each() {
+async fn canceling_responder_requests_reports_result_per_target() {
     let fixture = Fixture::new();
     let eve = fixture.first_id("users").await;
     let policy = fixture.first_id("escalation_policies").await;
@@ -65,7 +65,7 @@ async fn canceling_flat_targets_reports_a_result_for_each() {
 }
 
 #[tokio::test]
-async fn unsupported_fields_that_affect_paging_are_rejected_by_name() {
+async fn unsupported_field_is_named_in_rejection() {
     let fixture = Fixture::new();
     let service = format!("/services/{}", fixture.first_id("services").await);
     fixture.create_incident("slow").await;
@@ -104,7 +104,7 @@ async fn unsupported_fields_that_affect_paging_are_rejected_by_name() {
 }
 
 #[tokio::test]
-async fn an_incident_that_opens_between_pages_does_not_repeat_a_row() {
+async fn incidents_opened_during_pagination_do_not_cause_duplicate_rows() {
     let fixture = Arc::new(Fixture::new());
     for number in 1..=150 {
         fixture.send_event(EventAction::Trigger, &format!("key-{number}"));

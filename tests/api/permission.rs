@@ -1,5 +1,5 @@
 //! Checks that every route enforces its declared access level for every role, and that
-//! `docs/reference/permissions.md` matches. Set `PD_UPDATE_ACCESS=1` to update the page.
+//! `docs/reference/permissions.md` matches the routes. Set `PD_UPDATE_ACCESS=1` to update the page.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +36,7 @@ fn path_with_unknown_ids(route: &str) -> String {
 }
 
 #[tokio::test]
-async fn every_route_enforces_its_declared_access() {
+async fn every_route_enforces_its_declared_access_level() {
     let fixture = Fixture::new();
     let mut callers = Vec::new();
     for (name, role) in roles() {
@@ -50,8 +50,8 @@ async fn every_route_enforces_its_declared_access() {
         for (token, granted, name) in &callers {
             let path = path_with_unknown_ids(route);
             let status = if route == "/stream" {
-                // This response never ends, and it starts only once the hub is running, which it is not in this
-                // test.
+                // A stream response never ends, and does not start until the hub is running. This test does not run
+                // the hub, so treat a pending response as a success.
                 let key = token.strip_prefix("Bearer ").unwrap();
                 fixture
                     .open_stream(&path, key, &[])
@@ -73,7 +73,7 @@ async fn every_route_enforces_its_declared_access() {
 }
 
 #[tokio::test]
-async fn self_service_is_limited_to_own_data() {
+async fn self_service_routes_are_limited_to_callers_own_data() {
     let fixture = Fixture::new();
     let (ann, _) = create_user(&fixture, "ann", "limited_user", None).await;
     let incident = fixture.create_incident("broken").await;
@@ -101,7 +101,7 @@ async fn self_service_is_limited_to_own_data() {
         let can_respond = role == "limited_user";
         for (request, body, expected) in [
             (format!("PUT /users/{me}"), change(json!({"name": role, "time_zone": "Asia/Tokyo"})), 200),
-            // Clients send back unchanged fields that they have read.
+            // Clients send back fields that they have read, so an unchanged role and email must be accepted.
             (
                 format!("PUT /users/{me}"),
                 change(json!({"role": role, "email": format!("{role}@example.org")})),
@@ -151,7 +151,7 @@ async fn self_service_is_limited_to_own_data() {
 }
 
 #[tokio::test]
-async fn time_off_preferences_codes_and_cover_are_self_service_only() {
+async fn user_cannot_manage_another_users_personal_settings() {
     let fixture = Fixture::new();
     let (ann, _) = create_user(&fixture, "ann", "limited_user", None).await;
     let time_off = json!({"absence": {"start": "2026-02-01T00:00:00Z", "end": "2026-02-02T00:00:00Z"}});
@@ -201,7 +201,7 @@ async fn token_cannot_create_more_privileged_token() {
     }
     let token_for_eve = json!({"token": {"label": "c", "user": {"id": eve, "type": "user_reference"}}});
     send(&fixture, &second, "POST /tokens", token_for_eve).await.error(403);
-    // A token that expires cannot create one that expires later.
+    // An expiring token cannot create a token that outlives it.
     let expires_at = "2026-01-08T00:00:00Z";
     let body = json!({"token": {"label": "d", "expires_at": expires_at}});
     let created = send(&fixture, &second, "POST /tokens", body).await.expect(201);
@@ -211,7 +211,7 @@ async fn token_cannot_create_more_privileged_token() {
     let later = json!({"token": {"label": "f", "expires_at": "2026-02-08T00:00:00Z"}});
     let (_, error) = send(&fixture, &third, "POST /tokens", later).await.error(400);
     assert!(error.contains("token.expires_at"), "{error}");
-    // Users may delete their own tokens, but not those of others.
+    // Users may delete their own tokens, but not other users' tokens.
     let own = created["token"]["id"].as_str().unwrap();
     assert_eq!(send(&fixture, &second, &format!("DELETE /tokens/{own}"), json!({})).await.status, 204);
     let all = fixture.get("/tokens").await;
@@ -224,8 +224,8 @@ async fn token_cannot_create_more_privileged_token() {
     send(&fixture, &read_only_token, "POST /tokens", json!({"token": {"label": "g"}})).await.error(403);
 }
 
-/// Renders the documentation table, with one row per path and the path's methods in the column for their access
-/// level.
+/// Renders the permissions table for the documentation. It has one row per path, and lists each method in the
+/// column for its access level.
 fn access_table() -> String {
     let columns = [Access::Observe, Access::Respond, Access::Configure, Access::Administer];
     let mut paths: BTreeMap<&str, (Vec<Vec<&str>>, Vec<String>)> = BTreeMap::new();
@@ -257,7 +257,7 @@ fn access_table() -> String {
 }
 
 #[test]
-fn permissions_reference_is_current() {
+fn permissions_reference_is_up_to_date() {
     const BEGIN: &str = "<!-- written by a test from the routes in src/api -->\n";
     const END: &str = "<!-- end -->\n";
     let file = pd_kit::in_repository("docs/reference/permissions.md");
@@ -270,6 +270,6 @@ fn permissions_reference_is_current() {
     }
     assert!(
         page == fresh || std::env::var_os("PD_UPDATE_ACCESS").is_some(),
-        "docs/reference/permissions.md is stale: PD_UPDATE_ACCESS=1 writes it"
+        "docs/reference/permissions.md is stale: rerun with PD_UPDATE_ACCESS=1 to regenerate it"
     );
 }

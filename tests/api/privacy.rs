@@ -15,7 +15,7 @@ const HOOK: &str = "T0/B0/hush";
 const EMAIL: &str = "bob.at.home@example.net";
 const INBOX: &str = "shop-3fa9c1d07e@pd.example.org";
 const OPSGENIE_KEY: &str = "eb243592-faa2-4ba2-a551-a1afdf565c88";
-/// Everything that `include[]` accepts.
+/// Every value that `include[]` accepts.
 const INCLUDE: [&str; 12] = [
     "integrations",
     "contact_methods",
@@ -43,8 +43,9 @@ async fn send(fixture: &Fixture, token: &str, request: &str, body: Option<Value>
     fixture.send(method, path, &[("authorization", &token)], body.map(|body| body.to_string())).await
 }
 
-/// Creates a heartbeat, a user Bob with a phone number, a webhook and a private email address, and an incident
-/// whose event contains its service's keys and email address. Returns Bob's ID, his token and the heartbeat's key.
+/// Creates a heartbeat, a user named Bob, and an incident. Bob has a phone number, a webhook and a private email
+/// address. The incident's event contains the service's keys and email address. Returns Bob's ID, his token and the
+/// heartbeat's key.
 async fn create_private_data(fixture: &Fixture) -> (String, String, String) {
     let (bob, token) = create_user(fixture, "bob", "limited_user").await;
     for (kind, address) in [
@@ -130,12 +131,16 @@ async fn no_route_leaks_private_data() {
                 }
             }
         }
-        assert_eq!(found.map(|path| path.is_some()), visible, "{role} finds them at {found:?}");
+        assert_eq!(
+            found.map(|path| path.is_some()),
+            visible,
+            "wrong visibility of private data for {role}, found at {found:?}"
+        );
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn neither_the_page_nor_the_stream_shows_keys() {
+async fn integration_keys_are_redacted_from_incident_web_page_and_stream() {
     let fixture = Fixture::with_streams(Settings::default());
     let (_, _, beat) = create_private_data(&fixture).await;
     let keys = [routing_key().to_string(), beat, INBOX.to_owned(), OPSGENIE_KEY.to_owned()];
@@ -170,7 +175,7 @@ async fn redacted_data_can_be_written_back_unchanged() {
     }
     assert_eq!(fixture.get("/configuration").await, before);
 
-    // An administrator can apply what other users have exported.
+    // An administrator can apply a redacted configuration that another user exported.
     for reader in [&manager, &observer] {
         let mut file =
             send(&fixture, reader, "GET /configuration", None).await.expect(200)["configuration"].take();
@@ -231,7 +236,7 @@ async fn responder_can_send_events_without_seeing_routing_key() {
 }
 
 #[tokio::test]
-async fn users_on_same_policy_see_contacts_only_if_enabled() {
+async fn users_on_same_policy_see_contact_details_only_when_setting_is_enabled() {
     for enabled in [false, true] {
         let fixture = Fixture::with(Settings { on_call_contacts: enabled, ..Settings::default() });
         let (bob, ..) = create_private_data(&fixture).await;

@@ -1,4 +1,4 @@
-//! Tests replies to notifications, both from the page that a message links to and through providers.
+//! Tests for replies to notifications, sent through the linked web page or through a provider.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +60,7 @@ async fn open(fixture: &Fixture, token: &str) -> ApiResponse {
     fixture.send("GET", &format!("/a/{token}"), &[], None).await
 }
 
-/// Presses a button in a browser that has replied before, and so has the cookie.
+/// Presses a button in a browser that already has the cookie from an earlier reply.
 async fn press(fixture: &Fixture, token: &str, form: &str) -> ApiResponse {
     press_with_cookie(fixture, token, form, COOKIE).await
 }
@@ -88,12 +88,12 @@ async fn timeline(fixture: &Fixture, number: u64) -> Vec<String> {
 #[track_caller]
 fn assert_has(page: &str, texts: &[&str]) {
     for text in texts {
-        assert!(page.contains(text), "no `{text}` in {page}");
+        assert!(page.contains(text), "expected `{text}` in {page}");
     }
 }
 
 #[tokio::test]
-async fn opening_the_link_changes_nothing() {
+async fn opening_reply_link_changes_nothing() {
     let fixture = installation();
     let token = token(&fixture, "eve", &[1]);
     let before = fixture.state();
@@ -119,11 +119,11 @@ async fn opening_the_link_changes_nothing() {
     for (name, value) in [("cache-control", "no-store"), ("referrer-policy", "no-referrer")] {
         assert_eq!(page.headers[name], value);
     }
-    assert!(Arc::ptr_eq(&before, &fixture.state()), "something was changed");
+    assert!(Arc::ptr_eq(&before, &fixture.state()), "the state should be unchanged");
 }
 
 #[tokio::test]
-async fn unknown_browser_must_confirm_reply_to_recent_message() {
+async fn reply_from_unknown_browser_needs_confirmation_if_message_is_recent() {
     let fixture = installation();
     let token = token(&fixture, "eve", &[1]);
     let before = fixture.state();
@@ -134,7 +134,7 @@ async fn unknown_browser_must_confirm_reply_to_recent_message() {
         &unconfirmed.text,
         &["Tap again to confirm", "value=\"&#60;b&#62;&#38;\"", "name=\"sure\" value=\"yes\""],
     );
-    assert!(Arc::ptr_eq(&before, &fixture.state()), "something was changed");
+    assert!(Arc::ptr_eq(&before, &fixture.state()), "the state should be unchanged");
     let confirmed =
         press_with_cookie(&fixture, &token, "choice=note&text=%3Cb%3E%26&form=7&sure=yes", "").await;
     assert_eq!(confirmed.status, 303);
@@ -146,7 +146,8 @@ async fn unknown_browser_must_confirm_reply_to_recent_message() {
     let notes = timeline(&fixture, 1).await.into_iter().filter(|text| text.starts_with("Note")).count();
     assert_eq!(notes, 1);
 
-    // After five minutes, link scanners have long since visited the link, so no confirmation is needed.
+    // Confirmation guards against link scanners. After five minutes they have long since visited the link, so no
+    // confirmation is needed.
     fixture.advance(300);
     assert_eq!(press_with_cookie(&fixture, &token, "choice=acknowledge", "").await.status, 303);
 }
@@ -175,7 +176,7 @@ async fn repeated_reply_shows_current_incident_status() {
     fixture.archive_incident(1).await;
     let page = press_and_follow(&fixture, &token, "choice=acknowledge").await;
     assert_has(&page, &["db is down", "resolved by you at 01:02", "Acknowledged by eve"]);
-    assert!(!page.contains("<form"), "nothing can be changed in the archive: {page}");
+    assert!(!page.contains("<form"), "an archived incident's page should have no forms: {page}");
     assert_eq!(press(&fixture, &token, "choice=explode").await.status, 400);
     assert_eq!(press(&fixture, &token, "choice=note&text=+").await.status, 400);
 }
@@ -255,7 +256,7 @@ async fn bundled_incidents_are_acknowledged_together_or_individually() {
 }
 
 #[tokio::test]
-async fn page_and_confirmation_list_remaining_unacknowledged_incidents() {
+async fn reply_result_mentions_remaining_unacknowledged_incidents() {
     let fixture = installation();
     for n in 2..=300 {
         fixture.send_event(EventAction::Trigger, &n.to_string());
@@ -321,7 +322,7 @@ async fn expired_revoked_and_forged_tokens_are_rejected() {
     }
     assert_eq!(open(&fixture, "x").await.status, 429);
     assert_eq!(open(&fixture, &eve).await.status, 200);
-    assert!(Arc::ptr_eq(&before, &fixture.state()), "something was changed");
+    assert!(Arc::ptr_eq(&before, &fixture.state()), "the state should be unchanged");
     fixture.advance(60);
     assert_eq!(open(&fixture, "x").await.status, 403);
 
@@ -338,7 +339,7 @@ fn unavailable() -> SubmitError {
 }
 
 #[tokio::test]
-async fn reply_that_cannot_be_stored_returns_503_and_offers_retry() {
+async fn failure_to_store_reply_returns_503_and_offers_retry() {
     let fixture = installation();
     let token = token(&fixture, "eve", &[1]);
     fixture.reject_commands(unavailable());
@@ -411,8 +412,8 @@ async fn call_back(fixture: &Fixture, body: &str) -> (u16, String) {
     (status, String::from_utf8(body.to_vec()).unwrap())
 }
 
-/// Adds an SMS contact method for `eve` and records messages as sent to it. Each item is a receipt, an incident
-/// number, and the seconds since the start.
+/// Adds an SMS contact method for `eve` and records messages as sent to it. Each item of `sent` has a receipt, an
+/// incident number, and the send time in seconds since the start.
 async fn record_sent_sms(fixture: &Fixture, sent: &[(&str, u64, u64)]) {
     let eve = user(fixture, "eve");
     let method =
@@ -462,7 +463,7 @@ async fn sms_reply_applies_to_latest_message() {
     let nothing = "Nothing was done";
     for (body, expected) in [
         ("text A1 +49170123456 4", both),
-        // The provider redelivers the same reply, and then an unknown number sends two.
+        // The provider redelivers the same reply, and then an unknown number sends two messages.
         ("text A1 +49170123456 4", both),
         ("text A2 +49170999999 4", "Nothing was done: your address does not belong to any pd user."),
         ("text A3 +49170999999 hello", ""),
@@ -500,11 +501,11 @@ async fn callback_status_tells_provider_whether_to_retry() {
     assert!(status == 200 && text.starts_with("Nothing was done."), "{status} {text}");
     assert_eq!(call_back(&fixture, "what").await.0, 400);
     let unsigned = fixture.send("POST", "/answers/fake", &[], Some(choice)).await;
-    assert_eq!(unsigned.status, 404, "no such provider is configured there");
+    assert_eq!(unsigned.status, 404, "a callback for an unconfigured provider should return 404");
 }
 
 #[tokio::test]
-async fn repeated_undelivered_report_is_recorded_once() {
+async fn duplicate_delivery_failure_callback_is_recorded_once() {
     let fixture = installation();
     record_sent_sms(&fixture, &[("SM1", 1, 0)]).await;
     let method = user(&fixture, "eve")

@@ -10,7 +10,7 @@ async fn put_rules(fixture: &Fixture, rules: Value) -> super::fixture::ApiRespon
 }
 
 #[tokio::test]
-async fn rules_are_replaced_atomically_and_errors_name_the_field() {
+async fn event_rule_list_is_validated_and_replaced_atomically() {
     let fixture = Fixture::new();
     assert_eq!(fixture.call("GET", "/event_rules", None).await.expect(200), json!({"event_rules": []}));
     let rules = json!([
@@ -63,7 +63,7 @@ async fn rules_are_replaced_atomically_and_errors_name_the_field() {
 }
 
 #[tokio::test]
-async fn rule_dry_run_reports_each_step_and_stores_nothing() {
+async fn event_rule_dry_run_explains_each_step_without_side_effects() {
     let fixture = Fixture::new();
     let service = fixture.first_id("services").await;
     let rules = json!([
@@ -121,13 +121,16 @@ async fn held_incidents_are_listed_only_on_request() {
     assert_eq!(incident["hold"], json!({"type": "suppressed", "until": null, "maintenance_window": null}));
     let service = incident["service"]["id"].as_str().unwrap();
     let service = fixture.call("GET", &format!("/services/{service}"), None).await.expect(200);
-    assert_eq!(service["service"]["status"], "active", "what pages nobody is not critical");
+    assert_eq!(
+        service["service"]["status"], "active",
+        "a suppressed incident should not make the service critical"
+    );
     let alerts = format!("/incidents/{}/alerts", incident["id"].as_str().unwrap());
     assert_eq!(fixture.call("GET", &alerts, None).await.expect(200)["alerts"][0]["suppressed"], true);
 }
 
 #[tokio::test]
-async fn grouping_and_auto_pause_use_pagerduty_fields() {
+async fn grouping_and_auto_pause_are_configured_through_pagerduty_fields() {
     let fixture = Fixture::new();
     let service = fixture.first_id("services").await;
     let path = format!("/services/{service}");
@@ -145,7 +148,10 @@ async fn grouping_and_auto_pause_use_pagerduty_fields() {
     fixture.send_event(EventAction::Trigger, "a");
     fixture.send_event(EventAction::Trigger, "b");
     let listed = fixture.call("GET", "/incidents?held=only", None).await.expect(200);
-    assert_eq!(listed["incidents"][0]["alert_counts"]["all"], 2, "both came from the same source");
+    assert_eq!(
+        listed["incidents"][0]["alert_counts"]["all"], 2,
+        "both alerts should be grouped because they have the same source"
+    );
     assert_eq!(listed["incidents"][0]["hold"]["type"], "paused");
     // Omitted fields are unchanged. Null and `enabled: false` turn the features off.
     let shown = put(json!({"name": "other"})).await.expect(200);
@@ -172,7 +178,7 @@ async fn grouping_and_auto_pause_use_pagerduty_fields() {
 }
 
 #[tokio::test]
-async fn maintenance_window_holds_incidents_until_deleted() {
+async fn incidents_are_held_until_maintenance_window_is_deleted() {
     let fixture = Fixture::new();
     let service = fixture.first_id("services").await;
     let window = json!({"maintenance_window": {
@@ -204,7 +210,11 @@ async fn maintenance_window_holds_incidents_until_deleted() {
     fixture.call("DELETE", &path, None).await.expect(204);
     assert_eq!((count("past").await, count("ongoing").await), (1, 0));
     let shown = fixture.call("GET", "/incidents", None).await.expect(200);
-    assert_eq!(shown["incidents"].as_array().unwrap().len(), 1, "it still fires, so it pages now");
+    assert_eq!(
+        shown["incidents"].as_array().unwrap().len(),
+        1,
+        "an alert that is still firing should page when maintenance ends"
+    );
     assert_eq!(shown["incidents"][0]["assignments"].as_array().unwrap().len(), 1);
     let (_, error) = fixture.call("DELETE", &path, None).await.error(400);
     assert!(error.contains("cannot delete a maintenance window that has already ended"), "{error}");

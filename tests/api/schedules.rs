@@ -1,4 +1,4 @@
-//! Tests schedules, overrides and on-calls in the REST API, the way PagerDuty clients use them.
+//! Tests schedules, overrides and on-calls by calling the REST API as PagerDuty clients do.
 
 use serde_json::{Value, json};
 
@@ -15,7 +15,7 @@ async fn create_user(fixture: &Fixture, name: &str) -> String {
 
 fn layer(name: &str, users: &[&str], turn: u64) -> Value {
     let users: Vec<_> = users.iter().map(|id| json!({"user": {"id": id, "type": "user"}})).collect();
-    // Times in Terraform's format.
+    // The times are formatted the way Terraform sends them.
     json!({"name": name, "start": "2026-01-05T09:00:00+01:00", "end": null, "users": users,
         "rotation_virtual_start": "2026-01-05 08:00:00 +0000 UTC", "rotation_turn_length_seconds": turn})
 }
@@ -50,7 +50,7 @@ async fn schedule_can_be_created_rendered_updated_and_deleted() {
         json!([{"type": "daily_restriction", "start_time_of_day": "09:00:00", "duration_seconds": 28_800}]);
     let body = schedule(&[layer("Always", &[&ann, &bob], 604_800), day]);
     let created = fixture.call("POST", "/schedules", Some(body.clone())).await.expect(201);
-    assert_eq!(created.as_object().unwrap().len(), 1, "exactly one key");
+    assert_eq!(created.as_object().unwrap().len(), 1, "the response should have exactly one top-level key");
     let created = &created["schedule"];
     // The last layer in the request has the highest priority, and comes first in the response.
     let names: Vec<_> =
@@ -115,7 +115,7 @@ async fn schedule_can_be_created_rendered_updated_and_deleted() {
 }
 
 #[tokio::test]
-async fn a_preview_stores_nothing() {
+async fn preview_renders_schedule_without_storing_it() {
     let fixture = Fixture::new();
     let ann = create_user(&fixture, "ann").await;
     let body = schedule(&[layer("Always", &[&ann], 86_400)]);
@@ -132,7 +132,7 @@ async fn a_preview_stores_nothing() {
 }
 
 #[tokio::test]
-async fn invalid_schedule_is_rejected_and_error_names_the_field() {
+async fn invalid_schedule_error_identifies_the_field() {
     let fixture = Fixture::new();
     let ann = create_user(&fixture, "ann").await;
     type Case = (&'static str, fn(&mut Value), &'static str);
@@ -188,7 +188,7 @@ async fn invalid_schedule_is_rejected_and_error_names_the_field() {
 }
 
 #[tokio::test]
-async fn range_with_too_many_shifts_is_rejected() {
+async fn time_range_with_too_many_shifts_is_rejected() {
     let fixture = Fixture::new();
     let ann = create_user(&fixture, "ann").await;
     let bob = create_user(&fixture, "bob").await;
@@ -201,7 +201,7 @@ async fn range_with_too_many_shifts_is_rejected() {
 }
 
 #[tokio::test]
-async fn overrides_are_created_singly_or_in_bulk_and_deleted() {
+async fn overrides_can_be_created_individually_or_in_bulk_and_deleted() {
     let fixture = Fixture::new();
     let ann = create_user(&fixture, "ann").await;
     let bob = create_user(&fixture, "bob").await;
@@ -249,7 +249,7 @@ async fn overrides_are_created_singly_or_in_bulk_and_deleted() {
 }
 
 #[tokio::test]
-async fn schedule_targets_appear_in_oncalls() {
+async fn schedule_targeted_by_policy_appears_in_oncall_list() {
     let fixture = Fixture::new();
     let ann = create_user(&fixture, "ann").await;
     let bob = create_user(&fixture, "bob").await;
@@ -279,7 +279,7 @@ async fn schedule_targets_appear_in_oncalls() {
     let path = format!("/escalation_policies/{policy_id}");
     let plain = fixture.get(&path).await;
     assert_eq!(plain["escalation_policy"]["escalation_rules"][0]["targets"][0]["summary"], "Ops");
-    // A client that does not send the strategy leaves it unchanged.
+    // An update that omits the assignment strategy leaves the strategy unchanged.
     fixture.call("PUT", &path, Some(plain)).await.expect(200);
     let kept = fixture.get(&format!("{path}?include[]=escalation_rule_assignment_strategies")).await;
     assert_eq!(
@@ -326,7 +326,7 @@ async fn schedule_targets_appear_in_oncalls() {
 }
 
 #[tokio::test]
-async fn timeline_names_the_schedule_behind_each_page() {
+async fn timeline_shows_which_schedule_selected_the_responder() {
     let fixture = Fixture::new();
     let ann = create_user(&fixture, "ann").await;
     let created = fixture
@@ -422,7 +422,7 @@ async fn ical_feed_serves_shifts_at_secret_url() {
 }
 
 #[tokio::test]
-async fn calendar_absences_take_users_off_call() {
+async fn absence_imported_from_calendar_takes_user_off_call() {
     let fixture = Fixture::new();
     let ann = create_user(&fixture, "ann").await;
     let bob = create_user(&fixture, "bob").await;

@@ -1,4 +1,4 @@
-//! Tests `GET /stream`: which events are sent and when, resuming after a reconnect, and when the stream ends.
+//! Tests `GET /stream`: the content and timing of events, resuming after a reconnect, and disconnects.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -64,7 +64,8 @@ impl StreamReader {
         }
     }
 
-    /// Reads through the next event that has an ID, and returns the events that describe changes to incidents.
+    /// Reads up to and including the next event that has an ID, and returns only the events that describe incident
+    /// changes.
     async fn read_batch(&mut self) -> Vec<RawEvent> {
         let mut events = Vec::new();
         loop {
@@ -79,7 +80,7 @@ impl StreamReader {
         }
     }
 
-    /// Reads the stream to its end and returns the number of events.
+    /// Reads the stream to its end and returns the number of events read.
     async fn count_rest(mut self) -> usize {
         let mut count = 0;
         while self.next().await.is_some() {
@@ -129,7 +130,7 @@ async fn initial_sync_matches_rest_responses() {
         data_of(&events, "status")["status"]["incidents"],
         fixture.get("/status").await["status"]["incidents"]
     );
-    // Events from before this process started are not counted.
+    // The traffic series has a fixed length, although it does not count events from before this process started.
     assert_eq!(data_of(&events, "traffic")["events"].as_array().unwrap().len(), 60);
 
     let streamed: BTreeMap<String, Value> = events
@@ -151,7 +152,8 @@ async fn initial_sync_matches_rest_responses() {
     let mut listed = fixture.get("/log_entries?limit=100").await["log_entries"].as_array().unwrap().clone();
     listed.reverse();
     assert_eq!(entries, listed);
-    // Only the last event has an ID, because an ID means that everything before it has been sent.
+    // Only the last event has an ID, because a client that resumes from an ID is assumed to have received
+    // everything before it.
     assert_eq!(events.iter().filter(|event| event.id.is_some()).count(), 1);
     assert!(last_id(&events).starts_with("0-"));
 }
@@ -173,7 +175,7 @@ async fn incident_changes_are_streamed_with_their_log_entries() {
     let entry_id = entry["log_entry"]["id"].as_str().unwrap();
     assert_eq!(entry, fixture.get(&format!("/log_entries/{entry_id}")).await);
 
-    // A note changes only the timeline and the time of the last change.
+    // Adding a note changes only the incident's timeline and its last-modified time.
     let note = json!({"note": {"content": "looking"}});
     fixture.call("POST", &format!("/incidents/{id}/notes"), Some(note)).await.expect(200);
     let batch = reader.read_batch().await;
@@ -190,7 +192,7 @@ async fn incident_changes_are_streamed_with_their_log_entries() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn service_on_call_and_traffic_changes_are_streamed() {
+async fn changes_to_services_oncalls_and_traffic_are_streamed() {
     let fixture = Fixture::with_streams(Settings::default());
     let mut reader = StreamReader::open(&fixture, None).await;
     reader.read_until("synced").await;
@@ -271,7 +273,7 @@ async fn reconnecting_never_loses_or_duplicates_changes() {
                 // The replayed changes contain no duplicates.
                 if matches!(event.name.as_str(), "incident" | "log_entry") {
                     let id = data(&event)[&event.name]["id"].as_str().unwrap().to_owned();
-                    assert!(missed.insert(id), "seed {seed}: twice");
+                    assert!(missed.insert(id), "seed {seed}: a change was replayed twice");
                 }
                 record(&event, &mut incidents, &mut entries);
                 resume = event.id.unwrap_or(resume);
@@ -317,7 +319,7 @@ async fn resuming_from_latest_id_replays_nothing() {
 async fn unknown_last_event_id_triggers_full_sync() {
     let fixture = Fixture::with_streams(Settings::default());
     fixture.create_incident("a").await;
-    // These IDs are too old, too new, from another epoch, and malformed.
+    // In order, these IDs are too old, too new, from another epoch, malformed, and empty.
     for id in ["0-0", "0-999", "1-2", "nonsense", ""] {
         let events = StreamReader::open(&fixture, Some(id)).await.read_until("synced").await;
         assert_eq!(data_of(&events, "hello")["resumed"], false, "{id}");
@@ -333,7 +335,8 @@ async fn only_the_slow_reader_is_disconnected() {
     let resume = last_id(&slow.read_until("synced").await);
     quick.read_until("synced").await;
     let id = fixture.create_incident("a").await;
-    // Each note is sent together with its incident, which is several kilobytes. The slow client reads none of it.
+    // Each note is streamed together with its incident, which adds up to several kilobytes. The slow client reads
+    // none of these events.
     for n in 0..1_500 {
         let note = json!({"note": {"content": format!("{n} {}", "x".repeat(4_000))}});
         if n % 400 == 399 {
@@ -361,13 +364,13 @@ async fn only_the_slow_reader_is_disconnected() {
     assert_eq!(names(&events).iter().filter(|name| **name == "incident").count() as u64, open);
 }
 
-/// Whether the next read returns the end of the stream.
+/// Returns whether the next read reaches the end of the stream.
 async fn has_ended(reader: &mut StreamReader) -> bool {
     matches!(tokio::time::timeout(Duration::from_millis(1), reader.body.frame()).await, Ok(None))
 }
 
 #[tokio::test(start_paused = true)]
-async fn idle_stream_sends_periodic_status() {
+async fn idle_stream_sends_status_every_five_seconds() {
     let fixture = Fixture::with_streams(Settings::default());
     let mut reader = StreamReader::open(&fixture, None).await;
     reader.read_until("synced").await;
@@ -381,7 +384,7 @@ async fn idle_stream_sends_periodic_status() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stream_requires_token_and_ends_when_it_is_deleted() {
+async fn stream_is_open_only_while_token_is_valid() {
     let fixture = Fixture::with_streams(Settings::default());
     assert_eq!(fixture.open_stream("/stream", "nobody's", &[]).await.status(), StatusCode::UNAUTHORIZED);
     let token = json!({"token": {"type": "token", "label": "wall", "scope": "read"}});
@@ -411,7 +414,7 @@ async fn connections_beyond_the_limit_are_rejected() {
     assert!(String::from_utf8_lossy(&body).contains("stream connection limit (2) reached"));
     drop(first);
     second.read_until("synced").await;
-    // A connection counts as one request, however long it lasts.
+    // For rate limiting, a connection counts as one request, however long it lasts.
     let third = fixture.open_stream("/stream", TOKEN, &[]).await;
     assert_eq!(
         (third.status(), &third.headers()["ratelimit-remaining"]),
@@ -431,7 +434,7 @@ async fn shutdown_closes_all_streams() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn links_use_each_clients_host() {
+async fn streamed_links_use_each_clients_host_header() {
     let fixture = Fixture::with_streams(Settings::default());
     let mut readers = Vec::new();
     for host in ["a.example", "b.example", "a.example"] {

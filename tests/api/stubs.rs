@@ -1,4 +1,4 @@
-//! Stubs with fixed results for the server components that the API only delegates to.
+//! Stubs that return fixed results, in place of the server components that the API delegates to.
 
 use std::sync::Arc;
 

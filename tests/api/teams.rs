@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::fixture::Fixture;
 
 #[tokio::test]
-async fn team_can_be_managed_and_used_to_filter_lists() {
+async fn team_can_be_created_updated_and_deleted() {
     let fixture = Fixture::new();
     let new = json!({"team": {"type": "team", "name": "web", "description": "the front"}});
     let created = fixture.call("POST", "/teams", Some(new.clone())).await.expect(201);
@@ -83,7 +83,7 @@ async fn teams_can_be_set_on_schedules_and_policies() {
         let created = fixture.call("POST", path, Some(body.clone())).await.expect(201);
         assert_eq!(names(&created), "db web");
         let path = format!("{path}/{}", created[kind]["id"].as_str().unwrap());
-        // An absent or null field changes nothing; a list replaces all teams.
+        // An absent or null `teams` field changes nothing, whereas a list replaces all teams.
         for (teams_field, expected) in [
             (None, "db web"),
             (Some(json!([teams[0]])), "web"),

@@ -44,8 +44,8 @@ pub(crate) fn findings(browser: &mut Chromium, name: &str) -> Vec<String> {
     findings
 }
 
-/// Saves screenshots of the current page if `PD_TEST_SCREENSHOTS` is set to a directory, which leaves the browser
-/// at phone size.
+/// Saves screenshots of the current page if `PD_TEST_SCREENSHOTS` is set to a directory. Taking them leaves the
+/// browser at phone size.
 pub(crate) fn save_screenshots(browser: &mut Chromium, name: &str) {
     let Some(directory) = std::env::var_os("PD_TEST_SCREENSHOTS").map(PathBuf::from) else { return };
     for (device, size) in [("desktop", DESKTOP), ("phone", PHONE)] {
@@ -58,7 +58,7 @@ pub(crate) fn save_screenshots(browser: &mut Chromium, name: &str) {
     }
 }
 
-/// Asserts that the first element that matches each selector contains the given text and is fully visible without
+/// Asserts, for each selector, that the first matching element contains the given text and is fully visible without
 /// scrolling.
 #[track_caller]
 pub(crate) fn assert_on_first_screen(browser: &mut Chromium, expected: &[(&str, &str)]) {

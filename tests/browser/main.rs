@@ -13,7 +13,7 @@ use pd_kit::office::{LIMIT, Office, SCREENS, assert_contains_all, link, office, 
 use pd_kit::rig::chromium::Chromium;
 use serde_json::json;
 
-/// Signs in through `pd open`, whose link needs no confirmation.
+/// Signs in as Bob with a link from `pd open`, which needs no confirmation.
 fn sign_in_as_bob(office: &Office, browser: &mut Chromium) {
     browser.open(&office.run(
         "as bob pd login $(pd user login bob --jq .url) >/dev/null 2>&1; as bob pd open --print --jq .url",
@@ -21,12 +21,12 @@ fn sign_in_as_bob(office: &Office, browser: &mut Chromium) {
     browser.see("Page someone");
 }
 
-/// Presses a form's button and waits for the page to show `outcome`. Like a real user, presses it again if the page
-/// reports that it had just changed.
+/// Presses a form's button and waits for the page to show `outcome`. If the action is rejected because the page had
+/// just changed, presses the button again, as a real user would.
 #[track_caller]
 fn submit(browser: &mut Chromium, button: &str, outcome: &str) {
-    // Also read the status message's `textContent`, because it is hidden after a few seconds and a slow machine
-    // could miss it.
+    // Also read the status message's `textContent`. The message is hidden after a few seconds, so a slow machine
+    // could miss it in the visible text.
     let shown = "document.body.innerText + document.querySelector('#said')?.textContent";
     let find_outcome =
         format!("[{}, 'so nothing was done'].find((text) => ({shown}).includes(text))", json!(outcome));
@@ -42,19 +42,19 @@ fn submit(browser: &mut Chromium, button: &str, outcome: &str) {
 }
 
 #[test]
-fn first_day_walkthrough_works_with_javascript() {
+fn first_day_walkthrough_completes_with_javascript() {
     first_day(true);
 }
 
 #[test]
-fn first_day_walkthrough_works_without_javascript() {
+fn first_day_walkthrough_completes_without_javascript() {
     first_day(false);
 }
 
 fn first_day(has_scripts: bool) {
     let browser = &mut Chromium::start();
     browser.call("Emulation.setScriptExecutionDisabled", json!({"value": !has_scripts}));
-    // Start on a Tuesday, because Bob takes the next day off and it must fall within his shift.
+    // Start on a Tuesday, so that the next day, which Bob takes off, falls within his shift.
     let office = office_at(Some("2041-01-08T12:00:00Z"));
     onboard(&office, browser);
     assert_eq!(browser.evaluate("document.body.classList.contains('scripted')"), has_scripts);
@@ -85,7 +85,7 @@ fn onboard(office: &Office, browser: &mut Chromium) {
     browser.fill("address", &format!("{}/bob", phones.url()));
     submit(browser, "Add method", "Contact method added for high-urgency pages");
     submit(browser, "Send me a test page", "A test page is on its way");
-    office.rig.wait_until("the telephone rings", LIMIT, || !phones.published().is_empty());
+    office.rig.wait_until("the test page reaches the phone", LIMIT, || !phones.published().is_empty());
     browser.press("Remove: ntfy");
     submit(browser, "Yes, remove", "Contact method removed: ntfy");
     submit(browser, "Create calendar feed", ".ics");
@@ -144,7 +144,7 @@ fn change_shifts(office: &Office, browser: &mut Chromium) {
 }
 
 #[test]
-fn rows_stay_put_shortcuts_work_and_offline_actions_fail_visibly() {
+fn app_with_javascript_handles_live_updates_shortcuts_and_outages() {
     let browser = &mut Chromium::start();
     let mut office = office();
     browser.resize(1280, 800);
@@ -201,7 +201,7 @@ fn acknowledge_button_does_not_move_when_confirmation_is_required() {
 }
 
 #[test]
-fn wallboard_updates_live_grays_out_offline_and_can_be_revoked() {
+fn wallboard_reflects_new_incidents_outages_and_revocation() {
     let browser = &mut Chromium::start();
     let mut office = office();
     browser.open(&office.run("pd feed create --board store --jq .url"));
@@ -219,7 +219,7 @@ fn wallboard_updates_live_grays_out_offline_and_can_be_revoked() {
 }
 
 #[test]
-fn every_screen_is_accessible_fits_and_escapes_hostile_text() {
+fn every_screen_passes_accessibility_layout_and_escaping_checks() {
     let browser = &mut Chromium::start();
     let office = office();
     let mut findings = Vec::new();

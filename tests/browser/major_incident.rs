@@ -30,7 +30,7 @@ struct Scenario {
 }
 
 #[test]
-fn a_p1_among_50_minor_incidents_runs_from_page_to_postmortem() {
+fn team_can_handle_p1_incident_from_first_alert_to_postmortem() {
     // Start on a Tuesday, so that Bob's weekly shift does not end during the test.
     let office = office_at(Some("2041-01-08T14:00:00Z"));
     let mut scenario = Scenario { office, browser: Chromium::start(), findings: Vec::new() };
@@ -46,8 +46,8 @@ fn a_p1_among_50_minor_incidents_runs_from_page_to_postmortem() {
 }
 
 impl Scenario {
-    /// Opens the incidents: #1 is an earlier occurrence, #2 is the P1, #3 to #5 are its symptoms in the database,
-    /// and the rest are minor.
+    /// Opens the incidents. #1 is an earlier occurrence of the outage, #2 is the P1, #3 to #5 are symptoms of the
+    /// P1 in the database, and the rest are minor.
     fn start_outage(&self) {
         let office = &self.office;
         office.run(
@@ -74,7 +74,7 @@ impl Scenario {
             let incident = json!({
                 "title": format!("{} on host-{index}", MINOR_TITLES[index % 5]),
                 "service": {"id": services[index % 2].trim()},
-                // The first two are P2, and the rest are P3 to P5.
+                // The first two incidents are P2, and the rest are P3 to P5.
                 "priority": {"id": priorities[if index < 2 { 1 } else { (2 + index / 4).min(4) }]["id"]},
                 "urgency": "low",
             });
@@ -208,7 +208,7 @@ impl Scenario {
     fn carol_writes_the_postmortem(&mut self) {
         self.office.wait(Duration::from_hours(48));
         let Self { office, browser, .. } = self;
-        // Only an archived incident's page has no live updates, so their absence shows that it was archived.
+        // The page has live updates until the incident is archived, so wait for the live updates to disappear.
         office.rig.wait_until("the incident is archived", LIMIT, || {
             browser.open(&office.url("/app/incidents/2"));
             browser.evaluate("!!document.querySelector('#head') && !document.querySelector('[data-refresh]')")
@@ -240,7 +240,7 @@ impl Scenario {
     }
 
     /// Sends a status update and checks that Olga receives it. She subscribes only to the database service, so she
-    /// gets it because of the merge.
+    /// receives the update only because the database incidents were merged into the P1.
     fn send_update(&mut self, text: &str) {
         self.browser.press("Status update");
         self.browser.see("To olga (email");

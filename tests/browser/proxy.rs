@@ -43,7 +43,7 @@ impl Nginx {
             .arg(directory.path())
             .spawn()
             .expect("`nginx` must be installed: see docs/design/testing.md");
-        office.rig.wait_until("nginx listens", LIMIT, || TcpStream::connect(address).is_ok());
+        office.rig.wait_until("nginx is listening", LIMIT, || TcpStream::connect(address).is_ok());
         Self { process, url: format!("https://{address}"), _directory: directory }
     }
 }
@@ -56,7 +56,7 @@ impl Drop for Nginx {
 }
 
 #[test]
-fn sign_in_works_with_a_bare_proxy_pass_and_names_the_missing_setting() {
+fn user_can_sign_in_behind_proxy_that_omits_forwarded_headers() {
     let browser = &mut Chromium::start();
     let office = office();
     let nginx = Nginx::start(&office);

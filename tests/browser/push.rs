@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::{sign_in_as_bob, submit};
 
 #[test]
-fn push_notification_button_acknowledges_or_reports_failure() {
+fn push_notification_button_acknowledges_incident_or_reports_failure() {
     let browser = &mut Chromium::start();
     let mut office = office();
     let subscription = Subscription::start();

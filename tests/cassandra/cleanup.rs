@@ -1,5 +1,5 @@
-//! Tests that a cluster leaves nothing behind, however its test run ends. A child process starts real nodes and is
-//! then killed.
+//! Tests that a cluster leaves nothing behind, no matter how its test run ends. In each test, a child process
+//! starts real nodes and is then killed.
 
 use std::fs;
 use std::os::unix::process::CommandExt as _;
@@ -12,9 +12,10 @@ use pd_kit::cluster::{Cluster, Speed, fetch};
 use pd_kit::rig::poll;
 use rustix::process::{Pid, Signal, kill_process};
 
-/// The environment variable with the path of the file in which the child lists the resources it has created.
+/// The environment variable that holds the path of the child's report, a file that lists the resources the child
+/// created.
 const REPORT: &str = "PD_CLUSTER_REPORT";
-/// Generous, because the machine may be busy with other tests.
+/// A generous timeout, because the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The resources that the child reported creating.
@@ -26,7 +27,7 @@ struct ChildResources {
 }
 
 #[test]
-fn killed_run_leaves_nothing_behind() {
+fn killed_test_run_leaves_nothing_behind() {
     let (mut child, resources) = start_child();
     child.kill().unwrap();
     child.wait().unwrap();
@@ -34,11 +35,11 @@ fn killed_run_leaves_nothing_behind() {
 }
 
 #[test]
-fn interrupted_run_leaves_nothing_behind() {
+fn interrupted_test_run_leaves_nothing_behind() {
     let (mut child, resources) = start_child();
     let group = Pid::from_child(&child);
     rustix::process::kill_process_group(group, Signal::INT).unwrap();
-    assert!(poll(TIMEOUT, || child.try_wait().unwrap().is_some()), "the run does not end");
+    assert!(poll(TIMEOUT, || child.try_wait().unwrap().is_some()), "the child test run did not exit");
     resources.assert_removed(true);
 }
 
@@ -49,7 +50,7 @@ fn killed_supervisor_leaves_nothing_behind() {
     kill_process(Pid::from_raw(resources.supervisor).unwrap(), Signal::KILL).unwrap();
     resources.assert_removed(false);
     remove_old_directories();
-    assert!(resources.directory.exists(), "the directory of a living run was removed");
+    assert!(resources.directory.exists(), "the directory of a run that is still active was removed");
     child.kill().unwrap();
     child.wait().unwrap();
     remove_old_directories();
@@ -78,7 +79,7 @@ fn start_child() -> (Child, ChildResources) {
     fetch::tools().unwrap();
     let report_directory = tempfile::Builder::new().prefix("pd-end").tempdir().unwrap();
     let report = report_directory.path().join("report");
-    // Shells may start background jobs with interrupts ignored.
+    // Restore the default `SIGINT` handler, because shells may start background jobs with that signal ignored.
     let child = Command::new("env")
         .arg("--default-signal=INT")
         .arg(std::env::current_exe().unwrap())
@@ -90,7 +91,7 @@ fn start_child() -> (Child, ChildResources) {
         .process_group(0)
         .spawn()
         .unwrap();
-    assert!(poll(TIMEOUT, || report.exists()), "the child does not report");
+    assert!(poll(TIMEOUT, || report.exists()), "the child process did not write its report");
     let text = fs::read_to_string(&report).unwrap();
     let mut lines = text.lines();
     let directory = PathBuf::from(lines.next().unwrap());
@@ -103,7 +104,7 @@ fn start_child() -> (Child, ChildResources) {
         let name = |id: &i32| fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
         resources.processes.iter().filter(|id| name(id) == "java\n").count()
     };
-    assert!(poll(TIMEOUT, || java_process_count() == 2), "two nodes");
+    assert!(poll(TIMEOUT, || java_process_count() == 2), "expected two running Cassandra processes");
     assert!(resources.directory.exists() && resources.link.as_ref().is_none_or(|link| link.exists()));
     (child, resources)
 }
@@ -115,7 +116,7 @@ impl ChildResources {
         let exited = poll(TIMEOUT, || !self.processes.iter().any(is_alive));
         assert!(
             exited,
-            "still there: {:?}",
+            "processes still running: {:?}",
             self.processes.iter().filter(|id| is_alive(id)).collect::<Vec<_>>()
         );
         assert!(poll(TIMEOUT, || self.link.as_ref().is_none_or(|link| !link.exists())), "{:?}", self.link);

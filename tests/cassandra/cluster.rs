@@ -1,4 +1,4 @@
-//! Tests the test cluster itself: it starts, and each injected failure has the intended effect.
+//! Tests that the test cluster itself starts, and that each injected failure has the intended effect.
 
 use std::io::Error;
 use std::net::{SocketAddr, UdpSocket};
@@ -15,7 +15,7 @@ use scylla::client::session_builder::SessionBuilder;
 use scylla::policies::load_balancing::DefaultPolicy;
 use scylla::statement::Consistency as Level;
 
-/// Generous, because the machine may be busy with other tests.
+/// A generous timeout, because the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(60);
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -39,18 +39,24 @@ async fn quorum_survives_frozen_datacenter_and_killed_node() {
     cluster.freeze(Datacenter::Two.nodes());
     assert!(cluster.is_running(3) && cluster.is_running(4));
     let insert = format!("INSERT INTO {table} (id) VALUES (1)");
-    assert!(!succeeds(&cluster, 1, &insert, Consistency::All), "a frozen node answered");
+    assert!(
+        !succeeds(&cluster, 1, &insert, Consistency::All),
+        "a write at consistency ALL should fail while a node is frozen"
+    );
     session.query_unpaged(insert, ()).await.unwrap();
 
     cluster.thaw(&[4]);
     cluster.kill(&[1]);
     assert!(!cluster.is_running(1));
-    // The driver has to detect on its own that a node is down. The remaining nodes form a quorum.
+    // The remaining nodes form a quorum, but the driver first has to detect that a node is down, so retry.
     let insert = format!("INSERT INTO {table} (id) VALUES (2)");
     assert!(poll(TIMEOUT, || succeeds(&cluster, 2, &insert, Consistency::Quorum)));
     cluster.kill(&[5]);
     let insert = format!("INSERT INTO {table} (id) VALUES (3)");
-    assert!(!succeeds(&cluster, 2, &insert, Consistency::Quorum), "two of five nodes were a quorum");
+    assert!(
+        !succeeds(&cluster, 2, &insert, Consistency::Quorum),
+        "a quorum write should fail with only two of five nodes"
+    );
 
     cluster.start_nodes(&[1, 5]);
     assert!(cluster.is_running(1) && cluster.is_running(5));
@@ -80,7 +86,7 @@ fn node_behind_one_way_partition_cannot_reach_quorum() {
     let cluster = alone_with_partitions();
     let table = create_table(&cluster);
     let insert = format!("INSERT INTO {table} (id) VALUES (1)");
-    // The other nodes still receive from nodes 4 and 5, and so consider them alive.
+    // The other nodes still receive packets from nodes 4 and 5, so they consider both nodes alive.
     let rest: Vec<_> = [1, 2, 3].map(Member::Node).to_vec();
     cluster.drop_packets(&rest, &[Member::Node(4), Member::Node(5)]);
     assert!(!succeeds(&cluster, 1, &insert, Consistency::All));
@@ -123,7 +129,7 @@ fn create_table(cluster: &Access) -> String {
     for node in NODES {
         assert!(
             poll(TIMEOUT, || succeeds(cluster, node, &select, Consistency::One)),
-            "node {node}: no {table}"
+            "node {node}: cannot read table {table}"
         );
     }
     table

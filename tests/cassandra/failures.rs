@@ -8,7 +8,7 @@ use pd_kit::cluster::alone;
 use pd_kit::datacenter::installation::status;
 use pd_kit::datacenter::{Failure, Installation, Pace, drill, run};
 
-/// Short durations, because nothing that these tests check requires a long failure.
+/// The timing of the scenarios. The durations are short, because none of these checks needs a long outage.
 const PACE: Pace = Pace {
     clients: 2,
     pause: Duration::from_millis(250),
@@ -20,19 +20,21 @@ const PACE: Pace = Pace {
 };
 
 #[test]
-fn datacenter_and_server_failures_cause_no_loss_or_duplicates() {
+fn datacenter_and_server_failures_do_not_lose_or_duplicate_alerts() {
     let cluster = alone();
     let mut installation = Installation::start(&cluster);
     // Run the drill first, because it must be the only failure in progress.
     let (report, passed) = drill(&installation, 0, &["datacenter", "--for", "6s"]);
     let _ = writeln!(std::io::stderr(), "{report}");
     assert!(passed, "{report}\n{}", installation.output());
-    // Failures that are slow to repair come last, so that the next test waits for the repair instead of this one.
+    // Failures with a slow recovery come last, so that the wait for recovery falls to the next test instead of this
+    // test.
     let failures =
         [Failure::DatacenterFrozen, Failure::ServerKilled, Failure::QuorumFrozen, Failure::DatacenterKilled];
     for failure in failures {
         let figures = run(&cluster, &mut installation, failure, &PACE);
-        // Bypass `eprintln!`, whose output is captured, because the figures are useful even when the test passes.
+        // Write to stderr directly, because the test harness captures `eprintln!` and the figures are useful even
+        // when the test passes.
         let _ = writeln!(std::io::stderr(), "{figures}");
         assert_eq!(figures.violated_guarantees(), Vec::<String>::new(), "{}", installation.output());
     }
@@ -40,12 +42,16 @@ fn datacenter_and_server_failures_cause_no_loss_or_duplicates() {
 
 #[test]
 #[ignore = "needs the binary of 0.3.0 in PD_PREVIOUS_PROGRAM"]
-fn rolling_upgrade_causes_no_loss_or_duplicates() {
+fn rolling_upgrade_does_not_lose_or_duplicate_alerts() {
     let cluster = alone();
     let mut installation =
         Installation::start_with_binary(&cluster, &std::env::var("PD_PREVIOUS_PROGRAM").unwrap());
     let format = |installation: &Installation| status(&installation.servers[0]).unwrap().format;
-    assert_eq!(format(&installation), FIRST, "0.3.0 creates Cassandra installations in the first format");
+    assert_eq!(
+        format(&installation),
+        FIRST,
+        "0.3.0 should create Cassandra installations in the first format"
+    );
     let figures = run(&cluster, &mut installation, Failure::Upgrade, &PACE);
     assert_eq!(format(&installation), NEWEST);
     let _ = writeln!(std::io::stderr(), "{figures}");

@@ -1,5 +1,5 @@
-//! Tests that a new cluster has every feature without an upgrade step, from `pd setup` to an acknowledged
-//! Alertmanager alert.
+//! Tests that every feature is available on a new cluster without an upgrade step. The test runs from `pd setup` to
+//! the acknowledgment of an Alertmanager alert.
 
 use std::net::TcpListener;
 use std::process::{Command, Stdio};
@@ -13,7 +13,7 @@ use pd_kit::rig::http::Connection;
 use serde_json::json;
 
 #[test]
-fn an_invited_user_acknowledges_an_alertmanager_alert_on_a_new_cluster() {
+fn invited_user_acknowledges_alertmanager_alert_on_new_cluster() {
     let cluster = shared();
     let store = cluster.url(&cluster.keyspace_name(), Datacenter::One);
     let phone = ntfy::Server::start();

@@ -19,7 +19,7 @@ const EVENTS_PER_OUTAGE: usize = 10;
 
 #[test]
 #[ignore = "starts five more nodes"]
-fn paging_with_authentication_survives_the_loss_of_each_datacenter() {
+fn documented_setup_survives_loss_of_each_datacenter() {
     let cluster = Cluster::prepare(&fetch::tools().unwrap(), Speed::Start);
     let admin = Rig::prepare("");
     start_nodes(&cluster, &admin);
@@ -39,7 +39,9 @@ fn paging_with_authentication_survives_the_loss_of_each_datacenter() {
             let server = &servers[survivors[number % 2]];
             let key = format!("{}-{number}", datacenter.name());
             server.wait_until("the event is accepted", TIMEOUT, || server.trigger(&key).status == 202);
-            server.wait_until("its page", TIMEOUT, || message_ids(&pager).contains_key(&key));
+            server.wait_until("the page for the event arrives", TIMEOUT, || {
+                message_ids(&pager).contains_key(&key)
+            });
             // Nodes cache permissions for two seconds, and the outage must outlast that.
             std::thread::sleep(Duration::from_millis(700));
         }
@@ -153,10 +155,11 @@ fn configuration(
 
 fn nodetool(cluster: &Cluster, node: u8, arguments: &str) {
     let output = cluster.nodes.lock().unwrap()[usize::from(node - 1)].nodetool(arguments);
-    assert!(output.status.success(), "nodetool {arguments} on node {node}: {output:?}");
+    assert!(output.status.success(), "nodetool {arguments} failed on node {node}: {output:?}");
 }
 
-/// Executes a CQL statement, retrying because nodes cache roles for two seconds.
+/// Executes a CQL statement. Retries on failure, because nodes cache roles for two seconds and may not see a recent
+/// change.
 fn execute(cluster: &Cluster, login: (&str, &str), statement: &str) {
     let mut last_error = String::new();
     let is_done = poll(TIMEOUT, || {

@@ -18,13 +18,13 @@ use serde_json::{Value, json};
 const COMMANDS: usize = 1000;
 /// Number of clients per server.
 const CLIENTS: usize = 12;
-/// A generous limit: the machine may be busy with other tests.
+/// A generous timeout, because the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(180);
-/// The offset of the skewed clock in milliseconds, which exceeds the allowed clock skew.
+/// The offset of the skewed clock, in milliseconds. It exceeds the allowed clock skew.
 const OFFSET: &str = "20000";
 
 #[test]
-fn two_servers_handle_concurrent_commands_and_clock_skew() {
+fn two_server_installation_tolerates_concurrent_commands_and_clock_skew() {
     let cluster = alone();
     let mut installation = Installation::start_with(&cluster, &[Datacenter::One, Datacenter::Two], 0);
     race_a_thousand_commands(&installation);
@@ -79,10 +79,10 @@ fn race_a_thousand_commands(installation: &Installation) {
     });
     for (server, per_client) in numbers_by_client.chunks(CLIENTS).enumerate() {
         let done: usize = per_client.iter().map(Vec::len).sum();
-        assert!(done > 0, "server {server} did nothing");
+        assert!(done > 0, "server {server} completed no commands");
     }
     let numbers: BTreeSet<u64> = numbers_by_client.iter().flatten().copied().collect();
-    assert_eq!(numbers.len(), COMMANDS, "a number was given twice");
+    assert_eq!(numbers.len(), COMMANDS, "an incident number was assigned twice");
     for rig in &installation.servers {
         let seen = || {
             let incidents =
@@ -90,17 +90,22 @@ fn race_a_thousand_commands(installation: &Installation) {
             incidents.iter().map(|incident| incident["incident_number"].as_u64().unwrap()).collect::<Vec<_>>()
         };
         let all: Vec<u64> = (1..=COMMANDS as u64).collect();
-        assert!(poll(TIMEOUT, || seen() == all), "not each number once: {:?}", seen());
+        assert!(
+            poll(TIMEOUT, || seen() == all),
+            "each incident number should appear exactly once: {:?}",
+            seen()
+        );
     }
 }
 
-/// Checks that the second server resumes a stream without repeating what the first has sent.
+/// Checks that the second server resumes a stream without repeating events that the first server already sent.
 fn assert_stream_resumes_on_other_server(installation: &Installation) {
     let [one, other] = &installation.servers[..] else { panic!("there are two") };
     let token = &one.context().token;
-    // Wait for all delivery outcomes, because each one changes its incident, which would then be streamed again.
+    // Wait for all delivery outcomes first. Each outcome changes its incident, so a late outcome would cause the
+    // incident to be streamed again.
     let outcomes = || one.get("/notifications?total=true&limit=1").json()["total"].as_u64().unwrap();
-    one.wait_until("each page has its outcome", TIMEOUT, || outcomes() >= COMMANDS as u64);
+    one.wait_until("every page has a delivery outcome", TIMEOUT, || outcomes() >= COMMANDS as u64);
     let whole = read_stream(&one.context().address, token, None);
     let count = |lines: &[String]| lines.iter().filter(|line| *line == "event: incident").count();
     assert!(count(&whole) >= COMMANDS, "{} incidents", count(&whole));
@@ -108,7 +113,7 @@ fn assert_stream_resumes_on_other_server(installation: &Installation) {
     let known = |rig: &Rig| rig.list("/incidents?urgencies[]=high", "incidents").len();
     let before = known(other);
     assert_eq!(one.trigger("after the break").status, 202, "{}", one.output());
-    other.wait_until("the other knows it, too", TIMEOUT, || known(other) > before);
+    other.wait_until("the second server lists the new incident", TIMEOUT, || known(other) > before);
     let rest = read_stream(&other.context().address, token, Some(last_event_id));
     let has = |text: &str| rest.iter().any(|line| line.contains(text));
     assert!(has("\"resumed\":true") && has("after the break"), "{rest:?}");
@@ -155,7 +160,7 @@ fn assert_server_with_correct_clock_is_active(installation: &Installation) {
     installation.wait_ready();
     let mut number = 0;
     let mut accepted = BTreeSet::new();
-    // Returns the (stage, kind of work) pairs that a server is active for. The work can be split between the
+    // Returns the (stage, kind of work) pairs for which a server is active. The work can be split between the
     // servers.
     let work = |rig: &Rig| -> BTreeSet<(String, String)> {
         let stages = status(rig).map(|status| status.process.stages).unwrap_or_default();
@@ -169,7 +174,7 @@ fn assert_server_with_correct_clock_is_active(installation: &Installation) {
             let key = format!("{name} {number}");
             match rig.trigger(&key).status {
                 202 => _ = accepted.insert(key),
-                // A busy machine may reject the event even though it was stored.
+                // On a busy machine, the server may respond with 503 even though the event was stored.
                 503 => std::thread::sleep(Duration::from_secs(1)),
                 status => panic!("{status}: {}", rig.output()),
             }
@@ -193,7 +198,7 @@ fn assert_server_with_correct_clock_is_active(installation: &Installation) {
         !right_work.is_empty() && wrong_work.is_empty()
     });
     assert!(found, "{:?}\n{:?}", status(wrong), status(right));
-    right.wait_until("every accepted event is an incident", TIMEOUT, || {
+    right.wait_until("every accepted event has opened an incident", TIMEOUT, || {
         let incidents = right.list("/incidents?urgencies[]=high", "incidents");
         let keys: BTreeSet<&str> =
             incidents.iter().filter_map(|incident| incident["incident_key"].as_str()).collect();

@@ -48,7 +48,7 @@ async fn write(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn two_processes_race_for_every_slot_of_a_journal() {
+async fn concurrent_appends_from_two_processes_are_all_stored() {
     let (_cluster, handles) = processes(2).await;
     let name = journal_name("raced");
     let per_process = SEGMENT_SLOTS / 2 + 20;
@@ -68,7 +68,7 @@ async fn two_processes_race_for_every_slot_of_a_journal() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn appends_that_race_with_close_land_below_the_tail() {
+async fn appends_racing_with_close_never_extend_closed_journal() {
     let (_cluster, handles) = processes(3).await;
     for (name, before) in [("a", 0), ("b", 3), ("c", SEGMENT_SLOTS - 3), ("d", SEGMENT_SLOTS)] {
         let name = journal_name(name);
@@ -92,7 +92,7 @@ async fn appends_that_race_with_close_land_below_the_tail() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn stale_process_detects_truncation() {
+async fn process_with_stale_cache_detects_truncation() {
     let (_cluster, handles) = processes(2).await;
     let name = journal_name("slept");
     fill(&handles[0], &name, 0, SEGMENT_SLOTS + 5).await;
@@ -127,7 +127,11 @@ async fn process_with_cold_cache_finds_end_of_long_journal() {
     fill(&handles[0], &name, 0, 3 * SEGMENT_SLOTS + 9).await;
     handles[0].truncate(&name, Seq(SEGMENT_SLOTS)).await.unwrap();
     let elsewhere = retrying(journal(&cluster, namespace()).await);
-    assert_eq!(elsewhere.extent(&name).await, Ok(Extent::default()), "another namespace is another journal");
+    assert_eq!(
+        elsewhere.extent(&name).await,
+        Ok(Extent::default()),
+        "a journal should not be visible from another namespace"
+    );
     let bytes = (2 * SEGMENT_SLOTS + 9) * 20;
     let expected =
         Extent { first: Seq(SEGMENT_SLOTS), next: Seq(3 * SEGMENT_SLOTS + 9), bytes, closed: false };
@@ -137,7 +141,7 @@ async fn process_with_cold_cache_finds_end_of_long_journal() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_half_dropped_journal_that_ends_on_a_segment_boundary_has_an_extent() {
+async fn extent_is_readable_after_interrupted_drop_at_segment_boundary() {
     let cluster = store().await;
     let shared_namespace = namespace();
     let name = journal_name("half-dropped");
@@ -145,7 +149,7 @@ async fn a_half_dropped_journal_that_ends_on_a_segment_boundary_has_an_extent() 
     let tail = dropping.close(&name).await.unwrap();
     dropping.drop_closed(&name).await.unwrap();
 
-    // Recreate the state in which the last segment is marked as dropped, but the journal's registry row is not yet.
+    // Simulate an interrupted drop: the last segment is marked as dropped, but the journal's registry row is not.
     let access = access(cluster.name());
     let statement = format!(
         "UPDATE {}.journals SET dropped = false WHERE shelf = {} AND log = '{name}' IF EXISTS",

@@ -45,13 +45,21 @@ async fn interrupted_move_to_cassandra_resumes_and_is_reversible() {
             run_until(&to_cluster, |progress| progress.phase == stop_at.0 && progress.done >= stop_at.1)
                 .await;
         assert!(result.is_none(), "{stop_at:?}: {result:?}");
-        assert_eq!(in_files(data, "pd").await, before, "the source is as it was");
+        assert_eq!(
+            in_files(data, "pd").await,
+            before,
+            "an interrupted migration should leave the source unchanged"
+        );
         assert_eq!(read_marker(data, "pd.db").await, None);
     }
     let moved = run(&to_cluster).await.unwrap();
     assert_eq!((moved.journals as usize, moved.incidents), (before.logs.len(), 100));
     assert_eq!(before.counts().1, 100);
-    assert_eq!(before.counts().2, 11, "events of archived incidents, and one of an open one");
+    assert_eq!(
+        before.counts().2,
+        11,
+        "expected the events of archived incidents plus one event of an open incident"
+    );
     assert_eq!(on_cluster(&middle.incidents).await, before);
     assert_eq!(in_files(data, "pd").await, in_files(data, "pd").await.sealed());
     assert!(matches!(read_marker(data, "pd-doors.db").await, Some(StoreUnusable::Moved(_))));
@@ -89,7 +97,7 @@ fn store_copy_moves_installation_to_cassandra_and_back() {
     // agree and to respond.
     let check = ["store", "check", &url, "-o", "json"];
     let mut checks: Vec<Value> = Vec::new();
-    rig.wait_until("all is well", INCIDENT_TIMEOUT * 3, || {
+    rig.wait_until("`pd store check` passes", INCIDENT_TIMEOUT * 3, || {
         let output = rig.pd(&check);
         checks = serde_json::from_slice(&output.stdout).unwrap_or_default();
         output.status.success()
@@ -109,8 +117,10 @@ fn store_copy_moves_installation_to_cassandra_and_back() {
     assert!(error.contains("was moved to cassandra://"), "{error}");
     rig.configure(&format!("[store]\ndefault = \"{url}\"\n"));
     rig.up();
-    rig.wait_until("what was open", INCIDENT_TIMEOUT, || open_incidents(&rig).len() == 1);
-    assert_eq!(open_incident(&rig, "second"), 2, "numbers go on");
+    rig.wait_until("the open incident is listed after the move", INCIDENT_TIMEOUT, || {
+        open_incidents(&rig).len() == 1
+    });
+    assert_eq!(open_incident(&rig, "second"), 2, "incident numbering should continue after the migration");
     assert_eq!(rig.term(), Some(0));
 
     let back = ["store", "copy", &url, "sqlite:back.db", "--data", &data];

@@ -8,7 +8,7 @@ use pd_store::cassandra::{InitError, OpenError, connect, default_replication, in
 use crate::store::{access, open, store};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn init_is_idempotent_and_rejects_bad_replication_or_foreign_keyspace() {
+async fn init_rejects_invalid_replication_and_foreign_keyspace() {
     let store = store().await;
     let access = access(store.name());
     let session = connect(&access).await.unwrap();
@@ -25,11 +25,11 @@ async fn init_is_idempotent_and_rejects_bad_replication_or_foreign_keyspace() {
     let result = init(&session, "pd_nowhere", &other).await;
     assert!(matches!(result, Err(InitError::TooFewNodes { .. })), "{result:?}");
     let result = init(&session, "system_auth", &replication).await;
-    assert!(result.is_err(), "the keyspace belongs to something else");
+    assert!(result.is_err(), "initializing a keyspace that does not belong to pd should fail");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn open_reports_missing_schema_durability_or_datacenter() {
+async fn opening_store_detects_schema_durability_and_datacenter_problems() {
     let store = store().await;
     let address = store.name().split('?').next().unwrap().to_owned();
     let (hosts, _) = address.rsplit_once('/').unwrap();

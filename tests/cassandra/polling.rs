@@ -1,4 +1,4 @@
-//! Three servers take turns polling Twilio for replies, with only one polling at a time.
+//! Tests that only one of three servers polls Twilio for replies at a time.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,7 +18,7 @@ fn has_polled(rig: &Rig) -> bool {
 }
 
 #[test]
-fn reply_polling_fails_over_and_duplicate_node_name_is_reported() {
+fn exactly_one_server_takes_over_sms_reply_polling() {
     let cluster = alone();
     let twilio = Server::start_at(cluster.tests());
     let token = tempfile::NamedTempFile::new().unwrap();
@@ -51,16 +51,16 @@ fn reply_polling_fails_over_and_duplicate_node_name_is_reported() {
     assert!(reply.get("Body").contains("acknowledged by you"), "{reply:?}");
     let pollers: BTreeSet<_> = twilio.polls().into_iter().skip(polls_before).collect();
     assert_eq!(pollers.len(), 1, "{}", installation.output());
-    // By the time this SMS is confirmed, the two earlier ones have been read again.
+    // By the time the server confirms this SMS, it has polled the two earlier messages again.
     twilio.receive(ANN, "6");
     assert!(twilio.wait_for(ANN, 4, TIMEOUT).get("Body").contains("resolved by you"));
     let rig = &installation.servers[other];
-    rig.wait_until("it is resolved", TIMEOUT, || incident(rig, number)["status"] == "resolved");
+    rig.wait_until("the incident is resolved", TIMEOUT, || incident(rig, number)["status"] == "resolved");
     let is_note = |entry: &&Value| entry["summary"].as_str().is_some_and(|text| text.starts_with("Note by"));
     assert_eq!(entries(rig, number, "annotate").iter().filter(is_note).count(), 2);
     assert_eq!(entries(rig, number, "acknowledge").len(), 1);
 
-    rig.wait_until("what the killed server had accepted is listed here", TIMEOUT, || {
+    rig.wait_until("the event that the killed server accepted is listed", TIMEOUT, || {
         let output = rig.pd(&["integration", "watch", "--since", "1h", "--once"]).stdout;
         String::from_utf8_lossy(&output).contains("never triggered\tno open alert")
     });
@@ -69,7 +69,7 @@ fn reply_polling_fails_over_and_duplicate_node_name_is_reported() {
     for rig in [owner, other].map(|at| &installation.servers[at]) {
         let has_hint =
             || status(rig).is_some_and(|status| status.process.hints.iter().any(|text| text.contains(hint)));
-        rig.wait_until("the name is noticed", TIMEOUT, has_hint);
+        rig.wait_until("the duplicate node name is reported", TIMEOUT, has_hint);
         assert!(rig.output().contains(hint), "{}", rig.output());
     }
     for command in ["status", "doctor"] {

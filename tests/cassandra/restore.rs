@@ -35,7 +35,7 @@ fn pages_for(pager: &http::Server, key: &str) -> usize {
 }
 
 #[test]
-fn backup_under_load_restores_to_new_keyspace_without_paging_again() {
+fn backup_taken_under_load_restores_without_duplicate_pages() {
     const INSTALLATION: [&str; 4] = ["--config", "pd.toml", "--data", "data"];
     let cluster = alone();
     let pager = http::Server::start();
@@ -44,8 +44,8 @@ fn backup_under_load_restores_to_new_keyspace_without_paging_again() {
     original.up();
     page_by_webhook(&original, &pager.url());
     trigger(&original, "before");
-    original.wait_until("the first page", LIMIT, || pages_for(&pager, "before") == 1);
-    original.wait_until("the scheduled backup", LIMIT * 2, || {
+    original.wait_until("the first page arrives", LIMIT, || pages_for(&pager, "before") == 1);
+    original.wait_until("the scheduled backup completes", LIMIT * 2, || {
         original.get("/status").json()["status"]["safeguards"]["last_backup_at"].is_string()
     });
 
@@ -77,7 +77,10 @@ fn backup_under_load_restores_to_new_keyspace_without_paging_again() {
     let keys = open_keys(&restored);
     assert!(keys.contains("before") && keys.contains("just-accepted") && !keys.contains("after"), "{keys:?}");
     let copied = keys.iter().filter(|key| key.starts_with("load-")).count();
-    assert!((0..copied).all(|number| keys.contains(&format!("load-{number}"))), "a gap in {keys:?}");
+    assert!(
+        (0..copied).all(|number| keys.contains(&format!("load-{number}"))),
+        "restored events are missing from {keys:?}"
+    );
     assert_eq!(pages_for(&pager, "before"), 1);
 
     // Remove the server's process report, because the restore would otherwise wait a minute for it to go stale.

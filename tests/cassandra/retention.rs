@@ -7,7 +7,7 @@ use pd_kit::office::LIMIT;
 use pd_kit::rig::Rig;
 
 #[test]
-fn after_twenty_restarts_only_retained_data_remains() {
+fn expired_data_does_not_accumulate_across_twenty_restarts() {
     let cluster = shared();
     let keyspace = cluster.keyspace_name();
     let url = cluster.url(&keyspace, Datacenter::One);
@@ -21,7 +21,8 @@ fn after_twenty_restarts_only_retained_data_remains() {
         });
         u64::from(counted.expect(&query))
     };
-    // Estimate the size from the live rows that can hold an event, because deleted rows stay on disk for days.
+    // Estimate the size by counting the live rows that can hold an event. Disk usage would be misleading, because
+    // deleted rows stay on disk for days.
     only_retained_data_remains(rig, &format!("[store]\ndefault = {url:?}\n"), |_| {
         let large = DETAILS_BYTES / 4;
         let entries =

@@ -1,4 +1,4 @@
-//! A cluster that requires a password, TLS and a client certificate.
+//! Tests connecting to a cluster that requires a password, TLS and a client certificate.
 
 use std::fs;
 use std::path::Path;
@@ -36,7 +36,7 @@ fn configuration(
 }
 
 #[test]
-fn connects_with_password_and_client_certificate() {
+fn pd_connects_to_cassandra_with_password_and_client_certificate() {
     let tools = fetch::tools().unwrap();
     let cluster = Cluster::prepare(&tools, Speed::Start);
     let node = cluster.network.address(Member::Node(1));
@@ -110,7 +110,7 @@ fn connects_with_password_and_client_certificate() {
     rig.up();
     let response = rig.trigger("locked");
     assert_eq!(response.status, 202, "{response:?} {}", rig.output());
-    rig.wait_until("the incident", INCIDENT_TIMEOUT, || {
+    rig.wait_until("the incident is opened", INCIDENT_TIMEOUT, || {
         !rig.list("/incidents?statuses[]=triggered", "incidents").is_empty()
     });
     // An operator who has lost every token can create a new one on any server's host.

@@ -1,5 +1,5 @@
-//! Test stores on the cluster. Tests that do not alter the keyspace share a single one, each with its own
-//! namespaces.
+//! Helpers that open stores on the test cluster. Tests that do not alter the keyspace share one keyspace, and each
+//! test uses its own namespaces.
 
 use std::ops::Deref;
 use std::sync::atomic::{AtomicI32, Ordering};
@@ -14,7 +14,7 @@ use pd_store::shared::archive::SharedArchive;
 use pd_store::shared::{Database, Namespace, SharedJournals};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// A store on the cluster, with shared access to the cluster.
+/// A store on the test cluster, together with a guard for non-exclusive access to the cluster.
 pub(crate) struct OnCluster {
     pub(crate) store: Arc<Store>,
     _permit: SemaphorePermit<'static>,

@@ -47,9 +47,9 @@ fn query_results_are_unchanged_after_each_store_migration() {
     let mut from = "sqlite:pd.db".to_owned();
     for to in route {
         assert_eq!(office.rig.term(), Some(0));
-        office
-            .rig
-            .wait_until("the tables", LIMIT * 3, || office.rig.pd(&["store", "init", &to]).status.success());
+        office.rig.wait_until("the tables exist", LIMIT * 3, || {
+            office.rig.pd(&["store", "init", &to]).status.success()
+        });
         office.run(&format!("pd store copy '{from}' '{to}' --data data --force"));
         office.rig.configure(&format!("{settings}\n[store]\ndefault = '{to}'"));
         office.rig.up();
@@ -59,5 +59,5 @@ fn query_results_are_unchanged_after_each_store_migration() {
         assert_eq!(office.run(QUERIES), expected, "{to}");
         from = to;
     }
-    assert_eq!(office.relay.emails().len(), emails, "nothing is sent again");
+    assert_eq!(office.relay.emails().len(), emails, "no email should be resent after the migration");
 }

@@ -1,4 +1,5 @@
-//! Email delivery: the outcome of each failure in each SMTP phase, relay failover, and what a relay receives.
+//! Tests email delivery: the outcome of failures in each SMTP phase, relay failover, and the message that a relay
+//! receives.
 
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use pd_kit::mocks::smtp::{Behavior, Extensions, Phase, Server};
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::{MessageKind, Outcome, Transport};
 
-/// Short enough to give up quickly on a hung relay, but long enough for a busy machine.
+/// A timeout that is short enough to give up quickly on a hung relay, but long enough for a busy machine.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(3);
 const LONG_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -31,7 +32,7 @@ async fn send(urls: &[String], timeout: Duration) -> Outcome {
 }
 
 #[tokio::test]
-async fn outcome_depends_on_smtp_phase_and_failure() {
+async fn send_outcome_depends_on_smtp_phase_and_failure_type() {
     use Behavior::{Close, Hang, Reply, Reset};
     use Phase::{Body, Data, Ehlo, Email, End, Greeting, Rcpt};
     let cases = [
@@ -72,7 +73,8 @@ async fn outcome_depends_on_smtp_phase_and_failure() {
         (End, Hang, "unknown", 1),
         (End, Close, "unknown", 1),
         (End, Reset, "unknown", 1),
-        // The email is short, so all of it may be buffered before the relay's failure is noticed.
+        // The outcome is unknown because the email is short, so all of it may be written to the socket buffer
+        // before the relay's failure is noticed.
         (Body, Hang, "unknown", 0),
         (Body, Close, "unknown", 0),
         (Body, Reset, "unknown", 0),
@@ -85,7 +87,11 @@ async fn outcome_depends_on_smtp_phase_and_failure() {
         let (outcome_kind, detail) = outcome_text(&send(&[server.url()], timeout).await);
         assert_eq!(outcome_kind, expected, "{phase:?} {behaviour:?}: {detail}");
         assert_eq!(server.emails().len(), accepted, "{phase:?} {behaviour:?}: {detail}");
-        assert_eq!(server.connections(), 1, "{phase:?} {behaviour:?}: one attempt is one attempt");
+        assert_eq!(
+            server.connections(),
+            1,
+            "{phase:?} {behaviour:?}: one attempt should open exactly one connection"
+        );
     }))
     .await;
 }
@@ -120,7 +126,7 @@ async fn refused_connection_is_retried_and_reported() {
 }
 
 #[tokio::test]
-async fn a_relay_is_reported_as_failing_only_for_its_own_failures() {
+async fn only_relay_faults_mark_the_relay_as_failing() {
     use Behavior::{Close, Hang, Reply};
     let cases = [
         (Phase::Greeting, Hang, "retry", true),
@@ -193,7 +199,7 @@ async fn next_relay_is_tried_only_after_definite_failure() {
 }
 
 #[tokio::test]
-async fn a_failover_keeps_the_error_of_the_first_relay() {
+async fn failover_records_error_from_first_relay() {
     for (reply, is_error) in [("451 4.3.0 disk full", true), ("450 4.2.0 greylisted", false)] {
         let first = Server::start();
         let second = Server::start();
@@ -205,7 +211,7 @@ async fn a_failover_keeps_the_error_of_the_first_relay() {
 }
 
 #[tokio::test]
-async fn outcome_lists_rejections_from_all_relays() {
+async fn send_outcome_includes_rejections_from_all_relays() {
     let first = Server::start();
     let second = Server::start();
     first.set_behavior(Phase::Rcpt, Behavior::Reply("450 4.2.0 <ann@example.com> greylisted"));
@@ -267,7 +273,7 @@ async fn postfix_exchange_and_google_rejections_are_classified() {
             (Restriction::BareName, Some("pd-1"), ("sent", 1, NAME)),
             (Restriction::NoLogin, None, ("sent", 1, login)),
             (Restriction::Relaying, None, ("sent", 1, RELAYING)),
-            // Nothing needs to be changed.
+            // In these cases, no fix is suggested.
             (Restriction::Greylisting, None, ("sent", 1, "")),
             (Restriction::Unknown, None, ("permanent", 0, "")),
             (Restriction::CodesOnly, None, ("sent", 0, "")),
@@ -297,11 +303,15 @@ async fn deferred_email_is_retried_after_a_delay() {
     }
     assert!(email.relay_statuses()[0].problem.is_some());
     assert_eq!(outcome_text(&email.send(&fixture::message()).await).0, "sent");
-    assert_eq!(email.relay_statuses()[0].problem, None, "a relay that takes a mail has nothing against us");
+    assert_eq!(
+        email.relay_statuses()[0].problem,
+        None,
+        "a successful send should clear the relay's problem status"
+    );
 }
 
 #[tokio::test]
-async fn probe_checks_relays_without_sending_email() {
+async fn probe_detects_relay_problems_without_sending_email() {
     let relay = Server::start();
     let email = Email::new(config(&[relay.url()], LONG_TIMEOUT), clock()).unwrap();
     let probe_error = async || {
@@ -312,7 +322,7 @@ async fn probe_checks_relays_without_sending_email() {
     assert!(probe_error().await.ends_with("504 5.5.2 need fully-qualified hostname"));
     relay.accept_all();
     assert_eq!((probe_error().await.as_str(), email.relay_statuses()[0].problem.as_ref()), ("", None));
-    // A successful login does not prove that the relay accepts mail.
+    // A successful login does not prove that the relay accepts email, so the probe does not clear a relaying error.
     relay.restrict(RelayKind::Postfix, Restriction::Relaying);
     email.send(&fixture::message()).await;
     assert!(probe_error().await.ends_with("Relay access denied"));
@@ -328,7 +338,7 @@ async fn advertised_smtp_extensions_are_used() {
     assert_eq!(email.parameters, format!("SIZE={}", email.raw.len()));
     assert!(
         email.ehlo_name.contains('.') || email.ehlo_name.starts_with('['),
-        "a bare name: {}",
+        "the EHLO name should be an FQDN or an address literal: {}",
         email.ehlo_name
     );
 

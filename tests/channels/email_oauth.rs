@@ -1,4 +1,4 @@
-//! SMTP with OAuth 2.0: what the token endpoint and the relay receive, and when a token is renewed.
+//! Tests SMTP with OAuth 2.0: the requests that the token endpoint and the relay receive, and token renewal.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -37,7 +37,8 @@ struct Fixture {
 }
 
 impl Fixture {
-    /// `files` lists the configuration keys that refer to a file, each paired with that file's contents.
+    /// Starts the fixture, or returns the startup error. `files` lists the configuration keys that refer to a file,
+    /// each paired with that file's contents.
     fn try_start(keys: &str, files: &[(&str, &str)]) -> Result<Self, String> {
         let relay =
             smtp::Server::start_with(Extensions { others: &["AUTH LOGIN XOAUTH2"], ..Extensions::default() });
@@ -97,7 +98,7 @@ async fn skip_minutes(minutes: u64) {
 }
 
 #[tokio::test]
-async fn client_credentials_token_is_shared_and_renewed_before_it_expires() {
+async fn client_credentials_token_is_cached_until_near_expiry() {
     let setup = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
     join_all([setup.assert_sent(), setup.assert_sent(), setup.assert_sent()]).await;
     let expected = json!([{
@@ -120,11 +121,11 @@ async fn client_credentials_token_is_shared_and_renewed_before_it_expires() {
     setup.endpoint.reply_with(SECOND);
     setup.relay.set_valid_token("second");
     setup.assert_sent().await;
-    assert_eq!(setup.relay.connections(), 5, "no login was rejected");
+    assert_eq!(setup.relay.connections(), 5, "expected no extra connection caused by a rejected login");
 }
 
 #[tokio::test]
-async fn a_rejected_token_is_renewed_once() {
+async fn rejected_token_is_renewed_once() {
     let setup = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
     setup.assert_sent().await;
     setup.endpoint.reply_with(SECOND);
@@ -141,7 +142,7 @@ async fn a_rejected_token_is_renewed_once() {
 }
 
 #[tokio::test]
-async fn token_longer_than_smtp_command_limit_is_sent() {
+async fn login_succeeds_with_token_longer_than_smtp_command_limit() {
     let setup = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
     let token = "x".repeat(2500);
     setup.endpoint.reply_with(Reply::Text(json!({"access_token": token}).to_string().leak()));
@@ -150,7 +151,7 @@ async fn token_longer_than_smtp_command_limit_is_sent() {
 }
 
 #[tokio::test]
-async fn token_endpoint_errors_are_reported_and_a_new_secret_needs_no_restart() {
+async fn token_endpoint_error_is_reported_until_renewal_succeeds() {
     let expired = r#"{"error":"invalid_client","error_description":"AADSTS7000222: The secret is expired."}"#;
     for (reply, reason, needs_change) in [
         (Reply::Error(401, expired), "401: invalid_client: AADSTS7000222", true),
@@ -175,7 +176,7 @@ async fn token_endpoint_errors_are_reported_and_a_new_secret_needs_no_restart() 
 }
 
 #[tokio::test]
-async fn a_new_refresh_token_is_saved_and_used() {
+async fn rotated_refresh_token_is_saved_and_used() {
     let setup = Fixture::start(MICROSOFT, &[("refresh_token_file", "old")]);
     setup
         .endpoint
@@ -190,7 +191,7 @@ async fn a_new_refresh_token_is_saved_and_used() {
 }
 
 #[tokio::test]
-async fn a_service_account_signs_an_assertion_for_the_mailbox() {
+async fn service_account_signs_jwt_assertion_for_mailbox() {
     let key = KeyPair::generate(KeySize::Rsa2048).unwrap();
     let der: Pkcs8V1Der<'static> = key.as_der().unwrap();
     let label = "PRIVATE KEY";

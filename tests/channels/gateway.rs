@@ -25,7 +25,7 @@ fn message(address: &str) -> Message {
 }
 
 #[tokio::test]
-async fn each_example_works_with_its_provider_api() {
+async fn each_example_gateway_delivers_through_its_provider_api() {
     for example in EXAMPLES {
         let name = example.name;
         let folder = tempfile::tempdir().unwrap();
@@ -56,7 +56,7 @@ async fn each_example_works_with_its_provider_api() {
         assert!(!(is_room && request.contains("tokenof")), "{name}: {request}");
         assert!(name != "matrix" || !text.contains("@room"), "{text}");
         for part in ["#7", "full", "& ", link] {
-            assert!(text.contains(part), "{name}: no {part:?} in {text}");
+            assert!(text.contains(part), "{name}: expected {part:?} in {text}");
         }
         let mentions_all = text.contains("@all") || text.contains("](http") || text.contains("<http");
         let formats = !example.to.starts_with('+') && !["matrix", "gotify", "google-chat"].contains(&name);
@@ -81,7 +81,11 @@ async fn each_example_works_with_its_provider_api() {
         let expected = if name == "matrix" { ("sent", 2) } else { ("unknown", 1) };
         assert_eq!((outcome_kind, server.requests().len() - before), expected, "{name}: {detail}");
         let delivered = if name == "matrix" { 1 } else { 2 };
-        assert_eq!(server.accepted().len(), delivered, "{name}: the message has the same id");
+        assert_eq!(
+            server.accepted().len(),
+            delivered,
+            "{name}: a resent message should be deduplicated by ID only on Matrix"
+        );
 
         (0..3).for_each(|_| server.fail_once(Failure::WebPage));
         let (outcome_kind, detail, _) = send(example.to).await;
@@ -89,8 +93,8 @@ async fn each_example_works_with_its_provider_api() {
     }
 }
 
-/// Sends the message through an example gateway, after applying `changes` to its configuration. Returns the request
-/// body.
+/// Applies `changes` to an example gateway's configuration, sends the message through the gateway, and returns the
+/// body of the request that the provider received.
 async fn sent_by(name: &str, changes: &[(&str, &str)], mut message: Message) -> String {
     let example = example(name);
     let folder = tempfile::tempdir().unwrap();
@@ -109,7 +113,7 @@ async fn sent_by(name: &str, changes: &[(&str, &str)], mut message: Message) -> 
 }
 
 #[tokio::test]
-async fn the_longest_messages_fit_with_their_link() {
+async fn longest_messages_still_include_incident_link() {
     for example in EXAMPLES {
         for symbol in ["]", "\"", "*", "<", "🔥"] {
             let mut about = fixture::about(7, &symbol.repeat(250));
@@ -166,7 +170,7 @@ async fn test_message_has_same_priority_as_urgent_page() {
 }
 
 #[test]
-fn examples_parse_inbound_sms_and_delivery_reports() {
+fn example_gateways_parse_inbound_sms_and_delivery_receipts() {
     let vonage = r#""msisdn": "447700900123", "messageId": "m1", "message-timestamp": "2026-01-05 07:00:00""#;
     let sinch =
         r#""from": "447700900123", "id": "m1", "received_at": "2026-01-05T07:00:00.000Z", "body": "6""#;
@@ -210,7 +214,7 @@ fn examples_parse_inbound_sms_and_delivery_reports() {
 }
 
 #[tokio::test]
-async fn misconfigured_gateway_status_suggests_a_fix() {
+async fn status_of_misconfigured_gateway_suggests_a_fix() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::start(Provider::Gotify);
     let config = "[deliver.gateway.other]\nurl = \"HOST/elsewhere\"\ntimeout = \"20s\"\n"
@@ -235,7 +239,7 @@ async fn misconfigured_gateway_status_suggests_a_fix() {
 }
 
 #[tokio::test]
-async fn program_receives_message_and_exit_code_determines_outcome() {
+async fn gateway_script_receives_message_and_its_exit_code_determines_outcome() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().join("out");
     let script = format!(
@@ -268,7 +272,7 @@ async fn program_receives_message_and_exit_code_determines_outcome() {
 }
 
 #[tokio::test]
-async fn timed_out_program_is_killed_with_its_children() {
+async fn timed_out_gateway_script_is_killed_with_its_children() {
     let folder = tempfile::tempdir().unwrap();
     let pids = folder.path().join("pids");
     let script = format!("sleep 1000 & echo $! $$ > {}; wait\n", pids.display());
@@ -279,11 +283,11 @@ async fn timed_out_program_is_killed_with_its_children() {
     for pid in fs::read_to_string(pids).unwrap().split_whitespace() {
         // A killed process can remain a zombie until its parent reaps it.
         let is_alive = || process_state(pid.parse().unwrap()).is_some_and(|state| state != 'Z');
-        assert!(poll(LIMIT, || !is_alive()), "{pid} still runs");
+        assert!(poll(LIMIT, || !is_alive()), "process {pid} is still running");
     }
 }
 
-/// The stub scripts mimic the Gammu programs, based on their source code.
+/// The stub scripts mimic the behavior of the Gammu programs, as documented by Gammu's source code.
 #[tokio::test]
 async fn modem_example_queues_sms_only_if_daemon_has_a_modem() {
     for (processes, status, expected) in [

@@ -1,5 +1,5 @@
-//! Tests the notification channels against mock servers, checking the delivery outcome for each way a receiver can
-//! behave.
+//! Tests the notification channels against mock servers, checking the delivery outcome for each kind of response or
+//! failure.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod email;

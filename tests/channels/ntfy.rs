@@ -67,7 +67,7 @@ async fn send(server: &Server, topic: &str, token: Option<&str>, hangs: bool) ->
 }
 
 #[tokio::test]
-async fn a_long_page_reaches_an_iphone() {
+async fn long_notification_fits_within_ios_payload_limit() {
     let server = Server::start();
     let receivers =
         receivers::Settings { allow: vec!["127.0.0.0/8".parse().unwrap()], timeout: channel_timeout(false) };

@@ -15,7 +15,7 @@ async fn request_not_forwarded_by_proxy_is_retried() {
     for (scheme, reply, expected) in [
         ("http", Reply::Normal, "sent"),
         ("http", Reply::Status(407), "retry"),
-        // This response could have come from the gateway itself.
+        // The outcome is unknown, because this response could have come from the gateway instead of the proxy.
         ("http", Reply::Status(502), "unknown"),
         ("https", Reply::Status(407), "retry"),
         ("https", Reply::Status(502), "retry"),
@@ -69,10 +69,11 @@ async fn every_provider_is_reached_through_the_proxy() {
     }
 }
 
-/// Requests to loopback receivers bypass the proxy, so the only sign that these channels use it is the extra time
-/// they allow for checking hostnames. The tests in `channels/receivers` cover the proxied requests.
+/// Requests to loopback receivers bypass the proxy, so this test cannot observe a proxied request. Instead, it
+/// checks for the longer timeout that these channels use with a proxy, which allows time for checking hostnames.
+/// The tests in `channels/receivers` cover the proxied requests.
 #[test]
-fn webhook_style_channels_use_the_proxy() {
+fn webhook_style_channels_get_longer_timeout_when_proxy_is_configured() {
     let proxy = Server::start();
     let [without, with] = ["none".to_owned(), proxy.address().to_string()]
         .map(|proxy| transports(&format!("[deliver]\nproxy = '{proxy}'")).by_channel);

@@ -62,7 +62,7 @@ async fn slack_response_determines_outcome() {
 }
 
 #[tokio::test]
-async fn messages_stay_within_slack_limits() {
+async fn message_with_rejected_blocks_is_resent_as_plain_text() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::start();
     let transports = transports(&server.config(folder.path(), &[("token_file", TOKEN)]));
@@ -82,7 +82,7 @@ async fn messages_stay_within_slack_limits() {
 }
 
 #[tokio::test]
-async fn six_long_incidents_keep_their_buttons() {
+async fn bundle_of_six_long_incidents_keeps_all_buttons() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::start();
     let secrets = [("token_file", TOKEN), ("signing_secret_file", SIGNING_SECRET)];
@@ -112,7 +112,7 @@ async fn six_long_incidents_keep_their_buttons() {
 }
 
 #[tokio::test]
-async fn too_many_websockets_is_reported_and_reconnects_back_off() {
+async fn websocket_limit_error_is_reported_and_triggers_backoff() {
     let server = Server::start();
     server.reject_sockets();
     let folder = tempfile::tempdir().unwrap();
@@ -123,7 +123,7 @@ async fn too_many_websockets_is_reported_and_reconnects_back_off() {
     for _ in 0..2 {
         transports.polled[0].next(&awaited).await;
     }
-    // The two backoff delays are at least half of one second and half of two seconds.
+    // With jitter, the two backoff delays are at least 0.5 s and 1 s, which is half of their nominal 1 s and 2 s.
     assert!(clock.monotonic() >= Duration::from_millis(1500), "{:?}", clock.monotonic());
     assert_eq!(server.sockets(), 2);
     let status = transports.statuses().pop().unwrap();

@@ -66,7 +66,7 @@ async fn telegram_response_determines_outcome() {
 }
 
 #[tokio::test]
-async fn buttons_are_sent_for_any_incident_number() {
+async fn acknowledge_button_is_included_even_for_large_incident_numbers() {
     let server = Server::start();
     let transports = bot(&server, TOKEN);
     for (n, number) in [1, 12_345, (1 << 38) - 1].into_iter().enumerate() {
@@ -97,7 +97,7 @@ async fn malformed_poll_response_counts_as_failure() {
 }
 
 #[tokio::test]
-async fn switching_bots_resets_offset_and_message_ids() {
+async fn new_bot_does_not_reuse_old_bots_offset_or_message_ids() {
     let server = Server::start();
     let old = bot(&server, TOKEN);
     let new = bot(&server, OTHER_TOKEN);
@@ -106,7 +106,8 @@ async fn switching_bots_resets_offset_and_message_ids() {
     server.write(ANN, "ack");
     let first = poll(&old, None).await;
 
-    // The old bot's offset would delete this message unread, and the old ID would make it look like a duplicate.
+    // Reusing the old bot's offset would discard this message unread, and reusing the old ID would make the message
+    // look like a duplicate.
     server.reset_update_queue();
     server.write(ANN, "resolve");
     let second = poll(&new, first.position.as_deref()).await;
@@ -128,7 +129,7 @@ fn acknowledged(mut message: Message) -> Message {
 }
 
 #[tokio::test]
-async fn posts_in_topics_and_in_moved_groups_follow_their_incident() {
+async fn posts_in_topics_and_migrated_groups_are_updated() {
     for (address, topic) in
         [(GROUP.to_string(), None), (format!("{MOVED}/15"), Some(15)), (format!("{MOVED}/1"), None)]
     {

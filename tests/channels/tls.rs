@@ -35,14 +35,15 @@ fn certificate() -> (Arc<ServerConfig>, Vec<u8>) {
 
 struct Case {
     scheme: &'static str,
-    /// Whether the relay supports TLS. If `implicit` is also set, it uses TLS from the first byte.
+    /// Whether the relay supports TLS. If `implicit` is also set, the relay uses TLS from the first byte.
     tls: bool,
     implicit: bool,
     trusted: bool,
     login: bool,
 }
 
-/// Returns the outcome, and whether the email was received over TLS.
+/// Sends an email as described by `case`. Returns the outcome and, if the email was received, whether it arrived
+/// over TLS.
 async fn check(case: Case) -> (String, Option<bool>) {
     let (tls, authority) = certificate();
     let tls = case.tls.then_some(tls);
@@ -56,7 +57,7 @@ async fn check(case: Case) -> (String, Option<bool>) {
         outcome_text(&Email::new(config, clock()).unwrap().send(&fixture::message()).await);
     let emails = server.emails();
     if let Some(email) = emails.first() {
-        // base64 of NUL ann NUL secret
+        // The Base64 encoding of `\0ann\0secret`.
         let login = case.login.then(|| "PLAIN AGFubgBzZWNyZXQ=".to_owned());
         assert_eq!(email.login, login);
     }
@@ -68,14 +69,22 @@ async fn check(case: Case) -> (String, Option<bool>) {
 async fn plain_smtp_upgrades_to_tls_when_offered() {
     let case = |tls, login, trusted| Case { scheme: "smtp", tls, implicit: false, trusted, login };
     assert_eq!(check(case(false, false, false)).await.1, Some(false));
-    assert_eq!(check(case(true, false, false)).await.1, Some(true), "no certificate is asked for");
+    assert_eq!(
+        check(case(true, false, false)).await.1,
+        Some(true),
+        "without a login, STARTTLS should not require a trusted certificate"
+    );
     assert_eq!(check(case(true, true, true)).await.1, Some(true));
     let (detail, _) = check(case(true, true, false)).await;
     assert!(
         detail.starts_with("retry: RELAY, while starting TLS: "),
-        "a password goes to a known relay only: {detail}"
+        "a password should only be sent to a relay with a trusted certificate: {detail}"
     );
-    assert_eq!(check(case(false, true, false)).await.1, Some(false), "to this machine itself");
+    assert_eq!(
+        check(case(false, true, false)).await.1,
+        Some(false),
+        "a login without TLS should be allowed on localhost"
+    );
 }
 
 #[tokio::test]
@@ -99,7 +108,7 @@ async fn implicit_tls_requires_trusted_certificate() {
     }
 }
 
-/// A certificate as produced by `openssl x509 -req` without extensions.
+/// An X.509 version 1 certificate, as produced by `openssl x509 -req` without extensions.
 const VERSION_1_CERTIFICATE: &str = "\
 -----BEGIN CERTIFICATE-----
 MIIBGjCBwQIUAIruKa09GlgCZgH1qU2O/bsAyo8wCgYIKoZIzj0EAwIwEDEOMAwG
@@ -112,7 +121,7 @@ Bx902MB43n1UG8QCIQDjALl8xkTRYm4PfKYLc43i8dbASZJEYcWAZXBqnO8m3Q==
 ";
 
 #[tokio::test]
-async fn a_version_1_certificate_is_accepted_without_a_login() {
+async fn x509_v1_certificate_is_accepted_for_unauthenticated_smtp() {
     let provider = Arc::new(aws_lc_rs::default_provider());
     // Any key will do, since nothing about the certificate is checked.
     let key = PrivateKeyDer::try_from(rcgen::KeyPair::generate().unwrap().serialize_der()).unwrap();
@@ -133,9 +142,10 @@ async fn a_version_1_certificate_is_accepted_without_a_login() {
 }
 
 #[tokio::test]
-async fn broken_starttls_falls_back_to_plain_text_only_where_tls_is_optional() {
+async fn failed_starttls_falls_back_to_plaintext_only_if_tls_is_optional() {
     for behaviour in [
-        // The mock hangs up on the binary handshake, as old relays do when they share no cipher with the client.
+        // After this reply, the mock disconnects during the TLS handshake, as old relays do when they share no
+        // cipher with the client.
         Behavior::Reply("220 go ahead"),
         Behavior::Reply("454 4.7.0 TLS not available due to local problem"),
         Behavior::Close,

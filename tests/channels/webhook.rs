@@ -39,7 +39,10 @@ async fn request_has_expected_headers_and_signature() {
     let tag = aws_lc_rs::hmac::sign(&key, &request.body);
     let hex: String = tag.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
     assert_eq!(request.header("x-pagerduty-signature"), format!("v1={hex}"));
-    assert!(!requests[1].headers.contains_key("x-pagerduty-signature"), "there is no secret");
+    assert!(
+        !requests[1].headers.contains_key("x-pagerduty-signature"),
+        "a webhook without a secret should not be signed"
+    );
     assert_eq!(server.counts().into_values().collect::<Vec<_>>(), [2], "the same message has the same id");
     assert_eq!(requests[0].body, requests[1].body);
 }
@@ -81,7 +84,7 @@ async fn http_response_determines_outcome() {
         assert_eq!(
             server.requests().len(),
             1,
-            "{mode:?}: one attempt is one attempt, redirects are not followed"
+            "{mode:?}: one attempt should make exactly one request and not follow redirects"
         );
     }
 }

@@ -1,4 +1,5 @@
-//! The tests that run the real binary, grouped by feature. They share one test executable, so that it is linked once.
+//! Tests that run the real binary, grouped by feature. They share one test executable, so that only one has to be
+//! linked.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod access;

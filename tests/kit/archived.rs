@@ -1,4 +1,4 @@
-//! Builders for small closed incidents that are easy to tell apart.
+//! Builders for minimal closed incidents that are easy to tell apart in tests.
 
 use std::sync::Arc;
 

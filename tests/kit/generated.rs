@@ -14,6 +14,6 @@ pub fn check_generated(name: &str, generated: &str) {
     if std::env::var_os("PD_UPDATE_REFERENCE").is_some() {
         fs::write(&path, fresh).unwrap();
     } else {
-        assert!(page == fresh, "{name} is stale: PD_UPDATE_REFERENCE=1 writes it");
+        assert!(page == fresh, "{name} is stale: rerun with PD_UPDATE_REFERENCE=1 to regenerate it");
     }
 }

@@ -1,5 +1,5 @@
 //! Shared code for tests and benchmarks: a rig that runs the real binary, mock servers, Cassandra nodes,
-//! PostgreSQL, and in-memory stores. None of this is part of the binary.
+//! PostgreSQL, and in-memory stores. This crate is not linked into the binary.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 pub mod archived;

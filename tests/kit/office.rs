@@ -1,4 +1,4 @@
-//! A server with an email relay and a team, for tests that act as its users.
+//! A server with an email relay and a team, for tests that simulate the team's users.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -59,8 +59,9 @@ impl Office {
     }
 
     pub fn wait(&self, time: Duration) {
-        // An email arrives before the server records it as sent. If the clock jumps in between, the claim expires and the
-        // page counts as undelivered.
+        // An email arrives before the server records it as sent. If the clock jumps in between, the claim expires
+        // and the page counts as undelivered. To avoid that race, wait for the server to be idle if new emails have
+        // arrived.
         let emails = self.relay.emails().len();
         if self.settled_emails.replace(emails) != emails && self.rig.is_up() {
             self.rig.wait_until_idle();
@@ -152,7 +153,7 @@ pub fn link(text: &str, part: &str) -> String {
     found.unwrap_or_else(|| panic!("no link with {part} in:\n{text}")).to_owned()
 }
 
-/// The app's screens that can be opened without an incident.
+/// The app screens whose URLs do not require an incident.
 pub const SCREENS: [&str; 12] = [
     "/app/",
     "/app/incidents",

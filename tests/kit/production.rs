@@ -1,4 +1,4 @@
-//! Helpers for testing a production setup: certificates, the server's own incidents, and companion processes.
+//! Helpers for testing a production setup: certificates, self-monitoring incidents, and companion processes.
 
 use crate::office::LIMIT;
 use crate::rig::Rig;

@@ -1,4 +1,5 @@
-//! An installation whose stages are run step by step, using the real rules and stores that a test can inspect.
+//! A test installation whose stages are run step by step. It uses the real rules, and its stores can be inspected
+//! by the test.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,7 +34,7 @@ use uuid::Uuid;
 
 use crate::memory::archive::MemoryArchive;
 
-/// Tokio's clock, which a test may pause, plus an offset that a test can advance.
+/// A clock that follows Tokio's clock, which a test may pause, and adds an offset that a test can increase.
 #[derive(Debug)]
 pub struct TestClock {
     started_at: tokio::time::Instant,
@@ -347,8 +348,9 @@ impl Fixture {
         }
     }
 
-    /// Asserts that nothing that is still needed was deleted. Both states must load unchanged, the entry before
-    /// every cursor must exist, and the first and latest event of every alert must be readable in full.
+    /// Asserts that purging has not deleted any data that is still needed. The states of both stages must load
+    /// unchanged, the entry before every cursor must exist, and the first and latest event of every alert must be
+    /// readable in full.
     pub async fn assert_nothing_missing(&self) {
         let loaded =
             Replica::<Incidents>::load(&*self.env.incidents, &JournalName::incidents()).await.unwrap();

@@ -17,7 +17,7 @@ const MODES: [Mode; 3] = [Mode::Safety, Mode::Liveness, Mode::Overload];
 const FALLBACK_SEEDS: u64 = 12;
 
 /// For each deliberate bug, a seed and mode that find it. Run `cargo bench --bench simulation -- --mutants` to
-/// search for new ones.
+/// search for new seeds.
 const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::CursorsInSeparateEntry, 1, Mode::Safety),
     (Mutant::SendBeforeClaim, 1, Mode::Safety),
@@ -79,8 +79,9 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::FailingProviderAwaited, 3, Mode::Providers),
 ];
 
-/// Bugs that unit tests find instead of the simulation. They are in the journal store implementations, which the
-/// simulation replaces, or need more events than it sends, or almost never have an effect in it.
+/// Bugs that are found by unit tests instead of the simulation. The simulation misses them for one of three
+/// reasons: the bug is in a journal store implementation, which the simulation replaces; it takes more events than
+/// the simulation sends; or it almost never has an effect in a simulated run.
 const FOUND_BY_UNIT_TESTS: &[Mutant] = &[
     Mutant::CursorCheckSkipped,
     Mutant::NoSealOnTruncation,
@@ -95,17 +96,17 @@ const FOUND_BY_UNIT_TESTS: &[Mutant] = &[
 fn is_found(mutant: Mutant, seed: u64, mode: Mode) -> bool {
     let clock = SystemClock::new();
     let report = run(seed, mode, false);
-    // Shown with `--nocapture`, to pick the seeds that are worth replacing with faster ones.
+    // This line is shown with `--nocapture`, and helps identify slow seeds that are worth replacing.
     println!("{mutant:?}, seed {seed}, {mode:?}: {:.1?}, {:?}", clock.monotonic(), report.failures.first());
     !report.failures.is_empty()
 }
 
 #[test]
-fn deliberate_bugs_are_found() {
+fn simulation_detects_deliberately_injected_bugs() {
     let mut listed: Vec<_> =
         FOUND_BY.iter().map(|(mutant, ..)| *mutant).chain(FOUND_BY_UNIT_TESTS.iter().copied()).collect();
     listed.sort();
-    assert_eq!(listed, Mutant::ALL, "each is listed once");
+    assert_eq!(listed, Mutant::ALL, "each mutant should be listed exactly once");
     let next = AtomicUsize::new(0);
     let missed = Mutex::new(Vec::new());
     let work = || {
@@ -113,8 +114,8 @@ fn deliberate_bugs_are_found() {
             mutants::set(Some(*mutant));
             let finds = |(seed, mode): &(u64, Mode)| is_found(*mutant, *seed, *mode);
             if !finds(&(*seed, *mode)) {
-                // A code change can alter what a seed does, so search for another seed that finds the bug and print
-                // it.
+                // A code change can alter the run that a seed produces. Search for another seed that finds the bug,
+                // and print that seed.
                 let modes = if MODES.contains(mode) { &MODES } else { std::slice::from_ref(mode) };
                 let seeds = 1..FALLBACK_SEEDS * (MODES.len() / modes.len()) as u64;
                 match seeds.flat_map(|seed| modes.iter().map(move |mode| (seed, *mode))).find(finds) {
@@ -134,5 +135,5 @@ fn deliberate_bugs_are_found() {
         }
     });
     let missed = missed.into_inner().unwrap();
-    assert!(missed.is_empty(), "not found any more:\n{}", missed.join("\n"));
+    assert!(missed.is_empty(), "mutants that are no longer detected:\n{}", missed.join("\n"));
 }

@@ -1,5 +1,5 @@
-//! Entries written by earlier releases must stay readable and keep their meaning. Never change a golden file. Add a
-//! new directory for each new format instead.
+//! Entries written by earlier releases must stay readable and must produce the same state. Never change a golden
+//! file. Add a new directory for each new format instead.
 //!
 //! The `more` files contain facts and commands that the recorded session did not produce.
 
@@ -29,15 +29,15 @@ fn golden_dir() -> PathBuf {
     pd_kit::in_repository("tests/golden/1")
 }
 
-/// Reads the lines of a golden file. The file is in the directory for format 1, unless its name includes a
-/// directory.
+/// Reads the lines of a golden file. A name without a directory refers to a file in the directory for format 1.
 fn lines(file: &str) -> Vec<String> {
     let path = if file.contains('/') { golden_dir().with_file_name(file) } else { golden_dir().join(file) };
     let text = fs::read_to_string(path).unwrap();
     text.lines().map(str::to_owned).collect()
 }
 
-/// Parses from bytes, as the server does. `from_str` would compile a second copy of every deserializer.
+/// Parses a line of JSON from bytes, as the server does. Using `from_str` would compile a second copy of every
+/// deserializer.
 fn parse<T: DeserializeOwned>(line: &str) -> T {
     serde_json::from_slice(line.as_bytes()).unwrap()
 }
@@ -89,7 +89,7 @@ fn serialized_names<T: Serialize>(values: &[T]) -> BTreeSet<String> {
 }
 
 #[test]
-fn incident_facts_are_readable_and_keep_their_meaning() {
+fn incident_facts_replay_to_expected_state() {
     let facts: Vec<Fact> = read_facts(
         &[
             "incidents.jsonl",
@@ -287,6 +287,6 @@ fn intake_journals_are_readable() {
 }
 
 #[test]
-fn the_privacy_fields_of_format_8_are_read_and_written_unchanged() {
+fn format_8_privacy_fields_are_reencoded_unchanged() {
     assert_eq!(read_facts::<Fact>(&["8/privacy-incidents.jsonl"], &JournalName::incidents()).len(), 3);
 }

@@ -27,7 +27,7 @@ fn backup_taken_under_load_restores_to_postgres_and_sqlite() {
     page_by_webhook(&rig, &hook.url());
     open_incident(&rig, "before");
     hook.wait_for(1, TIMEOUT);
-    rig.wait_until("the daily backup", TIMEOUT, || {
+    rig.wait_until("the daily backup completes", TIMEOUT, || {
         rig.get("/status").json()["status"]["safeguards"]["last_backup_at"].is_string()
     });
     assert!(offline(&rig, &["journal", "incidents"]).1.contains("disk of before"));
@@ -98,7 +98,7 @@ fn backup_taken_under_load_restores_to_postgres_and_sqlite() {
 }
 
 #[test]
-fn interrupted_restore_revokes_only_previously_revoked_tokens() {
+fn retried_restore_revokes_only_previously_revoked_tokens() {
     let server = shared();
     let schema = server.new_schema();
     let mut rig = Rig::prepare(&configuration(&url(&[server.address], &schema)));
@@ -110,7 +110,7 @@ fn interrupted_restore_revokes_only_previously_revoked_tokens() {
     rig.rest("DELETE", &format!("/tokens/{}", leaked.trim()), None);
     assert_eq!(rig.term(), Some(0));
 
-    // The constraint stops the restore after the first entries of each journal.
+    // This constraint makes the restore fail after it has written the first few entries of each journal.
     server.sql(&format!("DELETE FROM {schema}.process"));
     server.sql(&format!("ALTER TABLE {schema}.entry ADD CONSTRAINT interrupt CHECK (seq < 3) NOT VALID"));
     let restore = ["restore", "backup", "--replace", "--revoke-tokens"];
@@ -126,7 +126,7 @@ fn interrupted_restore_revokes_only_previously_revoked_tokens() {
 }
 
 #[test]
-fn config_check_rejects_a_backup_directory_that_cannot_be_created() {
+fn config_check_fails_if_backup_directory_cannot_be_created() {
     let rig = Rig::prepare("");
     let file = rig.secret_file("file", "");
     rig.secret_file(
@@ -138,13 +138,13 @@ fn config_check_rejects_a_backup_directory_that_cannot_be_created() {
 }
 
 #[test]
-fn scheduled_backups_report_their_disk_space() {
+fn free_disk_space_metric_is_exported_when_backups_are_scheduled() {
     let mut rig = Rig::prepare("");
     let dir = rig.home().join("backups");
     rig.configure(&format!("{}[backup]\ndir = {dir:?}", configuration(&shared().new_url())));
     rig.add_arguments(&["--init"]);
     rig.up();
-    rig.wait_until("the metric", crate::TIMEOUT, || {
+    rig.wait_until("the free disk space metric is exported", crate::TIMEOUT, || {
         rig.get("/metrics").to_string().contains("pd_backup_disk_free_bytes{}")
     });
 }

@@ -76,8 +76,8 @@ impl Setup {
         assert_eq!((response.status, response.header("pd-buffered")), (202, "true"), "{response}");
     }
 
-    /// Waits until the buffer's copy of the configuration contains `text`, and asserts that it holds no email
-    /// address in plain text. The copy is written shortly after each change.
+    /// Waits until the buffer's copy of the configuration contains `text`, and asserts that the copy has no email
+    /// address in plain text. The server writes the copy shortly after each configuration change.
     fn wait_until_saved(&self, text: &str) {
         self.rig
             .wait_until("the configuration is saved", TIMEOUT, || is_saved_in_plain_text(&self.rig, text));
@@ -94,7 +94,7 @@ fn is_saved_in_plain_text(rig: &Rig, text: &str) -> bool {
 const BUFFER: &str = "[buffer]\nenabled = true\npage_after = '1s'\n";
 
 #[test]
-fn outage_with_restart_loses_no_events_and_pages_once() {
+fn restart_during_database_outage_loses_no_events_and_repeats_no_pages() {
     let database = Server::start();
     let mut setup = Setup::new(database.new_url(), BUFFER);
     let heartbeat = setup.run("pd heartbeat create last-change --service default --period 1h --jq .key");
@@ -159,7 +159,7 @@ fn outage_with_restart_loses_no_events_and_pages_once() {
 }
 
 #[test]
-fn bare_sms_reply_to_outage_page_does_not_affect_earlier_incident() {
+fn sms_reply_without_incident_number_during_outage_leaves_earlier_incident_unchanged() {
     let database = Server::start();
     let twilio = twilio::Server::start();
     let token = tempfile::NamedTempFile::new().unwrap();
@@ -183,13 +183,15 @@ fn bare_sms_reply_to_outage_page_does_not_affect_earlier_incident() {
     twilio.receive(ANN, "fixed");
 
     database.up();
-    setup.rig.wait_until("both replies get a question", TIMEOUT, || count_texts("Which incident?") >= 2);
-    assert_eq!(count_texts("ack #N, resolve #N"), 2, "the question suggests no incident");
+    setup.rig.wait_until("both replies are asked to name an incident", TIMEOUT, || {
+        count_texts("Which incident?") >= 2
+    });
+    assert_eq!(count_texts("ack #N, resolve #N"), 2, "the prompt should not suggest a specific incident");
     assert_contains_all(&setup.run("pd show 1 --jq .status"), &["triggered"]);
 }
 
 #[test]
-fn acknowledged_alert_refiring_through_another_server_pages_again() {
+fn acknowledged_alert_pages_again_if_it_refires_via_peer_during_outage() {
     let database = Server::start();
     let mut setup = Setup::new(database.new_url(), BUFFER);
     let mut second = Rig::prepare(&format!(
@@ -208,7 +210,9 @@ fn acknowledged_alert_refiring_through_another_server_pages_again() {
     // Kill the first server, so that the later trigger is replayed before the resolve.
     setup.rig.kill9();
     database.up();
-    second.wait_until("the replay", TIMEOUT, || second.output().contains("replayed the outage buffer"));
+    second.wait_until("the outage buffer is replayed", TIMEOUT, || {
+        second.output().contains("replayed the outage buffer")
+    });
     assert_eq!(triggered(&second), "");
 
     setup.rig.up();
@@ -217,7 +221,7 @@ fn acknowledged_alert_refiring_through_another_server_pages_again() {
 }
 
 #[test]
-fn flood_during_database_freeze_leaves_buffer_space_for_other_keys() {
+fn flood_leaves_buffer_space_for_other_routing_keys() {
     let database = Server::start();
     let setup = Setup::new(database.new_url(), &format!("{BUFFER}size = '1MiB'"));
     setup.run("pd service create quiet --policy ops");
@@ -243,7 +247,7 @@ fn flood_during_database_freeze_leaves_buffer_space_for_other_keys() {
 }
 
 #[test]
-fn undrained_buffer_blocks_migration_and_replays_even_if_disabled() {
+fn store_migration_is_blocked_until_outage_buffer_is_replayed() {
     let database = Server::start();
     let mut setup = Setup::new(database.new_url(), BUFFER);
     database.crash();
@@ -260,11 +264,13 @@ fn undrained_buffer_blocks_migration_and_replays_even_if_disabled() {
     assert_contains_all(&output, &["events waiting for replay: 1", "empty outage buffer"]);
     setup.configure("");
     setup.rig.up();
-    setup.rig.wait_until("the incident", TIMEOUT, || triggered(&setup.rig).contains("disk of db1"));
+    setup.rig.wait_until("the buffered event opens an incident", TIMEOUT, || {
+        triggered(&setup.rig).contains("disk of db1")
+    });
 }
 
 #[test]
-fn database_drill_requires_buffer_and_pages_no_real_user() {
+fn database_drill_uses_buffer_without_paging_real_users() {
     let mut setup = Setup::new(shared().new_url(), "");
     assert_contains_all(&setup.try_run("pd drill run database"), &["this node has no outage buffer"]);
     setup.configure(BUFFER);

@@ -23,7 +23,7 @@ fn with_configuration(rig: &Rig, configuration: &str, arguments: &[&str]) -> (i3
 }
 
 #[test]
-fn a_server_works_through_pgbouncer_in_transaction_mode() {
+fn server_runs_behind_pgbouncer_in_transaction_mode() {
     let server = shared();
     let pgbouncer = find_program("pgbouncer");
     let address = new_address();
@@ -50,7 +50,7 @@ fn a_server_works_through_pgbouncer_in_transaction_mode() {
 }
 
 #[test]
-fn tls_is_verified_and_the_password_comes_from_a_file() {
+fn server_connects_with_verified_tls_and_password_file() {
     let server = Server::start();
     let authority = Authority::generate();
     let rig = Rig::prepare("");
@@ -135,7 +135,7 @@ fn tls_is_verified_and_the_password_comes_from_a_file() {
 }
 
 #[test]
-fn a_server_connects_through_a_unix_socket_with_libpq_parameters() {
+fn server_connects_through_unix_socket_with_libpq_parameters() {
     let server = Server::start();
     fs::write(
         server.data().join("pg_hba.conf"),
@@ -143,7 +143,7 @@ fn a_server_connects_through_a_unix_socket_with_libpq_parameters() {
     )
     .unwrap();
     server.sql("CREATE ROLE \"pd@ops\" LOGIN; CREATE SCHEMA pd AUTHORIZATION \"pd@ops\"");
-    // This also reloads pg_hba.conf.
+    // Changing a setting also makes the server reload `pg_hba.conf`.
     server.set("fsync", "off");
     let parameters = "application_name=pager&connect_timeout=10&target_session_attrs=read-write";
     let url =
@@ -188,7 +188,7 @@ fn unsafe_database_setup_is_rejected_with_suggested_fix() {
 }
 
 #[test]
-fn server_works_within_database_connection_limit() {
+fn server_runs_with_one_database_connection_and_reports_when_none_remain() {
     let server = Server::start();
     let url = server.new_url();
     let mut rig = Rig::prepare(&configuration(&url));
@@ -197,14 +197,14 @@ fn server_works_within_database_connection_limit() {
     rig.up();
     (0..5).for_each(|number| open_incident(&rig, &format!("host-{number}")));
 
-    // The limit must be committed before connections are terminated, or the server reconnects. A connection that is
-    // being opened at that moment escapes both the limit and the first termination.
+    // Commit the limit before terminating connections, or `pd` would simply reconnect. Terminate repeatedly,
+    // because a connection that is being opened at that moment escapes both the limit and the first termination.
     server.sql("ALTER ROLE pd CONNECTION LIMIT 0");
     let reports_reason = || {
         server.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'pd'");
         String::from_utf8_lossy(&rig.get("/health").body).contains("too many connections")
     };
-    rig.wait_until("the health says why", TIMEOUT, reports_reason);
+    rig.wait_until("the health check reports too many connections", TIMEOUT, reports_reason);
     assert_eq!(rig.trigger("refused").status, 503);
     server.sql("ALTER ROLE pd CONNECTION LIMIT -1");
     open_incident(&rig, "later");
@@ -212,7 +212,7 @@ fn server_works_within_database_connection_limit() {
 }
 
 #[tokio::test]
-async fn a_full_disk_rejects_appends_and_loses_nothing() {
+async fn append_to_full_disk_is_rejected_without_data_loss() {
     let disk = Disk::mount();
     let server = Server::start();
     for directory in [disk.path().parent().unwrap(), &disk.path()] {

@@ -27,7 +27,7 @@ fn halt(database: &Database) -> Option<Halt> {
 }
 
 #[tokio::test]
-async fn busy_and_idle_clients_abandon_deposed_primary_that_still_responds() {
+async fn clients_abandon_deposed_primary_that_still_responds() {
     let (old, new) = Server::pair();
     let schema = old.new_schema();
     let old_first = url(&[old.address, new.address], &schema);
@@ -51,7 +51,7 @@ async fn busy_and_idle_clients_abandon_deposed_primary_that_still_responds() {
             tokio::time::sleep(TIMEOUT / 1000).await;
         }
     };
-    // Bring the follower up to date with the old primary, so that its later reads do not go through a fence.
+    // Bring the follower up to date with the old primary, so that its later reads succeed without a fence.
     let _ = follower.extent(&log).await;
     tokio::select! {
         () = idle.watch() => {}
@@ -82,7 +82,7 @@ async fn client_fails_over_from_frozen_primary() {
 }
 
 #[tokio::test]
-async fn retry_settles_lost_response_and_delayed_append() {
+async fn retry_determines_outcome_of_unconfirmed_append() {
     let server = pd_kit::postgres::shared();
     let schema = server.new_schema();
     let wires = [(); 3].map(|()| Wire::to(server.address));
@@ -119,7 +119,7 @@ async fn retry_settles_lost_response_and_delayed_append() {
 }
 
 #[tokio::test]
-async fn waiting_backends_are_bounded_while_standby_is_down() {
+async fn number_of_waiting_backends_is_bounded_while_standby_is_down() {
     let (primary, standby) = Server::pair();
     let url = primary.new_url();
     create(&url).await;
@@ -133,7 +133,8 @@ async fn waiting_backends_are_bounded_while_standby_is_down() {
         let results = join_all(stores.iter().map(|store| append(&**store, "a", 0, 0))).await;
         assert!(results.iter().all(Result::is_err), "{results:?}");
     }
-    // At most one backend waits for the journal, plus one for each row of the `fence` table.
+    // At most one PostgreSQL backend waits to write the journal, plus one backend for each row of the `fence`
+    // table.
     primary.wait_for("SELECT count(*) BETWEEN 2 AND 9 FROM pg_stat_activity WHERE usename = 'pd'");
     standby.up();
     assert_eq!(
@@ -164,8 +165,8 @@ async fn data_loss_halts_all_clients_even_after_journal_regrows() {
     standby.up();
     standby.promote();
 
-    // The first journal regrows to its old length, and the witness appends to it. The second grows longer, and the
-    // witness reads it.
+    // The first journal regrows to its old length, and the client that saw the lost entries then appends to it. The
+    // second journal grows past its old length, and its original client then reads from it.
     for ((url, (database, witness)), end) in urls.iter().zip(&witnesses).zip([4, 6]) {
         let other = open(url).await;
         let unaware: std::sync::Arc<dyn JournalStore> = journals(&other).await;
@@ -186,6 +187,6 @@ async fn data_loss_halts_all_clients_even_after_journal_regrows() {
         assert_eq!(read_all(&unaware, &log, 0).await.0.len() as u64, end);
         let rejected = append(&*unaware, "a", end, 200).await.unwrap_err().to_string();
         assert!(rejected.contains("pd recover --apply"), "{rejected}");
-        assert_eq!(halt(&open(url).await), halt(database), "also whoever starts later");
+        assert_eq!(halt(&open(url).await), halt(database), "a server that starts later should also halt");
     }
 }

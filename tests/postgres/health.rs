@@ -51,7 +51,7 @@ fn assert_unhealthy(rig: &Rig, watcher: &http::Server, reason: &str) {
 }
 
 #[test]
-fn wrong_key_and_crashed_server_are_reported() {
+fn wrong_encryption_key_and_crashed_peer_are_both_reported() {
     let schema = shared().new_schema();
     let url = url(&[shared().address], &schema);
     let watchers = [http::Server::start(), http::Server::start()];
@@ -72,7 +72,7 @@ fn wrong_key_and_crashed_server_are_reported() {
     assert_contains_all(&String::from_utf8_lossy(&invitation.stderr), &["wrong key"]);
     assert!(!first.ok(&["user", "list"]).contains("new"));
     assert_contains_all(&second.get("/login").to_string(), &["503", "wrong key"]);
-    first.wait_until("an incident about the key", TIMEOUT, || {
+    first.wait_until("an incident reports the wrong key", TIMEOUT, || {
         triggered(&first).contains("server two cannot page")
     });
 
@@ -87,7 +87,7 @@ fn wrong_key_and_crashed_server_are_reported() {
     first.wait_until("the restart is shown", TIMEOUT, || run(&first, "status").1.contains("two: ready"));
     second.kill9();
     shared().sql(&format!("UPDATE {schema}.process SET at = at - 180000 WHERE node = 'two'"));
-    first.wait_until("an incident about the crash", TIMEOUT, || {
+    first.wait_until("an incident reports the crash", TIMEOUT, || {
         triggered(&first).contains("server two is down")
     });
     let (code, output) = run(&first, "doctor");
@@ -95,7 +95,7 @@ fn wrong_key_and_crashed_server_are_reported() {
 }
 
 #[test]
-fn server_that_misses_key_rotation_holds_its_pages() {
+fn server_with_outdated_encryption_key_defers_paging_until_restarted() {
     let url = shared().new_url();
     let [watcher, contact, pager] = [(); 3].map(|()| http::Server::start());
     let webhooks = "[deliver.webhook]\nallow = '127.0.0.1'\n";
@@ -128,7 +128,8 @@ fn server_that_misses_key_rotation_holds_its_pages() {
     second.restart();
     second.wait_until("the page is sent", TIMEOUT, || mentions(&pager, "disk of held"));
 
-    // Restoring an older backup must not bring back the old key, because the other servers use the rotated one.
+    // Restoring an older backup must not overwrite the key file with the old key, because the other servers use the
+    // rotated key.
     let rotated = std::fs::read(&key).unwrap();
     first.secret_file("pd.toml", &configuration(&shared().new_url()));
     assert_eq!(offline(&first, &["store", "init"]).0, 0);
@@ -163,7 +164,7 @@ fn reads_are_marked_stale_while_the_database_is_down() {
 }
 
 #[test]
-fn a_server_restarted_during_an_outage_reports_the_database_error() {
+fn server_restarted_during_outage_reports_database_error() {
     let database = Server::start();
     let watcher = http::Server::start();
     let mut rig = prepare("one", &database.new_url(), &watcher);
@@ -183,7 +184,7 @@ fn a_server_restarted_during_an_outage_reports_the_database_error() {
 }
 
 #[test]
-fn a_server_that_cannot_read_the_journal_is_reported() {
+fn unreadable_journal_makes_server_unhealthy() {
     let url = shared().new_url();
     let watcher = http::Server::start();
     let mut rig = prepare("one", &url, &watcher);
@@ -205,7 +206,7 @@ fn a_server_that_cannot_read_the_journal_is_reported() {
 
 /// The Helm chart starts a server with these arguments.
 #[test]
-fn a_new_server_waits_for_its_database_and_creates_the_tables() {
+fn new_server_waits_for_database_before_creating_tables() {
     let database = Server::start();
     let watcher = http::Server::start();
     let mut rig = prepare("one", &database.new_url(), &watcher);

@@ -9,7 +9,7 @@ use pd_kit::rig::http::Connection;
 use serde_json::{Value, json};
 
 #[test]
-fn writes_sign_ins_and_revocations_take_effect_on_the_next_request() {
+fn changes_take_effect_on_both_servers_immediately() {
     let mut rig = Rig::prepare("");
     rig.use_two_servers(&shared().new_url());
     rig.up();
@@ -51,11 +51,11 @@ fn writes_sign_ins_and_revocations_take_effect_on_the_next_request() {
 }
 
 #[test]
-fn a_drill_is_followed_and_stopped_through_the_load_balancer() {
+fn drill_can_be_monitored_and_stopped_through_load_balancer() {
     let mut rig = Rig::prepare("");
     rig.use_two_servers(&shared().new_url());
     rig.up();
-    rig.wait_until("the servers know each other", crate::TIMEOUT, || {
+    rig.wait_until("each server lists its peer", crate::TIMEOUT, || {
         (0..2).all(|_| rig.get("/status").json()["status"]["processes"][1].is_object())
     });
     let mut command = rig.command();
@@ -68,12 +68,13 @@ fn a_drill_is_followed_and_stopped_through_the_load_balancer() {
 }
 
 #[test]
-fn a_command_waits_for_a_failover_longer_than_two_seconds() {
+fn cli_command_succeeds_when_failover_exceeds_two_seconds() {
     let mut rig = Rig::prepare("");
     rig.use_two_servers(&shared().new_url());
     rig.up();
     rig.ok(&["team", "create", "before"]);
-    // The first server created the installation and does the work. It stays frozen beyond the CLI's retry time.
+    // The first server is the active one, because it created the installation. Keep it frozen for longer than the
+    // CLI's retry period.
     rig.signal(rustix::process::Signal::STOP);
     let mut command = rig.command();
     command.env("PD_URL", rig.second_url()).env("PD_TOKEN", &rig.context().token);

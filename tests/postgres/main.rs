@@ -30,7 +30,7 @@ use pd_store::postgres::{Access, Purpose, init};
 use pd_store::shared::archive::SharedArchive;
 use pd_store::shared::{Database, Namespace, SharedJournals};
 
-/// Deliberately long, because the machine may be busy with other tests.
+/// How long tests wait for a condition. The timeout is generous because the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Creates the tables.
@@ -110,5 +110,7 @@ fn triggered(rig: &Rig) -> String {
 
 fn open_incident(rig: &Rig, key: &str) {
     rig.wait_until("the event is accepted", TIMEOUT, || rig.trigger(key).status == 202);
-    rig.wait_until("its incident", TIMEOUT, || triggered(rig).contains(&format!("disk of {key} ")));
+    rig.wait_until("the event opens an incident", TIMEOUT, || {
+        triggered(rig).contains(&format!("disk of {key} "))
+    });
 }

@@ -68,20 +68,25 @@ fn starting_second_server_does_not_delay_missed_heartbeat_alert() {
     let mut second = prepare("two", &url);
     second.control_clock();
     second.advance_clock(Duration::from_mins(60));
-    // The first server's status report must still count as recent after the clock jump.
+    // Wait for a new status report from the first server, so that its report still counts as recent after the clock
+    // jump.
     let reported_at = |rig: &Rig| rig.get("/status").json()["status"]["processes"][0]["told_at"].take();
     let before_jump = reported_at(&first);
-    first.wait_until("a new status report", TIMEOUT, || reported_at(&first) != before_jump);
+    first.wait_until("the first server publishes a new status report", TIMEOUT, || {
+        reported_at(&first) != before_jump
+    });
     join(&mut second, &first);
     assert_eq!(second.term(), Some(0));
 
     pass_minutes(&first, 6);
-    first.wait_until("the alert", TIMEOUT, || triggered(&first).contains("heartbeat dead is missing"));
+    first.wait_until("the missed heartbeat opens an incident", TIMEOUT, || {
+        triggered(&first).contains("heartbeat dead is missing")
+    });
     assert_eq!(report(&first)["away_seconds"], 0.0);
 }
 
 #[test]
-fn database_outage_extends_only_affected_heartbeats() {
+fn database_outage_extends_deadlines_only_for_affected_heartbeats() {
     let database = Server::start();
     let mut rig = prepare("one", &database.new_url());
     rig.control_clock();
@@ -114,7 +119,7 @@ fn database_outage_extends_only_affected_heartbeats() {
 }
 
 #[test]
-fn heartbeat_deadline_during_outage_does_not_page() {
+fn heartbeat_due_during_database_outage_opens_no_incident() {
     let database = Server::start();
     let mut rig = prepare("one", &database.new_url());
     rig.control_clock();
@@ -122,7 +127,7 @@ fn heartbeat_deadline_during_outage_does_not_page() {
     open_incident(&rig, "tick");
     let ping = start_job(&rig, "alive", "1h");
     let first_deadline = due_at(&rig, "alive");
-    // Makes this server the owner of the timers, as any earlier escalation would.
+    // Fire a timer so that this server becomes responsible for timers, as it would after any earlier escalation.
     rig.ok(&["snooze", "1", "--for", "1m"]);
     rig.advance_clock(Duration::from_mins(60));
     rig.wait_until("the snooze ends", TIMEOUT, || triggered(&rig).contains("tick"));
@@ -130,7 +135,7 @@ fn heartbeat_deadline_during_outage_does_not_page() {
     database.crash();
     rig.wait_until("the outage is noticed", TIMEOUT, || rig.get("/health?check=intake").status == 503);
     assert_eq!(rig.request("POST", &ping, None).unwrap().status, 503);
-    // Lets the stage reach the deadline on time, as it would without a controlled clock.
+    // Give the stage time to catch up, so that it reaches the deadline on time, as it would with a real clock.
     std::thread::sleep(Duration::from_secs(2));
     let mut remaining = Timestamp::parse(first_deadline.as_str().unwrap()).unwrap().since(server_time(&rig));
     remaining += Duration::from_secs(1);
@@ -147,7 +152,7 @@ fn server_time(rig: &Rig) -> Timestamp {
 }
 
 #[test]
-fn rejected_events_are_counted_after_a_crash_during_the_outage() {
+fn rejected_event_count_survives_crash_during_outage() {
     let database = Server::start();
     let mut rig = prepare("one", &database.new_url());
     rig.up();
@@ -185,8 +190,8 @@ fn page_delayed_by_killed_server_is_attributed_to_failover() {
     let mut second = prepare("two", &url);
     join(&mut second, &first);
 
-    // Kill the first server while it is sending. A takeover alone is fast enough to meet the SLO, so use up part of
-    // the SLO's five seconds first.
+    // Kill the first server while it is sending. A takeover alone is fast enough to meet the five-second SLO, so
+    // wait four seconds before the kill to make the page late.
     pager.reply_with(http::Reply::Hang);
     let sent = pager.requests().len();
     open_incident(&first, "delayed");
@@ -194,7 +199,7 @@ fn page_delayed_by_killed_server_is_attributed_to_failover() {
     pager.reply_with(http::Reply::Normal);
     std::thread::sleep(std::time::Duration::from_secs(4));
     first.kill9();
-    second.wait_until("the report names the failover", TIMEOUT, || {
+    second.wait_until("the report attributes the delay to the failover", TIMEOUT, || {
         let misses = report(&second)["misses"].take();
         misses.as_array().unwrap().iter().any(|miss| {
             miss["incident_number"] == 2 && miss["cause"].as_str().unwrap().contains("had to take over")

@@ -7,13 +7,13 @@ use pd_kit::rig::Rig;
 use super::configuration;
 
 #[test]
-fn after_twenty_restarts_only_retained_data_remains() {
+fn only_retained_data_remains_after_twenty_restarts() {
     let server = shared();
     let schema = server.new_schema();
     let url = url(&[server.address], &schema);
     let rig = Rig::prepare("");
     rig.ok(&["store", "init", &url]);
-    // Count only live rows, because it is up to autovacuum when the space of deleted rows is reused.
+    // Count only live rows, because the space of deleted rows is not reused until autovacuum runs.
     let bytes = |table: &str| -> u64 {
         server
             .sql(&format!("SELECT coalesce(sum(pg_column_size(body)), 0) FROM {schema}.{table}"))

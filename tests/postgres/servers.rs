@@ -38,7 +38,7 @@ fn wait_until_rejected(server: &Rig, reason: &str) {
 }
 
 #[test]
-fn worst_case_failover_is_exactly_once_and_missing_standby_opens_incident() {
+fn worst_case_failover_neither_loses_nor_duplicates_pages() {
     let (primary, standby) = Server::pair();
     let url = url(&[primary.address, standby.address], &primary.new_schema());
     let contact = http::Server::start();
@@ -50,7 +50,10 @@ fn worst_case_failover_is_exactly_once_and_missing_standby_opens_incident() {
         "{output}"
     );
     assert!(first.ok(&["status"]).contains(&format!("primary {}", primary.address)));
-    assert!(first.ok(&["store", "upgrade"]).contains("already"), "a new installation has the newest format");
+    assert!(
+        first.ok(&["store", "upgrade"]).contains("already"),
+        "a new installation should already use the newest format"
+    );
     let (report, passed) = drill(&installation, 0, &["slow-store", "--by", "50ms", "--for", "2s"]);
     assert!(passed, "{report}");
 
@@ -76,7 +79,7 @@ fn worst_case_failover_is_exactly_once_and_missing_standby_opens_incident() {
     // The new primary has no standby.
     let first = &installation.servers[0];
     let is_reported = || first.ok(&["list", "--service", "pd"]).contains("no synchronous standby");
-    first.wait_until("an incident about the replication", TIMEOUT, is_reported);
+    first.wait_until("an incident reports the missing standby", TIMEOUT, is_reported);
     let doctor = first.pd(&["doctor"]);
     assert!(
         !doctor.status.success() && text(&doctor.stdout).contains("no synchronous standby"),
@@ -88,7 +91,7 @@ fn worst_case_failover_is_exactly_once_and_missing_standby_opens_incident() {
 }
 
 #[test]
-fn data_loss_halts_all_servers_and_alerts_until_recovered() {
+fn data_loss_halts_all_servers_until_recovery() {
     let (primary, standby) = Server::asynchronous_pair();
     let url = url(&[primary.address, standby.address], &primary.new_schema());
     let contact = http::Server::start();
@@ -158,9 +161,9 @@ fn two_servers_start_concurrently_with_pregenerated_key() {
         }
     });
     let bootstrap_count = || rigs.iter().filter(|rig| rig.output().contains("first start")).count();
-    rigs[0].wait_until("one sets the installation up", TIMEOUT, || bootstrap_count() > 0);
+    rigs[0].wait_until("one server bootstraps the installation", TIMEOUT, || bootstrap_count() > 0);
     for rig in &rigs {
-        rig.wait_until("it gives out a token", TIMEOUT, || offline(rig, &["admin", "token"]).0 == 0);
+        rig.wait_until("`pd admin token` succeeds", TIMEOUT, || offline(rig, &["admin", "token"]).0 == 0);
         assert!(
             !rig.output().contains("wrong key") && !rig.output().contains("readable by other users"),
             "{}",

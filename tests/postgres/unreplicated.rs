@@ -44,7 +44,7 @@ fn interrupt_waits(primary: &Server, interruption: Interruption, is_done: &Atomi
     }
 }
 
-/// The store operations under test. Each acts on the unreplicated data that the previous one left visible.
+/// The store operations under test. Each acts on the unreplicated data that the previous operation left visible.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Operation {
     Append,
@@ -76,7 +76,7 @@ impl Process {
         process
     }
 
-    /// Returns whether the operation produces a result that a caller would rely on.
+    /// Runs the operation and returns whether it produced a result that a caller would treat as durable.
     async fn succeeds(&self, operation: Operation, log: &JournalName) -> bool {
         let Self { journals, archive } = self;
         let snapshot = Snapshot {
@@ -107,8 +107,7 @@ impl Process {
     }
 }
 
-/// Runs the scenario and returns the mutants under which an operation succeeded on data that the failover then
-/// lost.
+/// Runs the scenario. Returns the mutants that let an operation succeed on data that was then lost in the failover.
 fn fail_over(interruption: Interruption) -> BTreeSet<Mutant> {
     use Operation::*;
     let all = [
@@ -178,11 +177,11 @@ fn fail_over(interruption: Interruption) -> BTreeSet<Mutant> {
     let counts = ["entry WHERE seq = 1", "journal WHERE closed", "snapshot", "archived"];
     let count =
         |server: &Server| counts.map(|rows| server.sql(&format!("SELECT count(*) FROM {schema}.{rows}")));
-    assert_eq!(count(&primary), ["4", "1", "1", "2"], "they are visible");
+    assert_eq!(count(&primary), ["4", "1", "1", "2"], "unreplicated writes should be visible on the primary");
     primary.crash();
     standby.up();
     standby.promote();
-    assert_eq!(count(&standby), ["0"; 4], "and lost");
+    assert_eq!(count(&standby), ["0"; 4], "unreplicated writes should be lost after failover");
     assert!(succeeded.iter().all(|(mutant, _)| mutant.is_some()), "{succeeded:?}");
 
     // No process relied on the lost commits, so each one continues without detecting data loss.
@@ -196,19 +195,19 @@ fn fail_over(interruption: Interruption) -> BTreeSet<Mutant> {
 }
 
 #[test]
-fn canceled_commit_is_not_relied_on() {
+fn canceled_commit_is_not_treated_as_durable() {
     let found = fail_over(Interruption::Cancel);
     assert_eq!(found, [Mutant::SettledWithoutFence, Mutant::ReadWithoutFence, Mutant::WarningIgnored].into());
 }
 
 #[test]
-fn a_terminated_commit_is_not_relied_on() {
+fn terminated_commit_is_not_treated_as_durable() {
     let found = fail_over(Interruption::Terminate);
     assert_eq!(found, [Mutant::SettledWithoutFence, Mutant::ReadWithoutFence].into());
 }
 
 #[test]
-fn a_commit_before_a_restart_is_not_relied_on() {
+fn commit_interrupted_by_restart_is_not_treated_as_durable() {
     let found = fail_over(Interruption::Restart);
     assert_eq!(found, [Mutant::SettledWithoutFence, Mutant::ReadWithoutFence].into());
 }

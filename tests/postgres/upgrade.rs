@@ -1,5 +1,5 @@
-//! Upgrading a shared store from the first storage format while servers of older releases are still reporting to
-//! it.
+//! Upgrading a shared store from the first storage format while servers that run older releases still publish their
+//! status to it.
 
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_domain::format::{NEWEST, PREVIOUS};
@@ -22,7 +22,7 @@ fn report_peer(url: &str, version: &str, newest_format: u16) {
 }
 
 #[test]
-fn each_format_is_enabled_only_when_every_server_can_read_it() {
+fn new_storage_format_is_enabled_only_when_all_servers_support_it() {
     let url = shared().new_url();
     let mut rig = Rig::prepare(&configuration(&url));
     rig.use_released_data("15bf717");
@@ -32,7 +32,7 @@ fn each_format_is_enabled_only_when_every_server_can_read_it() {
     report_peer(&url, "0.2.0", 5);
     rig.listen().unwrap();
     let advice = "old (0.2.0). Upgrade every server to 0.3.0 first";
-    rig.wait_until("the server says what to do", TIMEOUT, || {
+    rig.wait_until("the server reports which peer to upgrade", TIMEOUT, || {
         let health = rig.get("/health");
         health.status == 503 && health.json().to_string().contains(advice) && rig.output().contains(advice)
     });
@@ -57,7 +57,7 @@ fn each_format_is_enabled_only_when_every_server_can_read_it() {
 
     let upgrade_peer = || {
         report_peer(&url, "0.5.0", NEWEST);
-        rig.wait_until("the status names the last step", TIMEOUT, || {
+        rig.wait_until("the status suggests `pd store upgrade`", TIMEOUT, || {
             output("status").contains("run `pd store upgrade` to enable storage format")
         });
     };

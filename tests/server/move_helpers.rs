@@ -27,7 +27,7 @@ pub(crate) async fn run_until(
             reached.store(true, Ordering::SeqCst);
         }
     };
-    // This needs no waker, because `select!` polls it whenever the migration is woken.
+    // This future needs no waker, because `select!` polls it whenever the migration is woken.
     let stopped =
         std::future::poll_fn(
             |_| if reached.load(Ordering::SeqCst) { Poll::Ready(()) } else { Poll::Pending },

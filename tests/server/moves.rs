@@ -23,8 +23,8 @@ async fn sqlite_migration_resumes_after_any_interruption() {
         assert!(matches!(read_marker(data, "next/b.db").await, Some(StoreUnusable::Unfinished(_))), "{at:?}");
         assert_eq!(read_marker(data, "pd.db").await, None, "{at:?}");
     }
-    // Cancel while the journals are being closed. From this point the source can no longer be served, and the
-    // destination cannot be served until the migration completes.
+    // Cancel while the journals are being closed. From this point on, a server can no longer use the source, and
+    // cannot use the destination until the migration completes.
     assert!(
         run_until(&request, |progress| progress.phase == Phase::Sealing && progress.done >= 2)
             .await
@@ -85,7 +85,7 @@ async fn events_written_before_source_closes_are_migrated() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn destination_with_other_data_is_rejected() {
+async fn migration_rejects_destination_that_holds_unrelated_data() {
     let one = tempfile::tempdir().unwrap();
     let two = tempfile::tempdir().unwrap();
     create_installation(one.path()).await;

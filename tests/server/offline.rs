@@ -56,7 +56,7 @@ fn findings(installation: &Installation, apply: bool) -> Vec<(String, String)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn backup_of_busy_installation_is_point_in_time() {
+async fn backup_under_load_is_point_in_time_snapshot() {
     let from = folder();
     let to = folder();
     let backups = folder();
@@ -76,7 +76,7 @@ async fn backup_of_busy_installation_is_point_in_time() {
         states.push(fixture.incidents.lines().collect());
     }
     let summary = copying.await.unwrap();
-    assert_eq!(summary.files, 4, "stores, archive, key, manifest");
+    assert_eq!(summary.files, 4, "the backup should contain the stores, archive, key, and manifest");
     drop((fixture, archive, _store));
 
     let restored = installation(&to.path().join("data"), ONE_FILE);
@@ -87,7 +87,7 @@ async fn backup_of_busy_installation_is_point_in_time() {
     assert_eq!(findings(&restored, false), []);
     let store = open(restored.data.join("pd.db"));
     let state = state_lines(&*store).await;
-    assert!(states.contains(&state), "the backup mixes several states");
+    assert!(states.contains(&state), "the backup should match a single consistent state");
     let archive = SqliteArchive::open(&restored.data.join("pd-archive.db"), clock()).unwrap();
     assert_eq!(archive.count(&Filter::default()).await, Ok(0));
 }
@@ -139,7 +139,7 @@ async fn backup_of_separate_stores_is_consistent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn restore_overwrites_only_on_request_and_from_intact_backup() {
+async fn restore_overwrites_data_only_with_replace_flag_and_intact_backup() {
     let from = folder();
     let backups = folder();
     let (store, mut fixture) = new_installation(from.path()).await;
@@ -169,7 +169,7 @@ async fn restore_overwrites_only_on_request_and_from_intact_backup() {
         .collect();
     assert_eq!(replaced, [summary.replaced.unwrap()]);
     let old = state_lines(&*open(replaced[0].join("pd.db"))).await;
-    assert_ne!(old, backed_up, "the replaced file is kept beside the new one");
+    assert_ne!(old, backed_up, "the replaced file should be kept next to the new one");
 
     let key = backup.join("key");
     let original = fs::read(&key).unwrap();
@@ -185,7 +185,7 @@ async fn restore_overwrites_only_on_request_and_from_intact_backup() {
     assert_eq!(
         state_lines(&*open(from.path().join("pd.db"))).await,
         backed_up,
-        "the existing file is unchanged"
+        "the existing file should be unchanged"
     );
 }
 
@@ -225,7 +225,7 @@ async fn recovery_processes_new_events_in_rolled_back_intake_store() {
         format!("{log} was read up to entry 3 but ends at entry 2: 1 entries are missing"),
     )];
     assert_eq!(findings(&live, false), expected);
-    assert_eq!(findings(&live, false), expected, "nothing was changed");
+    assert_eq!(findings(&live, false), expected, "a check without repair should not change the findings");
     assert!(!path(RESTORED).exists());
     let in_use = offline::recover(&live, true).unwrap_err();
     assert!(in_use.hint().is_some(), "{in_use}");
@@ -234,7 +234,7 @@ async fn recovery_processes_new_events_in_rolled_back_intake_store() {
     fixture.env.notify = Arc::clone(&fixture.env.incidents);
     drop(stages);
     assert_eq!(findings(&live, true), expected);
-    assert!(path(RESTORED).exists(), "an epoch will begin");
+    assert!(path(RESTORED).exists(), "the restore marker should exist so that a new epoch begins");
     assert_eq!(findings(&live, false), []);
 
     // The stage continues: `d` opens an incident, and nothing is read twice.

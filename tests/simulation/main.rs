@@ -17,42 +17,42 @@ fn clean_run(seed: u64, mode: Mode, with_trace: bool) -> Report {
 }
 
 #[test]
-fn safety_mode_is_clean() {
+fn safety_mode_violates_no_invariants() {
     clean_run(seed(), Mode::Safety, false);
 }
 
 #[test]
-fn liveness_mode_is_clean() {
+fn liveness_mode_violates_no_invariants() {
     clean_run(seed(), Mode::Liveness, false);
 }
 
 #[test]
-fn overload_mode_is_clean_and_unaffected_by_tracing() {
+fn tracing_does_not_change_outcome_of_overload_mode() {
     assert_eq!(clean_run(seed(), Mode::Overload, false).hash, clean_run(seed(), Mode::Overload, true).hash);
 }
 
 #[test]
-fn replies_mode_is_clean_and_repeatable() {
+fn replies_mode_produces_same_trace_for_same_seed() {
     assert_eq!(clean_run(seed(), Mode::Replies, true).trace, clean_run(seed(), Mode::Replies, true).trace);
 }
 
 #[test]
-fn sources_mode_is_clean() {
+fn sources_mode_violates_no_invariants() {
     clean_run(seed(), Mode::Sources, false);
 }
 
 #[test]
-fn outage_mode_is_clean() {
+fn outage_mode_violates_no_invariants() {
     clean_run(seed(), Mode::Outage, false);
 }
 
 #[test]
-fn providers_mode_is_clean() {
+fn providers_mode_violates_no_invariants() {
     clean_run(seed(), Mode::Providers, false);
 }
 
 #[test]
-fn upgrade_mode_is_clean_and_depends_on_the_seed() {
+fn upgrade_mode_produces_different_runs_for_different_seeds() {
     assert_ne!(
         clean_run(seed(), Mode::Upgrade, false).hash,
         clean_run(seed() + 1, Mode::Upgrade, false).hash

@@ -37,7 +37,7 @@ pub(super) async fn run(simulation: Arc<SimulationRun>, choose: Choice) {
         let actor = Actor { user: state.account.as_ref().map(|account| account.fallback_user), token: None };
         for operation in choose(&state, simulation.clock.now(), &rng).unwrap_or_default() {
             simulation.trace.log("owner", 0, || format!("submits {operation:?}"));
-            // The checks read the outcome from the journal.
+            // Ignore the result, because the invariant checks read the outcome from the journal.
             let _result = intake.gate.within(intake.commands.submit(actor, None, operation)).await;
             turn.wait().await;
         }
@@ -59,8 +59,8 @@ pub(super) fn change_role_or_post_status(state: &State, _: Timestamp, rng: &Rng)
     ])
 }
 
-/// Rotates a routing key or changes the last resort. Alert sources keep using the old key, whose overlap period
-/// outlasts the run, so their alerts must be unaffected.
+/// Rotates a routing key or changes the last-resort user. Alert sources keep using the old key, which stays valid
+/// until after the run ends, so their alerts must be unaffected.
 pub(super) fn replace_key_or_last_resort(state: &State, _: Timestamp, rng: &Rng) -> Option<Vec<Operation>> {
     if rng.permille(500) {
         let user = state.users.values().nth(rng.index(state.users.len()))?.id;
@@ -73,7 +73,8 @@ pub(super) fn replace_key_or_last_resort(state: &State, _: Timestamp, rng: &Rng)
     Some(vec![Operation::ReplaceRoutingKey { service, id, routing_key, overlap }])
 }
 
-/// Stands in for the server's recorder, which the simulation does not run.
+/// Occasionally records a disruption. In production the server's recorder does this, but the simulation does not
+/// run the recorder.
 pub(super) fn report_outage(_: &State, now: Timestamp, rng: &Rng) -> Option<Vec<Operation>> {
     if !rng.permille(250) {
         return None;
@@ -160,7 +161,8 @@ fn reverse_rotation(state: &State) -> Option<Operation> {
     Some(Operation::UpdateSchedule { id: schedule.id, change: Box::new(change) })
 }
 
-/// Removes, inserts or moves a level. The levels lose their IDs, as with `pd apply`.
+/// Removes, inserts or moves a level of an escalation policy. The levels lose their IDs, as they do with
+/// `pd apply`.
 fn edit_levels(state: &State, target: Target, rng: &Rng) -> Option<Operation> {
     let service = state.services.values().nth(rng.index(state.services.len()))?;
     let policy = state.policies.get(&service.escalation_policy)?;

@@ -73,7 +73,7 @@ fn spawn(process: &Process, work: impl Future<Output = ()> + Send + 'static) {
 }
 
 impl Intake {
-    /// Creates a reply handler for the task that owns `turn`.
+    /// Creates a reply intake that uses `turn` to submit commands in a deterministic order.
     pub(super) fn intake(&self, turn: Turn) -> ReplyIntake {
         let commands = Arc::new(OrderedCommands { commands: self.commands.clone(), turn });
         let incidents = self.stages.incidents.state.clone();
@@ -82,8 +82,9 @@ impl Intake {
     }
 }
 
-/// Waits for its turn before and after each submission, because the caller waits on state channels both before and
-/// during one.
+/// A command intake that waits for its turn in the wake order before and after each submission. Both waits are
+/// needed to keep runs deterministic, because the caller waits on `watch` channels, which wake tasks in a random
+/// order, both before and during a submission.
 struct OrderedCommands {
     commands: CommandIntake,
     turn: Turn,
@@ -108,8 +109,8 @@ impl Commands for OrderedCommands {
     }
 }
 
-/// The destination of forwarded events, as seen by one process. It shares its faults with the subscription's
-/// receiver.
+/// The destination of forwarded events, as seen by one process. It is subject to the same injected faults as the
+/// webhook subscription's receiver.
 struct ForwardReceiver {
     simulation: Arc<SimulationRun>,
     machine: usize,

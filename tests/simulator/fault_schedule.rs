@@ -1,4 +1,4 @@
-//! Schedules the machine, store and provider failures in a run, and ends them.
+//! Starts and ends the machine, store and provider failures in a run.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,13 +17,13 @@ use super::{CHECK_INTERVAL, monitoring, process, snapshot_corruption};
 /// How often a supervisor checks that its process is alive.
 const SUPERVISION_INTERVAL: Duration = Duration::from_millis(700);
 
-/// The notify journal stays unavailable until the incidents journal is this many slots into its next segment, so
-/// that two snapshots can exist. The wait is limited to `OUTAGE_CHECKS_MAX` checks.
+/// An outage of the notify journal lasts until the incidents journal is this many slots into its next segment,
+/// which leaves room for two snapshots to be taken. The wait is limited to `OUTAGE_CHECKS_MAX` checks.
 const SLOTS_IN_NEXT_SEGMENT: u64 = 100;
 const OUTAGE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const OUTAGE_CHECKS_MAX: u32 = 60;
 
-/// Maximum number of checks to wait for a process's next append in order to freeze it there.
+/// Maximum number of check intervals to wait for the append at which a process is to be frozen.
 const APPEND_CHECKS_MAX: u32 = 80;
 
 /// Starts the machine's process whenever it is not running, as a supervisor would.
@@ -129,7 +129,8 @@ pub(super) async fn inject(simulation: Arc<SimulationRun>, kind: FaultKind, rng:
             let channel = *rng.pick(simulation.plan.channels());
             let faults = ProviderFaults {
                 transient_failures: rng.below(400),
-                // A rejection would disable the subscription, which would then legitimately lose events.
+                // Never reject a subscription's messages. A rejection disables the subscription, and it is then
+                // expected to lose events.
                 rejects: if channel == Channel::Subscription { 0 } else { rng.below(100) },
                 hangs: rng.below(250),
                 drops_response: rng.below(250),
@@ -194,8 +195,9 @@ async fn isolate(simulation: &SimulationRun, rng: &Rng, machine: usize, (intakes
     simulation.stages.cut_off(number, false);
 }
 
-/// Waits for this process's next append to a stage's journal, fails it, and freezes the process at that point. When
-/// the process thaws, it first retries the append, into a slot that may have been truncated by then.
+/// Waits for this process's next append to a stage's journal, makes the append fail, and freezes the process at
+/// that point. When the process thaws, it first retries the append, although the slot may have been truncated by
+/// then.
 async fn freeze_at_append(simulation: &SimulationRun, machine: usize) {
     let Some(process) = simulation.machine(machine, |state| state.process.clone()) else { return };
     simulation.stage_store_faults.freeze_at_append(Some((machine, process.gate)));
@@ -210,8 +212,9 @@ async fn freeze_at_append(simulation: &SimulationRun, machine: usize) {
     simulation.stage_store_faults.freeze_at_append(None);
 }
 
-/// Crashes a process after it has accepted events that could not be read. The other processes notice that it is
-/// dead and close its intake, but for a long time they can read only the end of its journal.
+/// Makes a process's intake journal unreadable while it accepts events, and then crashes the process. The other
+/// processes notice that it is dead and close its intake, but for a long time they can read only the last entry of
+/// that journal.
 async fn crash_with_unread_intake(simulation: &SimulationRun, rng: &Rng, machine: usize) {
     let processes: Vec<_> =
         simulation.processes().into_iter().filter(|(index, _)| *index == machine).collect();
@@ -270,7 +273,8 @@ async fn journal_outage(simulation: &Arc<SimulationRun>, rng: &Rng) {
     faults.end_outage(&log);
 }
 
-/// Waits until a segment of the incidents journal could be truncated, if it had no remaining readers.
+/// Waits until the incidents journal has grown enough that a segment could be truncated, provided that no reader
+/// still needed it.
 async fn wait_for_next_segment(simulation: &SimulationRun) {
     let next = || simulation.check(|check, _| check.incidents_next());
     let enough = next().0 + simulation.plan.segment + SLOTS_IN_NEXT_SEGMENT;

@@ -53,8 +53,8 @@ pub(super) struct Installation {
     pub(super) keys: Vec<RoutingKey>,
 }
 
-/// In the mode that simulates replies, `PAGED` are the users who are paged and reply by text, and `BYSTANDER` gets
-/// only status updates.
+/// The users who are paged and reply by SMS, in the mode that simulates replies. `BYSTANDER` gets only status
+/// updates.
 pub(super) const PAGED: [&str; 3] = ["ann", "bob", "cyd"];
 pub(super) const BYSTANDER: &str = "eve";
 
@@ -174,8 +174,8 @@ impl InstallationBuilder {
         self.execute(Operation::UpdatePolicy { id: policy.id, change });
     }
 
-    /// Adds an orchestration with a rule that matches every simulated event. The catch-all suppresses, so pages go
-    /// missing if evaluation ever falls through to it.
+    /// Adds an orchestration with a rule that matches every simulated event. The catch-all rule suppresses alerts,
+    /// so an event that wrongly falls through to it shows up as a missing page.
     fn add_orchestration(&mut self) {
         let id =
             self.state.services.values().find(|service| &*service.name == "shop").expect("it was added").id;
@@ -246,8 +246,8 @@ impl InstallationBuilder {
         self.keys[0] = self.keys[self.keys.len() - 1];
         let id = ObjectId::FIRST;
         let created_at = START;
-        // Add only one forward, because the rounds of several would be woken in an order that the seed does not
-        // control.
+        // Add only one forwarding destination. With several, their delivery rounds would be woken in an order that
+        // the seed does not control.
         let endpoint = self.endpoint("https://old.example.org/events");
         let forward = Forward { id, name: "old".into(), service, to: Receiver::Url, endpoint, created_at };
         self.execute(Operation::Save { id: None, object: forward.stored() });

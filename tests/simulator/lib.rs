@@ -50,7 +50,7 @@ use simulation_run::SimulationRun;
 
 /// How often the journals are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// Append attempts are counted over this many checks.
+/// The busy-loop check counts append attempts over a window of this many journal checks.
 const BUSY_LOOP_CHECK_EVERY: u64 = 8;
 
 #[derive(Debug)]

@@ -1,5 +1,5 @@
-//! Simulated monitoring systems that send events. If an event is not accepted, they retry it with the same key
-//! against any process.
+//! Simulated monitoring systems that send events. If an event is not accepted, they resend it with the same key to
+//! any of the processes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -90,8 +90,8 @@ pub(super) async fn trigger(simulation: &SimulationRun, rng: &Rng, routing_key: 
     send(simulation, rng, routing_key, &mut check, EventAction::Trigger, (0, alert)).await;
 }
 
-/// Triggers and resolves a new alert a few times. While an intake cannot be read, its resolves fall behind later
-/// triggers.
+/// Triggers and resolves a new alert a few times. If one intake is unreadable, the resolves that it accepted are
+/// processed after later triggers from other intakes.
 pub(super) async fn flap(simulation: Arc<SimulationRun>, rng: Rng) {
     let routing_key = *rng.pick(&installation(simulation.plan.mode).keys);
     let monitor = simulation.plan.monitors + rng.index(1 << 20);

@@ -1,4 +1,5 @@
-//! Database outages for servers with an outage buffer. In each one, a canary checks that someone is paged.
+//! Database outages for servers with an outage buffer. During each outage, a canary alert verifies that someone is
+//! paged.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,11 +24,11 @@ use super::rng::Rng;
 use super::simulation_run::{SimulationRun, machine_name};
 use super::store_faults::FaultRates;
 
-/// Maximum duration of one outage, including its canary.
+/// Maximum duration of one outage, including the wait for its canary alert.
 const OUTAGE_MAX: Duration = Duration::from_secs(150);
 
-/// The deadlines for paging a canary. The first applies if nothing holds the page back, and the second allows for
-/// the pause between two messages.
+/// The deadlines for paging about a canary alert. The first applies if the page is not delayed. The second allows
+/// for the required pause between two messages to one contact method.
 const CANARY_DEADLINES: [Duration; 2] = [Duration::from_secs(20), Duration::from_secs(45)];
 
 pub(super) async fn open_buffer(
@@ -85,7 +86,7 @@ pub(super) async fn run(run: Arc<SimulationRun>) {
     }
 }
 
-/// Injects the faults of a store that is failing or recovering, which leave the outcome of appends unknown.
+/// Simulates a store that is failing or recovering, by injecting faults that leave the outcome of appends unknown.
 async fn lose_replies(run: &SimulationRun, rng: &Rng, machines: std::ops::Range<usize>) {
     let rates = FaultRates {
         late: 200,
@@ -124,8 +125,8 @@ fn serving_process(run: &SimulationRun, machine: usize) -> Option<Uuid> {
     })
 }
 
-/// Sends a new alert to a machine that is cut off, and checks that it pages. The machine may restart before the
-/// alert or after paging.
+/// Sends a new alert to a machine that is cut off from the stores, and checks that the machine sends a page. The
+/// machine may restart before the alert or after the page.
 async fn page_canary(run: &SimulationRun, rng: &Rng, machine: usize, number: u32) {
     if rng.permille(400) {
         process::crash(run, machine);
@@ -157,7 +158,7 @@ async fn send_canary(run: &SimulationRun, machine: usize, key: &str) -> bool {
     let Some(intake) = run.machine(machine, |machine| machine.process.as_ref()?.intake.clone()) else {
         return false;
     };
-    // The first service that has users.
+    // Use the routing key of the first service that pages users.
     let routing_key = installation(run.plan.mode).keys[1];
     let body = event_body(routing_key, "trigger", key, key).into();
     let event = IncomingEvent { body, routing_key: None, charset: None, idempotency_key: None };

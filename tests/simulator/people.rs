@@ -1,5 +1,5 @@
-//! Simulated users who reply to their messages by text or with a token. Replies may be late, duplicated or
-//! unauthorized.
+//! Simulated users who reply to their messages, either with text or with the message's reply token. Replies may be
+//! late, duplicated or unauthorized.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -117,8 +117,8 @@ impl Reader {
         }
     }
 
-    /// Returns how long the user takes to reply. Some replies wait until after the restore, which must have
-    /// invalidated their tokens.
+    /// Returns how long the user takes to reply. Some replies are delayed until after the restore, to check that
+    /// the restore invalidates their tokens.
     fn delay(&self) -> Duration {
         let Self { simulation, rng, .. } = self;
         let mean = if rng.permille(250) { 80 } else { 15 };

@@ -21,7 +21,8 @@ pub enum Mode {
     /// frozen. Overload protection must uphold its guarantees, and the liveness checks apply afterward.
     Overload,
     /// A liveness run in which users reply, messages are reported as undelivered, providers are polled, and events
-    /// go to a forward and a subscription. The stores may be restored from a backup before the faults end.
+    /// go to a forwarding destination and a webhook subscription. The stores may be restored from a backup before
+    /// the faults end.
     Replies,
     /// A liveness run in which alert sources attach ordering information to their events, and deliver them late and
     /// twice.
@@ -32,8 +33,8 @@ pub enum Mode {
     /// A liveness run with outage buffers. One machine or all of them lose access to the stores, and some crash
     /// during the outage.
     Outage,
-    /// Providers fail in every possible way, for seconds to hours. Every incident must reach a person soon
-    /// afterward.
+    /// Providers fail in every possible way, for seconds to hours. Every incident must reach a person soon after
+    /// they recover.
     Providers,
 }
 
@@ -46,7 +47,7 @@ pub(super) enum FaultKind {
     Stop,
     /// A process is frozen for a while.
     Freeze,
-    /// A process is frozen for so long that others truncate what it would have read next.
+    /// A process is frozen for so long that other processes truncate journal entries that it has not read yet.
     LongFreeze,
     /// A machine cannot reach a store.
     Isolation,
@@ -62,8 +63,8 @@ pub(super) enum FaultKind {
     Journal,
     /// A stored snapshot is corrupted.
     SnapshotCorruption,
-    /// A process dies, and the events that it accepted stay unreadable for longer than the other processes wait for
-    /// a dead one.
+    /// A process dies, and the events that it accepted stay unreadable until well after the other processes have
+    /// declared it dead.
     UnreadIntake,
 }
 
@@ -82,8 +83,8 @@ const FAULT_KINDS: [FaultKind; 12] = [
     FaultKind::UnreadIntake,
 ];
 
-/// The faults that may occur in [`Mode::Outage`]. The rest are excluded because that mode needs to know which
-/// machines can reach the stores.
+/// The faults that may occur in [`Mode::Outage`]. The other faults are excluded because the checks in that mode
+/// need to know which machines can reach the stores.
 const OUTAGE_MODE_FAULTS: [FaultKind; 6] = [
     FaultKind::Crash,
     FaultKind::Stop,
@@ -100,13 +101,14 @@ pub(super) struct Restore {
     pub(super) copied_at: Duration,
     /// The time between the backup and the restore. Everything written in this period is lost.
     pub(super) lost_period: Duration,
-    /// How long processes keep running on the restored stores before they are stopped and the stores are restored
-    /// again. `None` if they are stopped before the restore, as they should be.
+    /// How long processes keep running on the restored stores. After that, the processes are stopped and the stores
+    /// are restored again. `None` if the processes are stopped before the restore, which is the correct procedure.
     pub(super) keep_running_for: Option<Duration>,
 }
 
 impl Restore {
-    /// Plans a backup within a window of `within` seconds, and the loss of up to a third of that time.
+    /// Plans a backup at a random time in a window of `within` seconds, and a restore that loses up to `within / 3`
+    /// seconds of writes.
     fn new(rng: &Rng, within: u64) -> Self {
         let copied_at = Duration::from_secs(40 + rng.below(within));
         let lost = rng.millis(10_000, within * 1000 / 3);

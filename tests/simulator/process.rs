@@ -43,11 +43,11 @@ use super::providers::Provider;
 use super::simulation_run::{Intake, Process, SimulationRun, StageHandles, machine_name};
 use super::{background_tasks, outages};
 
-/// This and `STAGE_DRAIN` are the server's shutdown timeouts.
+/// The server's shutdown timeout for in-flight messages. `STAGE_DRAIN` is its timeout for the intakes and stages.
 const SEND_DRAIN: Duration = Duration::from_secs(45);
 const STAGE_DRAIN: Duration = Duration::from_secs(10);
 
-/// How long a process leaves messages that it could not send to other processes.
+/// How long a process defers a message that it could not send, so that another process can try.
 const DEFER_FOR: Duration = Duration::from_secs(10);
 
 /// The kinds of tasks that a process runs.
@@ -100,7 +100,7 @@ impl ProcessTasks {
         }
     }
 
-    /// Runs all tasks until none of this kind is left, or the time is up.
+    /// Runs all tasks until no task of this kind is left, or until `limit` has elapsed.
     async fn drain(&mut self, kind: TaskKind, clock: &SharedClock, limit: Duration) {
         let done = async {
             while self.remaining.contains(&kind) {
@@ -446,7 +446,7 @@ fn provider(
     })
 }
 
-/// A job that reports its rounds to the checks.
+/// A wrapper that reports a job's rounds to the checker.
 struct ObservedJob {
     job: Box<dyn Job>,
     simulation: Arc<SimulationRun>,
@@ -474,7 +474,7 @@ impl Job for ObservedJob {
     }
 }
 
-/// Waits until the replica has caught up with the journal, as the server does.
+/// Provides the latest state by waiting until the replica has caught up with the journal, as the server does.
 struct LatestReplica {
     barrier: ReadBarrier,
     incidents: Handle<Incidents>,

@@ -12,7 +12,8 @@ use super::rng::Rng;
 use super::simulation_run::SimulationRun;
 use super::{monitoring, process};
 
-/// The name of each service and, for each of its escalation levels, the only channel of the user at that level.
+/// The name of each service, with one channel per escalation level. The user at each level can be reached only on
+/// that channel.
 pub(super) const SERVICES: [(&str, &[Channel]); 4] = [
     ("shop", &[Channel::Email]),
     ("wiki", &[Channel::Webhook]),
@@ -20,10 +21,11 @@ pub(super) const SERVICES: [(&str, &[Channel]); 4] = [
     ("billing", &[Channel::Email, Channel::Webhook, Channel::Sms]),
 ];
 
-/// Number of individual alerts. It is low enough that no SMS is delayed by the hourly limit.
+/// Number of alerts that are sent individually, outside of a storm. It is low enough that no SMS is delayed by the
+/// hourly limit.
 const SINGLE_ALERTS: u32 = 12;
-/// The servers recover at least this long before the providers do, so that the claims lost in the crash have
-/// expired by then.
+/// Time allowed after a crash for the servers to restart and their claims to expire. Crashes happen at least this
+/// long before the providers recover.
 const CRASH_MARGIN: Duration = Duration::from_secs(120);
 
 /// Returns how long the providers fail. Long outages are rare because they are slow to simulate.
@@ -64,7 +66,8 @@ pub(super) fn start(simulation: &Arc<SimulationRun>) {
 }
 
 async fn fail_provider(simulation: Arc<SimulationRun>, rng: Rng, channel: Channel) {
-    // The last resort has only the console. If that worked, every incident would reach someone.
+    // The console always fails. It is the last-resort user's only channel, so if it worked, every incident would
+    // trivially reach someone.
     let is_console = channel == Channel::Console;
     if !is_console && rng.permille(200) {
         return;

@@ -18,7 +18,7 @@ use super::{people, reply_providers, responders};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Returns a message's ID. It always has one, because providers get only messages that were claimed.
+/// Returns a message's ID. The ID is always set, because providers receive only messages that have been claimed.
 pub(super) fn id_of(message: &Message) -> NotificationId {
     message.id.expect("a claim names its message")
 }
@@ -93,7 +93,8 @@ impl Transport for Provider {
             });
             self.gate.wait_while_frozen().await;
             let (reply, response) = oneshot::channel();
-            // Spawned separately, because a message that has been sent arrives even if the sending process dies.
+            // Deliver the message in a separate task, because a message that has been sent arrives even if the
+            // sending process dies.
             let network = deliver(
                 Arc::clone(&self.simulation),
                 self.machine,
@@ -115,8 +116,8 @@ impl Transport for Provider {
     }
 }
 
-/// Reports to the checks what the dispatcher knows about a message, even if it has stopped waiting for the
-/// response.
+/// A drop guard that tells the checker which outcome the dispatcher saw for a message, even if the dispatcher has
+/// stopped waiting for the response.
 struct OutcomeReport<'a> {
     provider: &'a Provider,
     succeeded: bool,

@@ -1,5 +1,5 @@
-//! Simulated providers that return replies and delivery reports through polling and callbacks. These may arrive
-//! late, twice or out of order.
+//! Simulated providers that return replies and delivery reports through polling and callbacks. A reply or report
+//! may arrive late, twice or out of order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use super::wake_order::Turn;
 /// The channels whose providers are polled.
 pub(super) const POLLED: [Channel; 2] = [Channel::Sms, Channel::Telegram];
 
-/// Number of SMS messages before the poll position that are returned again.
+/// Number of already returned SMS messages, just before the poll position, that each poll returns again.
 const SMS_OVERLAP: usize = 2;
 
 /// Maximum number of attempts for a callback that gets no successful response.
@@ -52,7 +52,7 @@ pub(super) async fn deliver_reply(
     }
 }
 
-/// Simulates an SMS that is not delivered, which its provider finds out later.
+/// Simulates an SMS that is not delivered. The provider reports the failure after a delay.
 pub(super) async fn fail_delivery(
     simulation: Arc<SimulationRun>,
     rng: Rng,

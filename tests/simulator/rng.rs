@@ -55,7 +55,7 @@ impl Rng {
     /// Returns a duration that is usually less than `mean`, but is sometimes well above it.
     pub(super) fn duration_around(&self, mean: Duration) -> Duration {
         let mean = u64::try_from(mean.as_millis()).unwrap_or(u64::MAX / 8);
-        // A random limit for the second draw gives a long tail with integer arithmetic only.
+        // Choosing a random upper limit for the next draw produces a long tail using only integer arithmetic.
         let tail = 1 + self.below(8);
         Duration::from_millis(self.below(mean / 2 * tail + 1) / 2 + self.below(mean / 2 + 1))
     }

@@ -65,8 +65,8 @@ pub(super) struct Machine {
     pub(super) disk: MemoryStore,
     /// Number of processes that have been started on this machine.
     pub(super) process_count: u32,
-    /// Simulates the marker in the data directory that indicates that a backup was restored and a new epoch must
-    /// begin.
+    /// Whether a backup was restored, so that a new epoch must begin. The real server records this with a marker in
+    /// its data directory.
     pub(super) restored: bool,
 }
 
@@ -200,7 +200,7 @@ impl SimulationRun {
         lock(&self.messengers)
     }
 
-    /// Lets the checker read any new journal entries, then passes it to the closure.
+    /// Lets the checker read any new journal entries, then passes the checker to the closure.
     pub(super) fn check<T>(&self, f: impl FnOnce(&mut Checker, &Trace) -> T) -> T {
         let mut check = lock(&self.check);
         check.catch_up(&self.trace, self.elapsed());

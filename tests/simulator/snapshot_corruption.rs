@@ -18,7 +18,7 @@ pub(super) fn corrupt_snapshot(simulation: &SimulationRun, rng: &Rng) {
     let store = simulation.stages.handle(CHECKER);
     let log = if rng.permille(500) { JournalName::incidents() } else { JournalName::notify() };
     let sealed = ready_result(store.snapshots(&log)).unwrap_or_default();
-    // Prefer the newest snapshot, because that is the one most processes would load.
+    // Prefer the newest snapshot, because most processes would load it.
     let at = if rng.permille(700) { 0 } else { rng.index(sealed.len()) };
     let kept = sealed.iter().take(2).enumerate();
     let has_intact_fallback = kept.into_iter().any(|(n, other)| n != at && is_intact(&store, &log, other));

@@ -17,8 +17,8 @@ pub(super) const CHECKER: ProcessId = 1000;
 /// Maximum number of appends to one slot between two checks. More than this means that the process is retrying
 /// without backoff.
 const APPENDS_PER_SLOT_MAX: u32 = 50;
-/// Maximum number of reads of one slot between two checks. This is higher because polling and waiting requests also
-/// repeat reads.
+/// Maximum number of reads of one slot between two checks. It is higher than the limit for appends, because polling
+/// and requests that wait for the journal legitimately repeat reads.
 const READS_PER_SLOT_MAX: u32 = 250;
 
 /// The rate of each kind of fault, per 1,000 operations by one machine on one store.
@@ -174,7 +174,7 @@ impl Inner {
         let mut hits = |permille: u64| {
             let is_hit = roll < permille;
             roll = if is_hit { u64::MAX } else { roll - permille.min(roll) };
-            // Each rate is subtracted from what remains, so the kinds do not overlap.
+            // Subtract each rate from the roll, so that the kinds of faults are mutually exclusive.
             is_hit
         };
         if hits(rates.late) {

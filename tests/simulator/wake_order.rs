@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, oneshot};
 
-/// Releases tasks that were woken at the same moment in ticket order.
+/// Collects tasks that were woken at the same moment, and releases them in ticket order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct WakeOrder(Arc<Shared>);
 

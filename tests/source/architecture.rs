@@ -10,9 +10,9 @@ use regex::Regex;
 use crate::{Source, is_test_file, sources};
 
 /// Import boundaries that the manifests cannot express, as `(directory, prefix, allowed)`. Files in the directory
-/// may use a path that starts with the prefix only if the rest of it is in the allowed list.
+/// may use a path that starts with the prefix only if the rest of the path is in the allowed list.
 const BOUNDARIES: &[(&str, &str, &[&str])] = &[
-    // The rest of `base` reads the clock, the disk or randomness.
+    // The domain must not use the rest of `base`, which accesses the clock, the disk or randomness.
     (
         "src/domain/",
         "pd_base::",
@@ -52,7 +52,8 @@ const BOUNDARIES: &[(&str, &str, &[&str])] = &[
     ("src/app/", "pd_store::", &["archive"]),
 ];
 
-/// The top-level modules of a crate, lowest layer first. Each may import only from its own layer and those before it.
+/// The top-level modules of a crate, lowest layer first. Each module may import only from its own layer and lower
+/// layers.
 type Layers = &'static [&'static [&'static str]];
 
 const LAYERED_CRATES: &[(&str, Layers)] = &[("src/domain/", DOMAIN_LAYERS), ("src/api/", API_LAYERS)];
@@ -69,10 +70,11 @@ const DOMAIN_LAYERS: Layers = &[
     &["on_call"],
     &["event"],
     &["service"],
-    // A timeline records notifications, and notifications are about incidents.
+    // These two modules depend on each other: a timeline records notifications, and notifications refer to
+    // incidents.
     &["incident", "notification"],
     &["system"],
-    // What the journals store.
+    // The types that the journals store.
     &["command"],
     &["fact"],
     // The state.
@@ -151,10 +153,10 @@ const LONG_FILES: &[(&str, &str)] = &[
     ("src/domain/fact/mod.rs", "a table: every fact and what it carries"),
 ];
 
-/// Every rule that compares storage formats multiplies the cases to test. Gate new features with
-/// `Operation::min_format` instead.
+/// Limits the number of storage format comparisons, because each one multiplies the cases to test. Gate new
+/// features with `Operation::min_format` instead.
 #[test]
-fn few_places_depend_on_the_storage_format() {
+fn source_has_at_most_forty_storage_format_checks() {
     let patterns = [
         r"[.*](newest_)?format(\(\)|\)|\.max\(1\))? [<>]",
         r" [<>]=? ((\w+\.)+format|(format::)?(NEWEST|PREVIOUS))\b",
@@ -188,7 +190,8 @@ fn platform_specific_code_is_in_one_module() {
 #[test]
 fn local_consistency_levels_are_not_used() {
     let all = ["src", "benches"].into_iter().flat_map(sources);
-    // This file sends no statements. It warns about the level that the nodes use for their own permission checks.
+    // This file is exempt because it sends no statements. It names a local consistency level only to warn about the
+    // level that Cassandra nodes use for their own permission checks.
     let all = all.filter(|source| source.path != "src/server/offline/check/cluster.rs");
     assert_no_violations(all.flat_map(|source| local_consistency_uses(&source)).collect());
 }
@@ -328,12 +331,12 @@ fn allowed_layers(path: &str) -> Option<Vec<&'static str>> {
 /// Returns `code` with each `super::` import that leaves the file's top-level module rewritten as a `crate::`
 /// import.
 fn with_absolute_paths(path: &str, code: &str) -> String {
-    // `src`, the crate and the file name are three segments, and `mod.rs` adds no module.
+    // Compute the module depth. `src` and the crate's directory are not modules, and `mod.rs` adds no level.
     let depth = path.split('/').count() - 2 - usize::from(path.ends_with("/mod.rs"));
     format!("\n{code}").replace(&format!("\nuse {}", "super::".repeat(depth)), "\nuse crate::")
 }
 
-/// Returns the text without whole-line comments and test-only `use` lines.
+/// Returns the text with whole-line comments and test-only `use` lines removed.
 fn code(text: &str) -> String {
     let lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
     let mut previous = "";
@@ -414,7 +417,7 @@ fn has_word(text: &str, word: &str) -> bool {
     text.match_indices(word).any(|(at, _)| !continues(at))
 }
 
-/// Consistency levels that need only one datacenter or one node.
+/// Cassandra consistency levels that need a response from only one datacenter or one node.
 const LOCAL_CONSISTENCY_LEVELS: &[&str] =
     &["LocalQuorum", "LocalSerial", "LocalOne", "LOCAL_QUORUM", "LOCAL_SERIAL", "LOCAL_ONE"];
 

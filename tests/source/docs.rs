@@ -49,7 +49,8 @@ fn anchors(page: &str) -> BTreeSet<String> {
     without_code_blocks(page).lines().filter(|line| line.starts_with('#')).map(slug).collect()
 }
 
-/// Returns the file that `link` names, relative to the directory `from`.
+/// Resolves `link` relative to the directory `from` and returns the target's path. Fails if the file or heading
+/// does not exist.
 fn resolve(from: &Path, link: &str) -> Result<PathBuf, &'static str> {
     let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
     let target = from.join(file).canonicalize().map_err(|_| "no such file")?;
@@ -60,7 +61,7 @@ fn resolve(from: &Path, link: &str) -> Result<PathBuf, &'static str> {
 }
 
 #[test]
-fn links_between_pages_work_on_github_and_in_the_book() {
+fn links_resolve_on_github_and_in_mdbook() {
     let link = Regex::new(r"\]\(([^)\s:]+)\)").unwrap();
     let book = root().join("docs");
     let top_level = ["README.md", "CONTRIBUTING.md", "ARCHITECTURE.md", "CHANGELOG.md", "SECURITY.md"]
@@ -84,7 +85,7 @@ fn links_between_pages_work_on_github_and_in_the_book() {
 }
 
 #[test]
-fn pages_named_by_the_binary_and_the_packages_exist() {
+fn doc_pages_referenced_by_source_and_packaging_exist() {
     let mention = Regex::new(r"\bdocs/[a-z0-9/_-]+\.(?:md|toml|yml|json)(?:#[a-z0-9-]+)?").unwrap();
     let mut count = 0;
     for (path, text) in ["src", "man", "packaging"].into_iter().flat_map(files_in) {
@@ -94,18 +95,18 @@ fn pages_named_by_the_binary_and_the_packages_exist() {
             count += 1;
         }
     }
-    assert!(count > 5, "the pattern finds only {count} paths");
+    assert!(count > 5, "expected the pattern to match more than 5 paths, got {count}");
 }
 
 #[test]
-fn the_table_of_contents_lists_every_page() {
+fn table_of_contents_lists_every_page() {
     let book = root().join("docs");
     let contents = fs::read_to_string(book.join("SUMMARY.md")).unwrap();
     for (path, _) in pages() {
         let name = path.strip_prefix(&book).unwrap().display().to_string();
         assert!(
             name == "SUMMARY.md" || contents.contains(&format!("]({name})")),
-            "docs/SUMMARY.md lacks {name}"
+            "{name} is missing from docs/SUMMARY.md"
         );
     }
 }
@@ -120,7 +121,7 @@ fn architecture_doc_is_short_and_lists_every_crate() {
         let slash = if entry.path().is_dir() { "/" } else { "" };
         assert!(
             text.contains(&format!("`src/{name}{slash}`")),
-            "ARCHITECTURE.md does not name src/{name}{slash}"
+            "ARCHITECTURE.md does not mention src/{name}{slash}"
         );
     }
 }

@@ -8,7 +8,8 @@ use crate::repository;
 
 const REJECTED: &str = "rejected";
 
-/// What is limited, the constant's file and name, and what happens beyond the limit.
+/// A row of the limits table: a description of the limit, the constant's file and name, and the behavior when the
+/// limit is exceeded.
 type Row = (&'static str, &'static str, &'static str, &'static str);
 
 const ROWS: &[(&str, &[Row])] = &[
@@ -611,7 +612,7 @@ const ROWS: &[(&str, &[Row])] = &[
 ];
 
 #[test]
-fn limits_page_matches_constants() {
+fn documented_limits_match_source_constants() {
     let page = repository().join("docs/reference/limits.md");
     let before = fs::read_to_string(&page).unwrap();
     let (head, _) = before.split_once("\n| what").expect("the page has the table");
@@ -626,7 +627,10 @@ fn limits_page_matches_constants() {
         fs::write(&page, &text).unwrap();
         return;
     }
-    assert!(before == text, "a limit has changed: PD_UPDATE_LIMITS=1 writes docs/reference/limits.md");
+    assert!(
+        before == text,
+        "a limit has changed: rerun with PD_UPDATE_LIMITS=1 to regenerate docs/reference/limits.md"
+    );
 }
 
 #[test]
@@ -692,7 +696,7 @@ fn read_constant(source: &str, name: &str) -> Option<(u64, String)> {
     Some((Evaluator { text, source }.sum(), kind.trim().to_owned()))
 }
 
-/// Evaluates the arithmetic that constants use.
+/// An evaluator for the arithmetic expressions that appear in constant definitions.
 struct Evaluator<'a> {
     text: &'a str,
     source: &'a str,
@@ -738,7 +742,11 @@ impl Evaluator<'_> {
         ] {
             if self.accept(call) {
                 let value = self.sum() * multiplier;
-                assert!(self.accept(")"), "not understood: {}", self.text);
+                assert!(
+                    self.accept(")"),
+                    "cannot parse the expression, expected a closing parenthesis: {}",
+                    self.text
+                );
                 return value;
             }
         }

@@ -24,7 +24,7 @@ const SNAPSHOT: &str = "tests/source/serialized_names.txt";
 const SERDE_DERIVES: &[&str] = &["Serialize", "Deserialize"];
 const STRUM_DERIVES: &[&str] = &["AsRefStr", "Display", "EnumString", "IntoStaticStr", "VariantNames"];
 
-/// A line of the snapshot, and where it comes from.
+/// A line of the snapshot, and the place in the source that it was generated from.
 struct Names {
     line: String,
     origin: String,
@@ -53,7 +53,7 @@ fn serialized_names_match_the_snapshot() {
 }
 
 #[test]
-fn only_renames_that_change_the_serialized_form_are_reported() {
+fn rename_is_reported_only_if_serialized_form_changes() {
     let lines = |code: &str| -> Vec<String> {
         names_in("example.rs", code).into_iter().map(|names| names.line).collect()
     };
@@ -77,7 +77,7 @@ fn only_renames_that_change_the_serialized_form_are_reported() {
 
 /// Returns the lines that appear only in the snapshot or only in the current code, in diff format.
 fn differences(snapshot: &str, current: &[Names]) -> Vec<String> {
-    // Several types can have the same line, so lines are counted.
+    // Several types can produce the same line, so count the occurrences of each line.
     let mut unmatched = BTreeMap::<&str, usize>::new();
     for line in snapshot.lines() {
         *unmatched.entry(line).or_default() += 1;
@@ -156,7 +156,7 @@ impl Collector<'_> {
     }
 }
 
-/// The names that serde uses for a type, or `None` if it has none, like a newtype.
+/// Returns the names that serde uses for a type, or `None` if the type has no serialized names, as with a newtype.
 fn serde_names(item: &DeriveInput) -> Option<String> {
     let errors = Ctxt::new();
     let container = Container::from_ast(&errors, item, Derive::Deserialize, &item.ident);
@@ -199,14 +199,14 @@ fn field_names(fields: &[Field<'_>]) -> Option<String> {
     (!names.is_empty()).then(|| format!("{{{}}}", names.join(", ")))
 }
 
-/// The name that is written, followed by the other names that are accepted: `name=alias`.
+/// Formats the serialized name followed by its accepted aliases, as `name=alias`.
 fn with_aliases<'a>(name: &'a str, aliases: impl Iterator<Item = &'a str>) -> String {
     let mut names = vec![name];
     names.extend(aliases.filter(|alias| *alias != name));
     names.join("=")
 }
 
-/// The text that strum converts each variant to or from.
+/// Returns the strings that strum converts the variants to or from.
 fn strum_names(item: &ItemEnum, options: &[Meta]) -> String {
     let style = string_value(options, "serialize_all");
     let mut names = Vec::new();
@@ -229,12 +229,12 @@ fn derives_any(derives: &[Meta], traits: &[&str]) -> bool {
     names.any(|name| traits.iter().any(|expected| name.ident == expected))
 }
 
-/// The arguments of all `#[name(…)]` attributes.
+/// Returns the arguments of all `#[name(…)]` attributes.
 fn arguments(attributes: &[Attribute], name: &str) -> Vec<Meta> {
     nested(attributes.iter().map(|attribute| &attribute.meta), name)
 }
 
-/// The arguments of all `name(…)` in `metas`.
+/// Returns the arguments of every `name(…)` list in `metas`.
 fn nested<'a>(metas: impl IntoIterator<Item = &'a Meta>, name: &str) -> Vec<Meta> {
     let lists = metas.into_iter().filter(|meta| meta.path().is_ident(name)).map(Meta::require_list);
     lists
@@ -244,7 +244,7 @@ fn nested<'a>(metas: impl IntoIterator<Item = &'a Meta>, name: &str) -> Vec<Meta
         .collect()
 }
 
-/// The value of `name = "…"` in `metas`.
+/// Returns the value of `name = "…"` in `metas`.
 fn string_value(metas: &[Meta], name: &str) -> Option<String> {
     let pair = metas.iter().find(|meta| meta.path().is_ident(name))?.require_name_value().ok()?;
     match &pair.value {

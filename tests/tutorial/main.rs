@@ -7,7 +7,8 @@ use pd_kit::rig::Rig;
 
 const TUTORIAL: &str = include_str!("../../docs/tutorials/alertmanager.md");
 
-/// Provides Debian's Alertmanager under its usual name, and stops the servers if a step fails.
+/// A script prelude that makes Debian's Alertmanager available as `alertmanager`, and stops the servers if a step
+/// fails.
 const PRELUDE: &str = r#"
 hash ntfy jq
 command -v alertmanager >/dev/null || { mkdir bin; ln -s "$(command -v prometheus-alertmanager)" bin/alertmanager; }
@@ -21,7 +22,7 @@ fn code_blocks(language: &str) -> String {
 }
 
 #[test]
-fn an_alert_becomes_an_acknowledged_push_notification() {
+fn alertmanager_tutorial_produces_documented_output() {
     let mut script = code_blocks("sh");
     let sockets = ["2586", "7433", "9093"].map(|port| (port, TcpListener::bind("127.0.0.1:0").unwrap()));
     for (port, socket) in sockets {
@@ -32,6 +33,9 @@ fn an_alert_becomes_an_acknowledged_push_notification() {
     let output = rig.shell("timeout 300 bash -eu tutorial.sh");
     let stdout = String::from_utf8_lossy(&output.stdout);
     let stderr = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "docs/design/testing.md lists the required tools\n{stdout}\n{stderr}");
+    assert!(
+        output.status.success(),
+        "the tutorial script failed (see docs/design/testing.md for the required tools); stdout: {stdout}; stderr:\n{stderr}"
+    );
     assert!(stdout.ends_with(&code_blocks("text")), "{stdout}");
 }

@@ -18,11 +18,12 @@ use crate::rest::error::Error;
 use crate::view::View;
 
 const REFRESH_INTERVAL: Duration = Duration::from_hours(1);
-/// How often the wall clock is checked. Unlike a timer, it keeps running while the machine is suspended.
+/// How often the wall clock is checked. The wall clock is used instead of a timer because it keeps running while
+/// the machine is suspended.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 const BYTES_MAX: usize = 15 << 20;
 
-/// Parses a URL as calendar apps provide it, including `webcal://` URLs.
+/// Parses a calendar subscription URL, which may use the `webcal://` scheme.
 pub(super) fn parse(typed: &str) -> Result<String, Error> {
     let url = match typed.trim().split_once("://") {
         Some((scheme, rest)) if ["webcal", "webcals"].contains(&&*scheme.to_lowercase()) => {
@@ -45,7 +46,7 @@ pub(super) async fn download(deps: &Deps, url: &str, user_agent: Option<&str>) -
     Ok(encoding::decode(&bytes, None).text.into_owned())
 }
 
-/// Storing part of a feed would put people whose events are missing back on call.
+/// Rejects a truncated download. Storing a partial feed would put users back on call if their events were cut off.
 pub(super) fn require_complete(file: &FileAbsences) -> Result<(), String> {
     if file.is_truncated {
         return Err("the download is incomplete: END:VCALENDAR is missing".to_owned());
@@ -88,10 +89,10 @@ pub(super) fn problem(calendar: &Calendar) -> Option<String> {
     Some(format!("not synced since {}: {}", failure.since.to_iso(), failure.reason))
 }
 
-/// Refreshes every calendar that has a URL once an hour. Every process does this, but writes only if something
+/// Refreshes URL-based calendars once an hour. Every process does this, but a process writes only if a calendar has
 /// changed.
 pub async fn read_calendars(mut deps: Deps) {
-    // Most installations have no such calendars, so no timer is started until there is one.
+    // Most installations have no URL-based calendars, so wait until there is one before starting a timer.
     let mut calendars = deps.incidents.borrow().calendars.clone();
     while calendars.values().all(|calendar| calendar.url().is_none()) {
         let Ok(state) = deps.incidents.wait_for(|state| !state.calendars.ptr_eq(&calendars)).await else {
@@ -155,7 +156,8 @@ async fn absences(
         let selection = Selection::read(&text, &audience, &state, &keyring, now)?;
         require_complete(&selection.file)?;
         let absences = selection.absences(&audience, &state);
-        // Keep the count until a user confirms the filter, even though later refreshes reassign nothing.
+        // Keep the count of reassigned events until a user confirms the filter, even if later refreshes reassign no
+        // events.
         let reassigned = selection.reassigned_events(&calendar, &absences, &audience, &state);
         let reassigned =
             calendar.url().and_then(|url| url.doubtful_events).max((reassigned > 0).then_some(reassigned));

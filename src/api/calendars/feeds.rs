@@ -79,7 +79,7 @@ async fn create(mut cx: RequestContext, One(new): One<FeedCreate>) -> ApiResult<
     };
     cx.require_permission_for(user_of(scope))?;
     let ids = &cx.deps().ids;
-    // Twice as long as a token, because attempts to guess a feed URL are not rate limited.
+    // The secret is twice as long as a token, because attempts to guess a feed URL are not rate limited.
     let secret = format!("{}{}", tokens::random_token(&**ids), tokens::random_token(&**ids));
     let sha256: Arc<str> = sha256_hex(&secret).into();
     let operation = Operation::IssueFeed(Box::new(NewFeed { sha256: sha256.clone(), of: scope }));

@@ -1,4 +1,4 @@
-//! What `pd check` reports about calendars.
+//! The findings that `pd check` reports for calendars.
 
 use pd_base::encoding::shell_quote;
 use pd_domain::on_call::schedule::Calendar;
@@ -83,8 +83,8 @@ fn missing_users(view: &View<'_>, calendar: &Calendar) -> Option<Finding> {
     Some(Finding::at_all_times(WARNING, "calendar_missing_users", summary, view.head(calendar)))
 }
 
-/// Returns the command-line argument that identifies the calendar. Its name may be ambiguous, because an import
-/// creates a calendar with the same name for each time zone.
+/// Returns the command-line argument that identifies the calendar: its name if that is unique, or else its ID.
+/// Names can be ambiguous because an import creates one calendar per time zone, all with the same name.
 fn argument(view: &View<'_>, calendar: &Calendar) -> String {
     let is_unique =
         view.state.calendars.with_name(&calendar.name).count() == 1 && !calendar.name.starts_with('-');

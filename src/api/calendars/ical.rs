@@ -1,4 +1,4 @@
-//! Shifts as an iCalendar file (RFC 5545).
+//! Renders shifts as an iCalendar file (RFC 5545).
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -134,7 +134,7 @@ fn escaped(text: &str) -> String {
     out
 }
 
-/// Writes a line, folded at [`LINE_MAX`] bytes, but never within a character.
+/// Writes a line, folding it at [`LINE_MAX`] bytes without splitting a character.
 fn fold(out: &mut String, text: &str) {
     let mut length = 0;
     for c in text.chars() {

@@ -21,7 +21,7 @@ use crate::rest::ranges::COST_MAX;
 
 /// How far ahead to look for layers whose users are all absent.
 const LOOKAHEAD: Duration = Duration::from_secs(366 * 86_400);
-/// Maximum number of periods with an entirely absent layer that a response lists.
+/// The maximum number of periods listed in a response during which all users of a layer are absent.
 const ABSENT_LAYERS_MAX: usize = 100;
 
 /// A calendar file, and where it came from.
@@ -30,8 +30,8 @@ pub(super) struct Source {
     url: Option<String>,
     user_agent: Option<Arc<str>>,
     added_by: Option<UserId>,
-    /// The only filter that the caller may use, set if they may not see event titles. Other filters could be used
-    /// to reveal the titles word by word.
+    /// If the caller may not see event titles, this is the only filter that they may use. Otherwise they could
+    /// discover the titles word by word by trying different filters.
     only_filter: Option<CalendarFilter>,
 }
 
@@ -163,8 +163,8 @@ pub(super) async fn calendars(
     Ok((changes, import))
 }
 
-/// Groups the users whose days start at the same times. If `is_refreshed` is set, the feed may gain all-day events
-/// later, so different zones are never merged.
+/// Groups users whose time zones produce the same absences. If `is_refreshed` is set, different zones are never
+/// merged, because the feed may gain all-day events later.
 async fn groups_by_zone(
     cx: &RequestContext,
     selection: &Selection,
@@ -185,7 +185,7 @@ async fn groups_by_zone(
     let mut indexes = BTreeMap::from([(groups[0].zone.name().to_owned(), 0)]);
     for user in &audience.users {
         if !cx.state.users.contains_key(user) {
-            // An unknown user makes the first command fail, before anything has changed.
+            // Add an unknown user to the first group, so that the first command fails before anything has changed.
             groups[0].users.push(*user);
             continue;
         }

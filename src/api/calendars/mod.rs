@@ -175,8 +175,8 @@ fn only_user(users: &[UserId]) -> Option<UserId> {
     users.first().copied().filter(|_| users.len() == 1)
 }
 
-/// Creates the additional calendars for users whose days start at different times than the first calendar's.
-/// Existing calendars are reused, and any that are left over are deleted.
+/// Creates the additional calendars for users whose time zones differ from the first calendar's. Calendars in
+/// `existing` are reused, and any that are left over are deleted.
 async fn set_other_calendars(
     cx: &mut RequestContext,
     others: Vec<CalendarChange>,
@@ -202,7 +202,7 @@ async fn set_other_calendars(
 /// The changes that one request makes.
 struct CalendarChanges {
     first: CalendarChange,
-    /// Additional calendars from the same file, for users whose days start at different times.
+    /// Additional calendars from the same file, for users in other time zones.
     others: Vec<CalendarChange>,
     import: Option<wire::Import>,
 }
@@ -245,8 +245,8 @@ async fn change(
     Ok(CalendarChanges { first, others: Vec::new(), import: None })
 }
 
-/// Builds a change that has no new file or URL, along with its warnings. The stored URL is fetched again if the
-/// result may differ.
+/// Builds the change for a request that has no new file or URL, and returns it with any warnings. The stored URL is
+/// fetched again if the new settings could produce different absences.
 async fn settings_change(
     cx: &RequestContext,
     old: &Calendar,
@@ -294,8 +294,8 @@ async fn settings_change(
     Ok((change, warnings))
 }
 
-/// Returns the time zone of a calendar's all-day events, or `None` for each user's own zone. The latter is assumed
-/// if all users are in the stored zone.
+/// Returns the time zone of a calendar's all-day events, or `None` if each user's own zone applies. Also returns
+/// `None` if all of the calendar's users are in the stored zone.
 fn stored_zone(cx: &RequestContext, calendar: &Calendar) -> Option<Zone> {
     let zone = calendar.url().and_then(by_url::zone)?;
     let mut users = calendar.users.iter().filter_map(|user| cx.state.users.get(user));
@@ -313,7 +313,7 @@ fn spans(zone: Zone, absences: &[wire::Absence]) -> Result<Vec<Span>, Error> {
     absences.map(span).collect()
 }
 
-/// The calendar, with a report about its imported file.
+/// Returns the calendar together with its import report.
 fn calendar_with_import(
     cx: &RequestContext,
     id: &str,

@@ -17,8 +17,8 @@ use crate::view::View;
 
 const USER_AGENT_CHARS_MAX: usize = 255;
 
-/// Returns the users, filter and time zone that result from a request. Fails unless the caller may manage those
-/// users' time off.
+/// Returns the calendar's users, filter and time zone after applying `update` to `old`. Fails if the caller may not
+/// manage time off for those users.
 pub(super) fn audience(
     cx: &RequestContext,
     old: Option<&Calendar>,
@@ -44,7 +44,7 @@ pub(super) fn audience(
     let is_requested = update.filter.is_some() || all_users;
     let is_feed = update.ical.is_some() || update.url.is_some();
     let base = match old {
-        // An unfiltered calendar keeps its behavior, except for what the request changes.
+        // A calendar that has no filter stays unfiltered, apart from the options that this request sets.
         Some(old) => old.filter.clone().or(is_requested.then(CalendarFilter::unfiltered)),
         None => (is_requested || (is_feed && cx.state.has_format_7())).then(CalendarFilter::default),
     };

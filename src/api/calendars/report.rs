@@ -1,4 +1,4 @@
-//! Explains what a filter decided about each event of a feed, for imports and previews.
+//! Explains the filter's decision for each event in a feed, for imports and previews.
 
 use std::collections::BTreeMap;
 
@@ -74,7 +74,7 @@ pub(super) fn preview(view: &View<'_>, selection: &Selection, audience: &Audienc
     }
 }
 
-/// Removes everything but the time off, which every user can see anyway.
+/// Removes everything from a preview except the periods of time off, which every user can see anyway.
 pub(super) fn hide_details(preview: &mut wire::CalendarPreview) {
     preview.unmatched.clear();
     preview.events.retain(|event| event.time_off);
@@ -84,8 +84,8 @@ pub(super) fn hide_details(preview: &mut wire::CalendarPreview) {
     }
 }
 
-/// Returns warnings about events that were ignored only for lack of evidence, each naming the options that would
-/// include them.
+/// Returns warnings about events that were ignored because it is unclear whether they are time off, or whose. Each
+/// warning names the options that would include those events.
 fn warnings(selection: &Selection) -> Vec<String> {
     let count = |reasons: &[IgnoreReason]| {
         let is_counted =
@@ -103,7 +103,8 @@ fn warnings(selection: &Selection) -> Vec<String> {
         let is_personal = |decision: &Decision| {
             matches!(decision, Decision::Users(..) | Decision::Ignored(IgnoreReason::OtherUsers(_)))
         };
-        // `--people all` would take everyone off call for one person's leave.
+        // If some events are personal, do not suggest `--people all`: it would take everyone off call for one
+        // person's leave.
         let fix = if selection.events().any(|(_, decision)| is_personal(decision)) {
             "import days off for everyone as a separate calendar"
         } else {

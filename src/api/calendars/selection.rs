@@ -109,8 +109,8 @@ impl Selection {
             ..stored.clone()
         };
         let is_reassigned = |(event, decision): &(&FileEvent, &Decision)| {
-            // To find out whether an event used to apply to everyone, it is enough to check one user that it no
-            // longer applies to.
+            // To find out whether an event used to apply to everyone, it is enough to check a single user to whom
+            // it no longer applies.
             let witness = match decision {
                 Decision::Users(_, users) => stored.users.iter().find(|user| !users.contains(user)),
                 Decision::Ignored(IgnoreReason::Canceled | IgnoreReason::Tentative)

@@ -26,8 +26,8 @@ pub(super) fn routes() -> Routes {
         .add(endpoints::LIST_BUSINESS_SERVICE_DEPENDENCIES, list_for_business_service)
 }
 
-/// Returns only the requested relationships, in order, because Terraform assumes that the first one is the one it
-/// manages.
+/// Adds or removes dependencies. The response lists only the requested relationships, in request order, because
+/// Terraform assumes that the first entry is the relationship it manages.
 async fn change(
     mut cx: RequestContext,
     Many(requested): Many<ServiceDependencyUpdate>,
@@ -38,7 +38,8 @@ async fn change(
     show(&cx, dependencies.into_iter())
 }
 
-/// IDs are unique across kinds, so the many spellings of `type` do not matter.
+/// Parses a requested dependency. The `type` field, which has many spellings, is ignored because IDs are unique
+/// across object kinds.
 fn parse((index, requested): (usize, &ServiceDependencyUpdate)) -> Result<Dependency, Error> {
     Ok(Dependency {
         dependent: id_of(&format!("relationships[{index}].dependent_service"), &requested.dependent_service)?,

@@ -1,5 +1,4 @@
-//! The objects that PagerDuty accounts define around their services: business services, dependencies,
-//! orchestrations and tags.
+//! The service catalog: business services, dependencies, orchestrations and tags.
 
 mod business_services;
 mod dependencies;

@@ -44,8 +44,8 @@ async fn set(
     };
     let change = ServiceChange { orchestration: Some(Arc::new(new)), ..ServiceChange::default() };
     let service = change_service(&mut cx, &id, change).await?;
-    // In PagerDuty, an orchestration replaces a service's event rules, so its author may not expect those rules to
-    // run.
+    // Warn if the service also has event rules. In PagerDuty an orchestration replaces them, so the caller may not
+    // expect them to keep running.
     let warning = cx.state.rules.get(&RuleScope::Service(service.id)).map(|_| OrchestrationWarning {
         message: format!(
             "this service also has event rules, which run after the orchestration; see `pd rule list --service {id}`"
@@ -79,7 +79,8 @@ async fn change_service(
     cx.object::<Service>(id)
 }
 
-/// Clients require the start set, rule IDs, and every list and `actions` object, even if empty.
+/// Builds the API object for a service's orchestration. It always has the start set, rule IDs, and every list and
+/// `actions` object, even empty ones, because clients require them.
 fn show(cx: &RequestContext, service: &Service) -> Result<OrchestrationPath, Error> {
     let (mut sets, catch_all) = match &service.orchestration {
         Some(stored) => orchestration::to_wire(stored, &|id| id.to_string()),

@@ -55,7 +55,7 @@ impl Resource for Tag {
 impl Editable for Tag {
     type Body = TagCreate;
 
-    /// Tags cannot be updated.
+    /// Always creates a new tag, because tags cannot be updated.
     fn edit(_: &RequestContext, _: Option<&Self>, body: TagCreate) -> Result<Operation, Error> {
         Ok(Operation::Save { id: None, object: Self::labeled(&body.label).stored() })
     }
@@ -80,7 +80,7 @@ async fn list<T: InState>(cx: RequestContext, id: String) -> ApiResult<Paged<wir
     Ok(Paged::new(tags, page))
 }
 
-/// Returns the object's tags after the change.
+/// Adds and removes an object's tags, and returns the resulting tags.
 async fn change<T: InState>(
     mut cx: RequestContext,
     id: String,

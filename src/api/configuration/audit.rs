@@ -44,11 +44,11 @@ async fn records(cx: RequestContext) -> ApiResult<wire::Records> {
     Ok(response)
 }
 
-/// Returns each resource type's name in filters and paths, paired with its name in records.
+/// Returns two names for each resource type: the one used in filters and paths, and the one used in records.
 fn resource_types() -> impl Iterator<Item = (&'static str, &'static str)> {
     let kinds = Kind::ALL.iter().filter(|kind| **kind != Kind::Priority).map(|kind| {
         let names = kind.names();
-        // A list of rules is one resource.
+        // A list of event rules is audited as a single resource, so its records use the plural name.
         (names.plural, if *kind == Kind::EventRule { names.plural } else { names.singular })
     });
     kinds.chain([("page_links", "page_links")])

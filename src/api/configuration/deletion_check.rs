@@ -1,4 +1,4 @@
-//! `/deletion_checks`: tries a deletion on a copy of the state, for dry runs.
+//! `/deletion_checks`: dry-runs a deletion on a copy of the state.
 
 use pd_base::kind::Kind;
 use pd_domain::command::Operation;

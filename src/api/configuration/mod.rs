@@ -40,8 +40,8 @@ const FIELD_NAMES: [(&str, &str); 4] = [
     ("recurrence", "weekly"),
 ];
 
-/// These routes have no compute budget, which could interrupt a configuration that is half applied. The body size
-/// limit bounds the work instead.
+/// Returns the configuration routes. They have no compute budget, because running out of it could leave a
+/// configuration half applied. The body size limit bounds the work instead.
 pub(super) fn routes() -> Routes {
     Routes::default()
         .add(endpoints::EXPORT_CONFIGURATION, export)
@@ -93,7 +93,7 @@ async fn apply_without_users(cx: RequestContext, body: Apply) -> ApiResult<One<P
     apply(cx, body).await
 }
 
-/// The result of trying a configuration on a copy of the state.
+/// The result of applying a configuration to a copy of the state.
 struct DryRun {
     plan: Plan,
     desired: Vec<Desired>,
@@ -179,7 +179,7 @@ fn former_users(cx: &RequestContext, after: &State) -> Vec<String> {
     former.map(|user| cx.open_or_empty(user, &user.email)).collect()
 }
 
-/// Returns the desired change for a rename, and its entry in the plan.
+/// Converts a rename request into a desired change and a plan entry.
 fn renaming(cx: &RequestContext, Rename { kind, id, to }: Rename) -> Result<(Desired, Change), Error> {
     let label = kind.names().label;
     let found = id.parse().ok().and_then(|id| Some((id, cx.state.object(kind, id)?.name().to_owned())));
@@ -206,7 +206,7 @@ fn priorities(cx: &RequestContext) -> Result<BTreeMap<String, PriorityId>, Error
     Ok(all.into_iter().filter_map(|priority| Some((priority.name, priority.head.id.parse().ok()?))).collect())
 }
 
-/// Rejects pruning the caller's own user, because the caller's token would stop working.
+/// Fails if pruning would delete the caller's own user, because the caller's token would stop working.
 fn reject_self_removal(cx: &RequestContext, unmanaged: &[Unmanaged]) -> Result<(), Error> {
     let self_deletion = cx.token.user.map(Deletion::User);
     match unmanaged.iter().find(|object| Some(object.deletion) == self_deletion) {
@@ -218,7 +218,8 @@ fn reject_self_removal(cx: &RequestContext, unmanaged: &[Unmanaged]) -> Result<(
     }
 }
 
-/// Applies everything to a copy of the state. Returns that state, and the objects that would change.
+/// Applies the desired objects to a copy of the state. Returns the resulting state and the objects that would
+/// change.
 async fn try_changes(
     cx: &RequestContext,
     mut state: State,
@@ -241,7 +242,7 @@ async fn try_changes(
                 }
             }
         }
-        // Let other requests proceed.
+        // Yield so that other requests can proceed.
         tokio::task::yield_now().await;
     }
     if errors.is_empty() { Ok((state, changed)) } else { Err(invalid_configuration(errors)) }
@@ -289,15 +290,15 @@ fn json_size(value: &impl Serialize) -> Result<usize, Error> {
     serde_json::to_vec(value).map(|json| json.len()).map_err(|error| Error::internal(error.to_string()))
 }
 
-/// Splits the objects into commands. Changing an object that a team owns also changes the team, so the team's size
-/// from `teams` is counted as well.
+/// Splits the objects into commands of bounded size. Changing an object that a team owns also changes the team, so
+/// the team's size, given in `teams`, counts toward the command's size.
 fn split_commands(
     desired: Vec<Desired>,
     teams: &BTreeMap<String, usize>,
 ) -> Result<Vec<Vec<Desired>>, Error> {
     let mut parts: Vec<Vec<Desired>> = Vec::new();
     let mut room = 0;
-    // Each team is counted once per part.
+    // Each team is counted once per command.
     let mut counted: BTreeSet<String> = BTreeSet::new();
     for object in desired {
         let bytes = json_size(&object)?;
@@ -350,7 +351,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_team_counts_once_in_each_command_that_changes_it() {
+    fn repeated_team_counts_once_toward_command_size() {
         let policy = |team: &str| {
             let policy = serde_json::json!({"name": "p", "levels": [], "teams": [team], "change": {}});
             Desired::Policy(Box::new(serde_json::from_value(policy).unwrap()))

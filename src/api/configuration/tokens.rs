@@ -63,7 +63,7 @@ impl Resource for Token {
 async fn create(mut cx: RequestContext, One(new): One<TokenCreate>) -> ApiResult<One<wire::Token>> {
     let token = random_token(&*cx.deps().ids);
     let requested_user = new.user.map(|user| id_of("token.user", &user)).transpose()?;
-    // Users who may create tokens only for themselves need not name themselves.
+    // If the caller may only create tokens for themselves, the user defaults to the caller.
     let user = requested_user.or(cx.token.user.filter(|_| !cx.may_act_for_others()));
     cx.require_permission_for(user)?;
     let expires_at = new.expires_at.as_deref().map(|text| expiry(&cx, text)).transpose()?;
@@ -94,8 +94,8 @@ async fn delete(mut cx: RequestContext, id: String) -> ApiResult<()> {
     Ok(())
 }
 
-/// Returns a new token's role and expiry. The domain rules cap both at those of the creating token, but a request
-/// that explicitly asks for more gets an error instead.
+/// Returns a new token's role and expiry. The domain rules silently cap both at the creating token's values, but a
+/// request that explicitly asks for more gets an error.
 fn limit_to_creator(
     cx: &RequestContext,
     role: Option<Role>,
@@ -154,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tokens_have_the_shape_that_clients_expect() {
+    fn tokens_are_20_random_alphanumeric_characters() {
         let one = random_token(&SystemIds);
         let other = random_token(&SystemIds);
         assert_eq!(one.len(), 20);

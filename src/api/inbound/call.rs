@@ -65,7 +65,7 @@ async fn next_verbs(inbound: &Inbound, origin: Origin, request: Request) -> Resu
     let caller = first_text([&query["caller"], &fields["From"]]);
     let call = Call { inbound, origin, key: integration.routing_key, service, url, caller, fields };
     Ok(match text(&query["step"]).as_str() {
-        // Require a key press, because voicemail also picks up but does not press keys.
+        // Require a key press, so that the responder's voicemail cannot accept the call.
         "screen" => {
             let text = format!("Incoming call for {}. Press any key to accept.", call.service.name);
             vec![Verb::Ask { text, then: call.url("taken") }, Verb::HangUp]
@@ -101,7 +101,8 @@ impl Call<'_> {
         format!("{}?{query}", self.url)
     }
 
-    /// Returns the next instructions after a level has rung. `rung` is that level, or 0 at the start of the call.
+    /// Returns the call's next instructions after an escalation level has been dialed. `rung` is that level, or 0
+    /// at the start of the call.
     async fn after_level(&self, rung: u32) -> Vec<Verb> {
         let intake = self.inbound.intake();
         let about = format!("call from {}", self.caller);
@@ -130,7 +131,8 @@ impl Call<'_> {
                 ring,
             ];
         }
-        // Trigger before recording the voicemail, because Twilio does not report a caller who leaves no message.
+        // Trigger the incident before recording the voicemail, because Twilio does not report a caller who leaves
+        // no message.
         if let Err(reason) = self.trigger().await {
             intake.rejected(self.origin, &reason);
         }

@@ -23,7 +23,7 @@ use tokio::sync::Semaphore;
 use super::{Inbound, bad_request, event};
 
 pub(super) const ORIGIN: Origin = Origin { via: "email", key: None };
-/// Maximum number of recipients per email. The sending server retries the email for the remaining ones.
+/// Maximum number of recipients per email. The sending server retries delivery to any further recipients.
 pub(super) const RECIPIENTS_MAX: usize = 20;
 /// Maximum number of emails that are parsed or translated concurrently, and how long an email waits for a permit.
 const PARSING_MAX: usize = 2;
@@ -31,7 +31,7 @@ const PARSING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Applies email replies to pages.
 pub trait Replies: Send + Sync {
-    /// Applies a reply. Repeating it with the same `id` has no effect.
+    /// Applies a reply. Calling this again with the same `id` has no effect.
     fn apply_reply<'a>(
         &'a self,
         token: &'a str,
@@ -129,7 +129,7 @@ impl Inbound {
         let accepted = async {
             let mut collector = Collector::default();
             collector.push(raw);
-            let email = self.parsemail(collector, from).await?;
+            let email = self.parse_email(collector, from).await?;
             let mut recipients = Vec::new();
             let mut unknown = None;
             for address in if to.is_empty() { &email.to } else { to } {
@@ -157,8 +157,8 @@ impl Inbound {
         accepted.await.inspect_err(|reason| self.intake().rejected(ORIGIN, reason))
     }
 
-    /// Resolves an address to an integration or a reply token. Any other address is rejected, because nothing is
-    /// relayed.
+    /// Resolves an address to an integration or a reply token. Any other address is rejected, because this server
+    /// does not relay email.
     pub(super) async fn recipient(&self, address: &str) -> Result<Recipient, RejectReason> {
         let address = fold_name(address.trim().trim_matches(['<', '>']));
         let token = self.deps.reply_to.as_ref().and_then(|reply_address| reply_address.token_in(&address));
@@ -213,7 +213,7 @@ impl Inbound {
         let permit = Arc::clone(&self.email_limits.parsing).acquire_owned();
         let permit = within(&*self.deps.clock, PARSING_TIMEOUT, permit).await;
         let permit = permit.ok_or_else(|| RejectReason::unavailable("too many emails are queued"))?;
-        // The work continues even if the sender disconnects, so it holds on to the permit.
+        // The task keeps running even if the sender disconnects, so it must own the permit.
         let task = tokio::task::spawn_blocking(move || {
             let _turn = permit;
             work()
@@ -221,7 +221,7 @@ impl Inbound {
         Ok(task.await.ok())
     }
 
-    pub(super) async fn parsemail(
+    pub(super) async fn parse_email(
         &self,
         collector: Collector,
         from: Option<String>,

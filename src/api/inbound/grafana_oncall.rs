@@ -15,7 +15,8 @@ use pd_pipeline::intake_journal::PingHead;
 
 use super::{Inbound, parse_key, webhook};
 
-/// The type in the path determines how the body is parsed, unless the integration has templates.
+/// Returns the Grafana OnCall routes. The `{type}` segment determines how the body is parsed, unless the
+/// integration has templates.
 pub(super) fn routes() -> Router<Arc<Inbound>> {
     Router::new()
         .route("/integrations/v1/{type}/{key}", post(receive))

@@ -1,5 +1,5 @@
-//! PagerDuty's endpoints for Events API v1, its Nagios plugin, and change events. Their routing keys are in the
-//! request body.
+//! PagerDuty's endpoints for Events API v1, the Nagios plugin, and change events. These requests carry the routing
+//! key in the body.
 
 use std::sync::Arc;
 

@@ -18,7 +18,8 @@ use url::Url;
 
 use super::Inbound;
 
-/// SNS waits 15 seconds for a response, and confirming a subscription takes two requests.
+/// The timeout for one request to SNS. Confirming a subscription takes two requests, and both must finish within
+/// the 15 seconds that SNS waits for a response.
 const TIMEOUT: Duration = Duration::from_secs(6);
 const RESPONSE_BYTES_MAX: usize = 64 << 10;
 const REQUESTS_MAX: usize = 16;
@@ -58,7 +59,8 @@ impl Inbound {
         self.fetch_from_amazon(&url).await.map(drop)
     }
 
-    /// The certificate is trusted because it comes from Amazon's host over TLS.
+    /// Returns the public key of the signing certificate at `url`. The certificate is trusted because it is fetched
+    /// from Amazon's host over TLS.
     async fn public_key(&self, url: Url) -> Result<Arc<[u8]>, RejectReason> {
         if let Some(cached) = self.amazon.public_keys.lock().get(&url) {
             return Ok(Arc::clone(cached));
@@ -75,7 +77,7 @@ impl Inbound {
         Ok(key)
     }
 
-    /// Makes a single attempt, because SNS resends its message after a failure.
+    /// Fetches a URL from Amazon. Failures are not retried here, because SNS will resend its message.
     async fn fetch_from_amazon(&self, url: &Url) -> Result<bytes::Bytes, RejectReason> {
         let mut target = self.deps.sns_url.as_ref().unwrap_or(url).clone();
         target.set_path(url.path());

@@ -18,8 +18,8 @@ use super::{Inbound, bad_request, delivery_id, event, parse_key};
 
 pub(super) const VIA: &str = "webhook";
 
-/// Longer bodies can take more than a millisecond to translate, so they are handled off the threads that accept
-/// events.
+/// Maximum size of a body that is translated inline. Larger bodies can take more than a millisecond, so they are
+/// translated off the threads that accept events.
 const SHORT_BYTES: usize = 16 << 10;
 const SHORT_WITH_TEMPLATES_BYTES: usize = 1 << 10;
 
@@ -37,8 +37,8 @@ pub(super) async fn receive(
     }
 }
 
-/// Rejects other methods. A GET must not open an incident, because chat apps fetch every URL that is pasted into
-/// them.
+/// Rejects unsupported methods. In particular, a GET must not open an incident, because chat apps fetch every URL
+/// that is pasted into them.
 pub(super) async fn wrong_method(
     State(inbound): State<Arc<Inbound>>,
     Path(key): Path<String>,
@@ -128,8 +128,8 @@ fn read(
     }
     let mut body = parse_any(bytes, charset);
     if cloudwatch::is_sns(&body) {
-        // Only string fields are signed. Drop the rest so that it does not occupy memory during the request to
-        // Amazon.
+        // Only string fields are signed. Drop the other fields so that they do not occupy memory during the request
+        // to Amazon.
         body.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, value| value.is_string()));
         return Read::Sns(body);
     }

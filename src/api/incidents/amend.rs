@@ -16,8 +16,8 @@ use crate::rest::error::Error;
 /// Maximum number of attempts. An attempt fails only if someone else changed the incident concurrently.
 const ATTEMPTS_MAX: u32 = 10;
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(500));
-/// The archive keeps no idempotency keys, so a request that has one counts as a retry if the same user added the same
-/// text within this time.
+/// The window for detecting retries. The archive stores no idempotency keys, so a request with an idempotency key
+/// counts as a retry if the same user added the same text within this window.
 const RETRY_WINDOW: Duration = Duration::from_secs(10 * 60);
 
 impl RequestContext {
@@ -83,8 +83,8 @@ impl RequestContext {
         closed.ok_or_else(|| Error::unknown_id("incident", &number.to_string()))
     }
 
-    /// Replaces the incident in `closed`. Also stores the names of users who are new to the incident, so that it
-    /// stays readable after they are deleted.
+    /// Replaces the incident in `closed`. Also stores the names of newly mentioned users, so that the incident
+    /// stays readable after those users are deleted.
     fn with_incident(&self, mut closed: ClosedIncident, incident: Incident) -> ClosedIncident {
         for (id, _) in incident.timeline.iter().flat_map(LogEntry::users) {
             if let Some(user) = self.state.users.get(&id)

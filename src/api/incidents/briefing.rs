@@ -12,7 +12,7 @@ use crate::view::timeline_text::agent_name;
 /// Maximum length of the status update, so that it fits on a phone's first screen. The timeline has the full text.
 const UPDATE_BYTES_MAX: usize = 220;
 
-/// Renders as entries of a description list.
+/// An incident's lead, bridge and latest update, rendered as entries of an HTML description list.
 #[derive(Template)]
 #[template(path = "briefing.html")]
 pub struct Briefing {
@@ -63,7 +63,7 @@ impl Briefing {
     }
 }
 
-/// Truncates text at a word boundary, and never within a URL, which would then link to the wrong place.
+/// Truncates text at a word boundary. URLs are never cut, because a partial URL would link to the wrong place.
 pub fn shorten(text: &str, bytes_max: usize) -> String {
     let end = cut_point(text, bytes_max);
     if end == text.len() { text.to_owned() } else { format!("{} …", &text[..end]) }

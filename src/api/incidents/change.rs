@@ -125,7 +125,7 @@ fn change(cx: &RequestContext, incident: &Incident, update: IncidentUpdate) -> R
     Ok(change)
 }
 
-/// Whether the change is limited to the actions that the link in a notification also offers.
+/// Whether the change consists only of actions that are also available from the link in a notification.
 fn is_response(cx: &RequestContext, incident: &Incident, change: &IncidentChange) -> bool {
     let next_level = cx.token.user.and_then(|user| next_level(&cx.state, user, incident));
     let response = IncidentChange {

@@ -53,7 +53,8 @@ fn new_incident(cx: &RequestContext, new: IncidentCreate) -> Result<NewIncident,
         incident_key: incident_key.filter(|key| !key.is_empty()).map(DedupKey::new),
         assignees: ids_of("incident.assignments", assignees.iter().map(|assignment| &assignment.assignee))?,
         policy: escalation_policy.map(|policy| id_of("incident.escalation_policy", &policy)).transpose()?,
-        // During a rolling upgrade the bridge cannot be stored yet. Drop it rather than fail to page.
+        // The conference bridge cannot be stored until a rolling upgrade has finished. Drop the bridge rather than
+        // fail to page.
         conference_bridge: bridge_of(conference_bridge).filter(|_| cx.state.has_format_7()),
     })
 }

@@ -116,7 +116,7 @@ pub(crate) fn reason_text(
     }
 }
 
-/// Completes "level 2 …".
+/// Explains why a level has not been paged, as a phrase that follows a subject such as "level 2".
 fn not_paged(view: &View<'_>, incident: &Incident, stopped: &EscalationStop) -> String {
     let agent = |by| timeline_text::agent_name(view, incident, by);
     let why = match stopped {
@@ -144,8 +144,8 @@ fn hold_clause(view: &View<'_>, hold: &Hold) -> String {
     hold_text(view, hold).replacen("Nobody", "nobody", 1)
 }
 
-/// Returns the likely cause of a delay. The cause may also have been a backlog, a failover or a buffer replay, but
-/// those are not recorded.
+/// Returns the likely cause of a delay. Backlogs, failovers and buffer replays also cause delays, but are not
+/// recorded and so cannot be reported.
 fn delay_cause(
     incident: &Incident,
     channel: Channel,
@@ -228,8 +228,8 @@ fn rule_suffix(rule: MatchedRule) -> String {
     }
 }
 
-/// Describes the incident's status and any levels that had nobody to page, which would not appear in any user's
-/// reasons.
+/// Describes the incident's status and any levels that had nobody to page. Empty levels are reported here because
+/// they do not appear in any user's reasons.
 pub(crate) fn summary_text(view: &View<'_>, incident: &Incident) -> String {
     let empty_levels = incident.timeline.iter().filter_map(|entry| match &entry.what {
         LogEntryKind::Escalated { level, users, .. } if users.is_empty() => Some(*level),
@@ -242,7 +242,7 @@ pub(crate) fn summary_text(view: &View<'_>, incident: &Incident) -> String {
     clauses.join("; ")
 }
 
-/// An incident's status, and what happens next.
+/// Describes an incident's status and what happens next.
 fn status_text(view: &View<'_>, incident: &Incident) -> String {
     let head = format!("#{} {}: {}", incident.number, incident.title, incident.status.as_str());
     let urgency = incident.urgency.as_str();
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn delayed_message_reports_its_delay() {
+    fn text_for_delayed_message_includes_the_delay() {
         let rule = MatchedRule::Rule(Duration::ZERO);
         let sent = NotifyOutcome::Sent { receipt: "r".into() };
         assert_eq!(message(Channel::Sms, rule, None, &sent), "SMS sent");

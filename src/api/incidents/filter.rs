@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn archive_is_queried_only_if_it_can_match() {
+    fn archive_is_queried_only_if_filter_can_match_archived_incidents() {
         for (query, is_queried) in [
             ("", true),
             ("statuses[]=resolved&statuses[]=triggered", true),

@@ -67,8 +67,8 @@ pub(crate) async fn incidents_for_services<'a>(
         .map(move |number| LoadedIncident::find(state, archive, number))
         .buffered(CONCURRENT_READS);
     let found = read.try_filter_map(|found| async move {
-        // Incidents in the state are ready immediately, so yield to keep other requests from waiting for all of
-        // them.
+        // Live incidents are available without waiting, so this stream would otherwise never yield. Yield
+        // explicitly to avoid starving other requests.
         tokio::task::yield_now().await;
         Ok(found)
     });

@@ -46,7 +46,7 @@ struct Page {
     details: Option<String>,
     /// Details of the alerts' latest events.
     said: Vec<Details>,
-    /// Newest first: the time in ISO 8601, the time as shown, and the text.
+    /// The timeline entries, newest first. Each has an ISO 8601 time, a display time, and the text.
     entries: Vec<(String, String, String)>,
 }
 
@@ -77,8 +77,8 @@ pub(crate) async fn page(Extract(api): Extract<Arc<Api>>, request: Request) -> R
     };
     let now = api.deps.clock.now();
     let state = api.deps.incidents.borrow().clone();
-    // Do not redirect. Restoring a backup also revokes links, and the number may have been reused for another
-    // incident since.
+    // Do not redirect a revoked link to the web app. Restoring a backup also revokes links, and the incident number
+    // may since have been reused for another incident.
     if grant.is_revoked(state.links_revoked_at) {
         return offer_sign_in(StatusCode::GONE, REVOKED_TEXT);
     }
@@ -128,10 +128,11 @@ const INVALID_TEXT: &str = "This link is invalid. Use the link in your notificat
 const REVOKED_TEXT: &str = "This link was revoked, or the server was restored from a backup. Run `pd open` with the \
  incident number to get a new link, or `pd show` to view the incident in a terminal.";
 
-/// Whether the incident is still where it was when the link was created, either in the state or in the archive.
+/// Whether a link is still valid. Once an incident is archived, only links that were created after the archiving
+/// are valid.
 ///
-/// Links from the first release have no expiry time. They were created when the incident changed, so they expire
-/// `LINK_LIFETIME` after its last change.
+/// Links from the first release have no expiry time. They were created whenever the incident changed, so they
+/// expire `LINK_LIFETIME` after the incident's last change.
 fn is_still_valid(grant: &LinkGrant, found: &LoadedIncident, now: Timestamp) -> bool {
     if found.closed().is_some() {
         return grant.archived;
@@ -153,12 +154,12 @@ fn error_page(status: StatusCode, text: &'static str) -> Response {
     notice(status, &Notice::new(ERROR_HEADING, text))
 }
 
-/// Details of the latest events of the `max` most informative alerts.
+/// Returns the details of the latest event for each of the `max` most informative alerts.
 pub async fn latest_details(api: &Api, found: &LoadedIncident, max: usize) -> Vec<Details> {
     details_of(api, found, found.incident().most_relevant_alerts(max)).await
 }
 
-/// Details of the latest events of these alerts, skipping events that have none.
+/// Returns the details of each alert's latest event, skipping events that have no details.
 pub async fn details_of(api: &Api, found: &LoadedIncident, alerts: Vec<&Alert>) -> Vec<Details> {
     let mut all_details = Vec::new();
     let reading = async {

@@ -77,8 +77,8 @@ async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error>
     Ok((load(cx, picks).await?, paging.page_info(more, total)))
 }
 
-/// Returns the first archive rows, enough to include `needed` rows that are not also live, or all rows if there are
-/// fewer.
+/// Reads rows from the start of the archive until it has `needed` rows that are not also live, or until the archive
+/// has no more.
 async fn archived_rows(
     cx: &RequestContext,
     filter: &pd_store::archive::Filter,
@@ -89,7 +89,7 @@ async fn archived_rows(
     let mut max = needed;
     loop {
         let rows = cx.deps().archive.rows(filter, sort, max).await?;
-        // There are few of these, because only incidents that are being archived are in both places.
+        // Few rows are also live, because an incident is in both places only while it is being archived.
         let also_live = rows.iter().filter(|row| is_live(live, row)).count();
         if rows.len() < max || rows.len() >= needed + also_live {
             return Ok(rows);
@@ -98,7 +98,7 @@ async fn archived_rows(
     }
 }
 
-/// The newest `needed` archived incidents that have one of these priorities.
+/// Returns the newest `needed` archived incidents that have one of these priorities.
 async fn archived_with_priority(
     cx: &RequestContext,
     filter: &pd_store::archive::Filter,
@@ -120,7 +120,7 @@ async fn archived_with_priority(
         .await
 }
 
-/// Loads the incidents on a page, omitting any that expired after its row was read.
+/// Loads the incidents on a page, omitting any incident that expired after its row was read.
 async fn load(cx: &RequestContext, picks: Vec<IncidentSource>) -> Result<Vec<LoadedIncident>, Error> {
     let found: Vec<Option<LoadedIncident>> = stream::iter(picks)
         .map(|pick| async move {

@@ -112,7 +112,7 @@ async fn newest_page<T: Named + Serialize>(
     let paging = cx.query.page()?;
     let mut newest = NewestEntries::new(if paging.count_total { ENTRIES_MAX } else { paging.end() + 1 });
     let mut archived = BTreeMap::new();
-    // Start with the latest incidents, so that most of the others can be skipped immediately.
+    // Start with the newest incidents, so that most older ones can be skipped immediately.
     for incident in cx.state.incidents.values().rev() {
         newest.add(incident, &entry_filter);
     }
@@ -137,8 +137,8 @@ async fn newest_page<T: Named + Serialize>(
     Ok(Paged::new(entries, page))
 }
 
-/// Adds entries from archived incidents, most recently resolved first, until no older incident can have one of the
-/// newest entries.
+/// Adds entries from archived incidents, most recently resolved first. Stops once the remaining incidents are too
+/// old to contribute an entry to `newest`.
 async fn add_archived(
     cx: &RequestContext,
     entry_filter: &EntryFilter,
@@ -147,8 +147,8 @@ async fn add_archived(
 ) -> Result<(), Error> {
     let filter = Filter { until: entry_filter.until, ..Filter::default() };
     let sort = Sort { by: SortBy::ResolvedAt, descending: true, then: None };
-    // Every incident has at least one entry, so at most one incident per requested entry is needed, unless a filter
-    // excludes some entries.
+    // Every incident has at least one entry, so N incidents are enough to fill N entries. A user or channel filter
+    // can exclude entries, so read more incidents in that case.
     let max =
         if entry_filter.user.is_some() || entry_filter.channels.is_some() { ENTRIES_MAX } else { newest.max };
     let rows = cx.deps().archive.rows(&filter, sort, max).await?;
@@ -194,13 +194,13 @@ impl NewestEntries {
         }
     }
 
-    /// Whether there are enough entries that are newer than `at`.
+    /// Whether `max` entries have been collected and all of them are newer than `at`.
     fn is_full_after(&self, at: Timestamp) -> bool {
         self.entries.len() >= self.max
             && self.entries.first_key_value().is_some_and(|((oldest, _, _), ())| at < *oldest)
     }
 
-    /// The incident and the index of each entry, newest first.
+    /// Returns the incident number and index of each entry, newest first.
     fn positions(self) -> Vec<(IncidentNumber, u32)> {
         self.entries.into_keys().rev().map(|(_, number, index)| (number, index)).collect()
     }

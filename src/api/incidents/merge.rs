@@ -8,7 +8,7 @@ use pd_wire::rest::incident::Merge;
 use crate::rest::context::RequestContext;
 use crate::rest::error::ApiResult;
 
-/// Moves the alerts of the sources into this incident, and resolves the sources.
+/// Moves the alerts of the source incidents into this incident, and resolves the source incidents.
 pub(super) async fn merge(mut cx: RequestContext, id: String, request: Merge) -> ApiResult<One<Incident>> {
     super::check_count("source_incidents", &request.source_incidents)?;
     let into = cx.find_changeable(&id).await?.number;

@@ -46,7 +46,7 @@ pub(crate) fn merge(
     (picks.split_off(offset.min(picks.len())), more)
 }
 
-/// `live` must be sorted by number.
+/// Whether `row` is in `live`, which must be sorted by number.
 pub(crate) fn is_live(live: &[Row], row: &Row) -> bool {
     live.binary_search_by_key(&row.number, |row| row.number).is_ok()
 }
@@ -90,7 +90,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn page_matches_a_single_sorted_list(
+        fn paginating_live_and_archived_rows_equals_paginating_one_sorted_list(
             live in prop::collection::vec(row(), 0..40),
             archived in prop::collection::vec(row(), 0..40),
             sort in sort(),

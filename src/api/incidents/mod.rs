@@ -153,7 +153,7 @@ impl LoadedIncident {
         }
     }
 
-    /// The archived form, if it is archived.
+    /// Returns the archive record, or `None` if the incident is still live.
     pub fn closed(&self) -> Option<&ClosedIncident> {
         match self {
             Self::Live(_) => None,
@@ -196,7 +196,7 @@ impl RequestContext {
         if let Some(incident) = self.state.incidents.get(&number) {
             return Ok(Some(LoadedIncident::Live(incident.clone())));
         }
-        // Another server may just have added a note.
+        // Read the latest version from the archive, because another server may have just added a note.
         let closed = self.deps().archive.get_latest(number).await?;
         Ok(closed.map(|closed| LoadedIncident::Archived(Box::new(closed))))
     }

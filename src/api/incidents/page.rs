@@ -75,8 +75,8 @@ fn new_incident(cx: &RequestContext, page: PageCreate) -> Result<NewIncident, Er
     })
 }
 
-/// Returns the target if it is an escalation policy. For a team, returns the first of its policies that a service
-/// uses, falling back to its first policy.
+/// Resolves a policy or a team to an escalation policy. For a team, this is its first policy that is used by a
+/// service, or else its first policy.
 pub fn policy_of(state: &State, target: ObjectId) -> Result<PolicyId, Error> {
     if let Some(policy) = state.policies.get(&PolicyId::from(target)) {
         return Ok(policy.id);
@@ -106,8 +106,8 @@ fn policies_of(state: &State, user: UserId) -> impl Iterator<Item = PolicyId> {
         .chain(by_team)
 }
 
-/// Returns the oldest enabled service of the first policy that has one. The service on which `pd` reports its own
-/// problems is never chosen.
+/// Returns the oldest enabled service of the first policy that has any enabled services. The service on which `pd`
+/// reports its own problems is never chosen.
 fn first_service(state: &State, policies: impl IntoIterator<Item = PolicyId>) -> Option<ServiceId> {
     policies.into_iter().find_map(|policy| {
         let usable = state

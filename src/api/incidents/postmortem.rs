@@ -171,7 +171,7 @@ impl Draft<'_> {
     }
 }
 
-/// A hint for the author, which is invisible once the document is rendered.
+/// Formats a hint for the author as an HTML comment, which is invisible once the document is rendered.
 fn prompt(question: &str) -> String {
     format!("<!-- {question} -->\n")
 }
@@ -202,7 +202,8 @@ fn escape(text: &str) -> String {
             }
             Part::Text(text) => {
                 for c in text.chars() {
-                    // An underscore after a letter cannot start emphasis, and metric names are full of them.
+                    // Leave an underscore after a letter unescaped. It cannot start emphasis, and metric names
+                    // contain many of them.
                     let starts_emphasis = c == '_' && !escaped.ends_with(char::is_alphanumeric);
                     if starts_emphasis || "\\`*[]<>|~&$".contains(c) {
                         escaped.push('\\');
@@ -243,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_have_two_units() {
+    fn duration_is_formatted_with_at_most_two_units() {
         let formatted = [45, 200, 7_500, 97_200].map(|seconds| duration(Duration::from_secs(seconds)));
         assert_eq!(formatted, ["45s", "3m 20s", "2h 5m", "1d 3h"]);
     }

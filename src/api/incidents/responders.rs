@@ -62,13 +62,13 @@ pub(super) async fn cancel(
         let target = target(&format!("{TARGETS}[{index}]"), &reference)?;
         let responders = responders_for_target(&cx.state, &incident, target);
         match target {
-            // The command rejects a user who was never requested.
+            // Pass the user on even if they were never requested, so that the command rejects the request.
             Target::User(user) if is_strict => users.push(user),
             Target::User(_) | Target::Policy(_) => users.extend(&responders),
         }
         resolved.push((reference, responders));
     }
-    // The command treats an empty list of users as all of them.
+    // Skip the command if no users matched, because it treats an empty list as all responders.
     if cancels_all || !users.is_empty() {
         let operation = Operation::CancelResponders { incident: incident.number, users };
         cx.submit(operation, Some(&incident.number.to_string())).await?;

@@ -1,4 +1,4 @@
-//! `GET /incidents/{id}/summary`: what the CLI, the TUI and the app show at the top of an incident.
+//! `GET /incidents/{id}/summary`: the summary that the CLI, the TUI and the app show at the top of an incident.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -22,7 +22,8 @@ use crate::rest::error::{ApiResult, Error};
 use crate::view::View;
 
 const EARLIER_MAX: usize = 5;
-/// Titles are not indexed, so only this many of the service's archived incidents are compared by title.
+/// How many of the service's archived incidents are compared by title. The number is limited because titles are not
+/// indexed.
 const COMPARED_MAX: usize = 20;
 /// How long to wait for the archive before sending the summary without archived occurrences.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -34,7 +35,7 @@ pub(super) async fn get(cx: RequestContext, id: String) -> ApiResult<One<Inciden
 
 pub async fn summarize(cx: &RequestContext, found: &LoadedIncident) -> Result<IncidentSummary, Error> {
     let incident = found.incident();
-    // The rest of the summary must not depend on the archive during an outage.
+    // If the archive is slow or unavailable, return the rest of the summary without archived occurrences.
     let archived = match tokio::time::timeout(ARCHIVE_TIMEOUT, archived_candidates(cx, incident)).await {
         Ok(Ok(archived)) => archived,
         Ok(Err(_)) | Err(_) => Vec::new(),

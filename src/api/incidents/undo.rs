@@ -63,7 +63,7 @@ async fn undo(mut cx: RequestContext) -> ApiResult<One<Undo>> {
     }))
 }
 
-/// Times are in the schedule's zone, as in lists of overrides.
+/// Converts an override to its API form. Times are in the schedule's time zone, as in override lists.
 fn override_change(cx: &RequestContext, id: ScheduleId, entry: &Override) -> Result<ScheduleOverride, Error> {
     let view = cx.view()?;
     let zone = cx

@@ -88,7 +88,8 @@ async fn cancel_time_off(mut cx: RequestContext, id: String) -> ApiResult<One<Ef
     Ok(One(effect))
 }
 
-/// Returns a warning about the first shift in each schedule that nobody covers during the user's time off.
+/// Returns a warning for each schedule in which the user still has an uncovered shift during their time off. Only
+/// the first such shift is reported.
 fn remaining_shifts(state: &State, user: &User, time_off: Span) -> Vec<String> {
     let zone = Zone::named_or_utc(&user.time_zone);
     let warnings = state.schedules.referrers(user.id).filter_map(|schedule| {

@@ -1,5 +1,5 @@
-//! The `GET /check` findings about addresses that do not work. Older releases accepted some invalid addresses, and
-//! providers reject others.
+//! The `GET /check` findings about addresses that do not work, either because an older release accepted an invalid
+//! address or because the provider rejects the address.
 
 use std::collections::BTreeSet;
 
@@ -46,7 +46,7 @@ pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>) -> Vec<Fin
         .collect()
 }
 
-/// Addresses that are accepted, but will probably not work.
+/// Reports addresses that pass validation but will probably not work.
 fn doubtful_addresses(view: &View<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for user in view.state.users.values() {
@@ -86,8 +86,8 @@ fn blocked_subscriptions(view: &View<'_>) -> Vec<Finding> {
     blocked.collect()
 }
 
-/// Reports users who have not acknowledged the test page before their shift. This becomes a problem once the shift
-/// has started.
+/// Reports users who have not acknowledged their pre-shift test page. The finding is raised to a problem once the
+/// shift has started.
 fn unanswered_tests<'a>(view: &'a View<'_>) -> impl Iterator<Item = Finding> + 'a {
     let watches = view.state.shift_watches.iter();
     let tests = watches.flat_map(|(schedule, watch)| watch.unanswered.iter().map(|test| (*schedule, test)));
@@ -147,7 +147,8 @@ fn all_failed(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Opt
     Some(finding(view.reference(user.id), "contact_methods_fail", severity, summary))
 }
 
-/// The user as a shell argument: the name, unless it is ambiguous or looks like an option.
+/// Returns the shell argument that identifies the user: their name, or their ID if the name is ambiguous or looks
+/// like an option.
 fn user_argument(view: &View<'_>, user: &User) -> String {
     let is_unique = view.state.users.with_name(&user.name).count() == 1;
     if is_unique && !user.name.starts_with('-') { shell_quote(&user.name) } else { user.id.to_string() }

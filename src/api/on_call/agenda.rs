@@ -93,7 +93,7 @@ pub fn agenda(
             }
         }
         if let Some(schedule) = view.state.schedules.get(&id).filter(|_| users.is_empty()) {
-            // A past gap cannot be filled, and may only mean that the schedule is new.
+            // Report only future gaps. A past gap cannot be filled, and may only mean that the schedule is new.
             let future = Span { start: view.now.whole_second(), ..Span::ALWAYS };
             for gap in gaps(&shifts, range).into_iter().filter_map(|gap| clip(gap, future)) {
                 add(gap, AgendaEntry { kind: AgendaKind::Gap, ..blank.clone() });

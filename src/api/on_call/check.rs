@@ -36,7 +36,7 @@ async fn check(cx: RequestContext) -> ApiResult<One<wire::Check>> {
     for id in schedules_in_use(state) {
         check_cost(state.render_cost(id, range))?;
         rendered.render(state, id);
-        // Let other requests proceed.
+        // Yield so that other requests can proceed.
         tokio::task::yield_now().await;
     }
     let found = prove(state, &rendered, &cx.deps().settings.channels);

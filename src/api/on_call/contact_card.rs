@@ -1,5 +1,5 @@
-//! `/contact_card`: a vCard with the numbers and addresses that notifications are sent from, so that users can let
-//! them bypass Do Not Disturb. This is a `pd` extension to PagerDuty's API.
+//! `/contact_card`: a vCard with the numbers and addresses that notifications are sent from, so that users can
+//! exempt those senders from Do Not Disturb. This is a `pd` extension to PagerDuty's API.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn configured_values_are_escaped_and_long_lines_folded() {
+    fn vcard_escapes_values_and_folds_long_lines() {
         let card = vcard(&["a;b,c\r\nNOTE:x@y".to_owned()], &format!("https://{}", "ü".repeat(100)));
         assert!(card.contains("EMAIL;TYPE=INTERNET:a\\;b\\,c  NOTE:x@y\r\n"), "{card}");
         assert!(card.split("\r\n").all(|line| line.len() <= LINE_BYTES_MAX), "{card}");

@@ -24,7 +24,8 @@ pub(crate) fn routes() -> Routes {
 /// Maximum number of tests per user in ten minutes. Messages cost money, and people turn off a phone that keeps
 /// ringing.
 const TESTS_MAX: usize = 5;
-/// Maximum number of verification attempts per user per hour. This is too few to guess a six-digit code.
+/// Maximum number of verification attempts per user per hour, which is low enough to prevent brute-forcing a
+/// six-digit code.
 const CODES_MAX: usize = 10;
 
 /// Per-user rate limits.
@@ -137,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn limit_is_per_user_with_sliding_window() {
+    fn rate_limit_uses_sliding_window_per_user() {
         let limit = Limit::new(2, Duration::from_secs(60));
         let [ann, bob] = ["PANN001", "PBOB001"].map(|id| id.parse::<UserId>().unwrap());
         let take = |user, second| limit.take(user, Duration::from_secs(second)).is_ok();

@@ -17,7 +17,8 @@ use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::id_in_path;
 use crate::routes::Routes;
 
-/// Only administrators may change another user's contact methods, because doing so can redirect that user's pages.
+/// Returns the contact method routes. Only administrators may change another user's contact methods, because doing
+/// so can redirect that user's pages.
 pub(crate) fn routes() -> Routes {
     Routes::default()
         .add(endpoints::LIST_CONTACT_METHODS, list)
@@ -59,9 +60,11 @@ async fn create(
     Ok(One(show(&cx, &id, created.as_str())?))
 }
 
-/// Terraform configurations declare a contact method for the user's own email address, which already has a default
-/// one. Relabeling the default avoids a duplicate that would page the user twice. This works only once, because the
-/// label is no longer the default afterward.
+/// Returns the user's default email contact method if it should be relabeled instead of creating `new`.
+///
+/// Terraform configurations declare a contact method for the user's own email address, but a default contact method
+/// for that address already exists. Relabeling it avoids a duplicate that would page the user twice. This works
+/// only once, because the method no longer has the default label afterward.
 fn default_email_to_adopt(user: &User, new: &NewContactMethod) -> Option<ContactMethodId> {
     let has_own_label = ![DEFAULT_EMAIL_LABEL, Channel::Email.spec().label].contains(&&*new.label);
     let default = user.contact_methods.iter().find(|method| {
@@ -107,8 +110,8 @@ async fn update(
             method.channel.spec().contact_type
         )));
     }
-    // A client that is not allowed to see the address sends back the redacted placeholder, which leaves it
-    // unchanged.
+    // A client that is not allowed to see the address sends back the redacted placeholder. Treat the placeholder as
+    // no change.
     let is_hidden = |text: &String| {
         *text.trim() == address_placeholder(&method, &cx.open_or_empty(&user, &method.address))
     };
@@ -120,13 +123,13 @@ async fn update(
     let country_code = parsed.as_ref().and_then(|parsed| parsed.country_code).or(update.country_code);
     let country_code = country_code.or(method.country_code).filter(|code| *code != 0);
     let old_address = cx.open_or_empty(&user, &method.address);
-    // Sealing the same address again would look like a change.
+    // Ignore an unchanged address, because encrypting it again would look like a change.
     let address = parsed.map(|parsed| parsed.address).filter(|address| *address != old_address);
     if address.is_some() || country_code != method.country_code {
         let hidden = || Error::invalid("contact_method.country_code: provide `address` as well");
         match &new_address {
             Some(text) => check_usable(&cx, method.channel, text, country_code)?,
-            // The usual error quotes the address, which this caller may not be allowed to see.
+            // Replace the usual error, because it quotes the address, which this caller may not be allowed to see.
             None => check_usable(&cx, method.channel, &old_address, country_code).map_err(|_| hidden())?,
         }
     }

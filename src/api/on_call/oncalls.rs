@@ -15,14 +15,15 @@ use crate::rest::error::ApiResult;
 use crate::rest::ranges::{check_cost, check_length};
 use crate::routes::Routes;
 
-/// This endpoint renders many schedules, but only the final schedule of each, so it allows a higher cost.
+/// The factor by which this endpoint's cost limit exceeds the usual one. It renders many schedules, but only the
+/// final schedule of each.
 const COST_DIVISOR: u64 = 5;
 
 /// The cache holds at most this many ranges, each with at most `CACHED_SHIFTS_MAX` shifts: about 6 MB in total.
 const CACHED_RANGES_MAX: usize = 4;
 const CACHED_SHIFTS_MAX: usize = 50_000;
 
-/// Shifts rendered for recent requests. Without this cache, each page of results would cost as much as the whole
+/// Caches the shifts rendered for recent requests. Without it, each page of results would cost as much as the whole
 /// list.
 #[derive(Debug, Default)]
 struct OnCallCache(Mutex<VecDeque<CacheEntry>>);

@@ -90,7 +90,7 @@ async fn create(
     }
 }
 
-/// Each override succeeds or fails independently, as in PagerDuty.
+/// Creates several overrides. Each succeeds or fails independently, as in PagerDuty.
 async fn create_many(
     mut cx: RequestContext,
     schedule: &Schedule,
@@ -138,8 +138,8 @@ async fn create_one(
     Ok(cx.view()?.override_entry(created, Span { start: created.start, end: created.end }, &zone))
 }
 
-/// Responds with 204. An override that has already started is ended instead, and the response is 200 with the
-/// shortened override.
+/// Deletes an override and responds with 204. An override that has already started is ended instead, and the
+/// response is 200 with the shortened override.
 async fn delete(mut cx: RequestContext, (id, entry): Ids) -> ApiResult<Option<One<wire::Override>>> {
     let schedule = cx.object::<Schedule>(&id)?;
     let key: OverrideId = id_in_path("override", &entry)?;

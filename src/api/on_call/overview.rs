@@ -114,7 +114,7 @@ fn add_shifts(view: &View<'_>, user: UserId, schedule: &Schedule, overview: &mut
     };
     let mut own = shifts.into_iter().filter(|(_, on_call)| *on_call == user).map(|(span, _)| span).peekable();
     if let Some(current) = own.next_if(|span| span.start <= view.now) {
-        // A note that was passed on before this shift began was meant for someone else.
+        // A handoff note that was passed on before this shift began was meant for someone else.
         let note = view.state.handoff_notes.get(&schedule.id);
         let note =
             note.filter(|note| note.by != user && note.passed_on_at.is_none_or(|at| at >= current.start));

@@ -126,9 +126,9 @@ fn rule(
 
 /// Returns the escalation delay, or `None` if `minutes` is not a valid duration.
 ///
-/// `seconds` wins unless it disagrees with `minutes`. In that case, a client that only knows about minutes has
-/// changed them and sent back the seconds unchanged. Unlike PagerDuty, fractional minutes are accepted (0.05 is 3
-/// s). The domain rules enforce the minimum.
+/// `seconds` is used unless it disagrees with `minutes`. A disagreement means that a client that only knows about
+/// `minutes` changed that field and sent back `seconds` unchanged. Unlike PagerDuty, `pd` accepts fractional
+/// minutes, so 0.05 is 3 seconds. The domain rules enforce the minimum delay.
 fn delay(minutes: Option<f64>, seconds: Option<u64>) -> Option<Duration> {
     match (minutes, seconds) {
         (None, None) => Some(DELAY_DEFAULT),
@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changed_minutes_take_precedence_over_seconds() {
+    fn delay_in_minutes_overrides_seconds_only_when_changed() {
         for (minutes, seconds, expected) in [
             (Some(5.0), None, Some(300_000)),
             (None, Some(3), Some(3_000)),

@@ -24,8 +24,8 @@ use crate::rest::ranges::check_cost;
 use crate::routes::Routes;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// A page is counted at the time it was sent, provided that its incident was opened at most this long before the
-/// start of the report.
+/// How long before the start of a report an incident may have been opened for its pages to be counted. Each page
+/// counts at the time it was sent.
 const OPENED_BEFORE_MAX: Duration = Duration::from_secs(7 * DAY.as_secs());
 
 pub(crate) fn routes() -> Routes {
@@ -171,7 +171,8 @@ async fn holidays(inputs: &[String], range: Span, notes: &mut Vec<String>) -> Re
             .map_err(|error| Error::invalid(format!("holidays: {error}")))?;
         for span in file.spans(&utc).into_iter().filter_map(|span| clip(span, range)) {
             tokio::task::yield_now().await;
-            // Identify each day by its noon, so that a file that uses local midnights yields the same days.
+            // Sample each day at noon, so that events that start at local midnight instead of UTC midnight still
+            // map to the intended dates.
             let noons =
                 std::iter::successors(Some(span.start.plus(DAY / 2)), |at: &Timestamp| Some(at.plus(DAY)));
             days.extend(noons.take_while(|at| *at < span.end).map(|at| utc.civil(at).date()));

@@ -22,7 +22,7 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::CHANGE_ROTATION, change)
 }
 
-/// Layers with the same name are treated as one rotation whose shift pattern changes over time.
+/// Changes a rotation. Layers with the same name are treated as one rotation whose shift pattern changes over time.
 async fn change(
     mut cx: RequestContext,
     id: String,

@@ -85,13 +85,13 @@ fn range(query: &Query) -> Result<Option<Span>, Error> {
     check_range(Span { start, end }).map(Some)
 }
 
-/// Whether a range is a single instant at the one-second resolution of responses. For such a range, the whole shift
-/// is shown.
+/// Whether a range is a single point in time, at the one-second resolution of responses. A point-in-time query
+/// returns the whole shift instead of clipping it to the range.
 pub(crate) fn is_instant(range: Span) -> bool {
     range.start.whole_second() == range.end.whole_second()
 }
 
-/// Checks the length of a range. A single instant is valid.
+/// Validates the length of a range. A zero-length range is valid, and is widened to one millisecond.
 pub(crate) fn check_range(range: Span) -> Result<Span, Error> {
     check_length(range)?;
     let instant = range.start == range.end;
@@ -129,7 +129,7 @@ async fn get(cx: RequestContext, id: String) -> ApiResult<One<wire::Schedule>> {
     Ok(One(shown))
 }
 
-/// The user's current or next shift.
+/// Returns the user's current or next shift.
 async fn next_shift(
     cx: &RequestContext,
     schedule: &Schedule,

@@ -1,4 +1,4 @@
-//! Warnings for an import whose result may differ from what its file suggests.
+//! Warnings for cases in which a shift import may not do what the file's author expects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -51,8 +51,8 @@ pub(super) fn cover_warnings(state: &State, schedule: &Schedule, shifts: &[Shift
     warnings
 }
 
-/// Warns if an assigned user shares a first name with a former user. Once a user has left, their first name in an
-/// old file silently matches the other person.
+/// Warns if an assigned user has the same first name as a former user. An old file that refers to the former user
+/// by first name would silently assign their shifts to the current user.
 pub(super) fn former_namesake_warnings(state: &State, assigned: &BTreeSet<UserId>) -> Vec<String> {
     let first_name = |name: &str| name.split_whitespace().next().map(str::to_lowercase);
     let deleted = state.sign_ins.keys().filter(|id| !state.users.contains_key(*id));
@@ -70,8 +70,8 @@ pub(super) fn former_namesake_warnings(state: &State, assigned: &BTreeSet<UserId
     warnings
 }
 
-/// Warns if an override continues past the imported range. Deleting a file's last row does not remove that shift,
-/// because the range then ends before it.
+/// Warns if an override continues past the imported range. Deleting the last row of a file does not remove that
+/// row's shift, because the imported range then ends before the shift starts.
 pub(super) fn kept_override_warning(state: &State, schedule: &Schedule, range: Span) -> Option<String> {
     let next = schedule.overrides.iter().find(|entry| entry.span().contains(range.end))?;
     Some(format!(

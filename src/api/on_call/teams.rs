@@ -99,7 +99,7 @@ impl RequestContext {
 /// Deletes the team but keeps its objects. `reassignment_team` transfers its policies to another team.
 async fn delete(mut cx: RequestContext, id: String) -> ApiResult<()> {
     let team = cx.object::<Team>(&id)?;
-    // A team with subteams cannot be deleted, so its policies must not be handed over either.
+    // Deleting a team that has subteams will fail, so do not transfer its policies in that case.
     let has_subteams = cx.state.teams.referrers(team.id).next().is_some();
     if let Some(new_team) = cx.query.get("reassignment_team").filter(|_| !has_subteams) {
         let new_team = cx.object::<Team>(new_team)?.id;

@@ -89,7 +89,7 @@ impl Editable for User {
                 color: body.color.map(Into::into),
             })));
         };
-        // Sealing the same address again would look like a change.
+        // Ignore an unchanged address, because encrypting it again would look like a change.
         let email = email.filter(|email| *email != cx.open_or_empty(old, &old.email));
         let role = role.filter(|role| *role != old.role);
         if !cx.may_act_for_others() && (role.is_some() || email.is_some()) {
@@ -108,8 +108,8 @@ impl Editable for User {
     }
 }
 
-/// Returns the user that the token acts for. For an account-level token, the error is a plain string, and clients
-/// match on its exact wording.
+/// Returns the user that the token acts for. An account-level token gets an error that is a plain string, whose
+/// exact wording clients rely on.
 async fn me(cx: RequestContext) -> Result<Response, Error> {
     match cx.token.user {
         Some(id) => {

@@ -22,8 +22,8 @@ const TIME_OFF_LOOKAHEAD: Duration = Duration::from_hours(366 * 24);
 const COST_MAX: u64 = 1_000_000;
 
 impl RequestContext {
-    /// Returns a warning for each case where time off added in `after` leaves a user on call during their time off,
-    /// because everyone else is also off.
+    /// Warns about time off that was added in `after` but leaves the user on call, because everyone who could cover
+    /// is also off.
     pub(super) fn ineffective_time_off(&self, after: &State) -> Result<Vec<String>, Error> {
         let before = &*self.state;
         let now = self.deps().clock.now();

@@ -1,4 +1,5 @@
-//! The background task that computes weekly reports. They need the archive, which the domain rules cannot read.
+//! The background task that computes weekly reports. The domain rules cannot compute them, because the reports need
+//! data from the archive.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

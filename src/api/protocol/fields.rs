@@ -13,8 +13,8 @@ use strum::VariantArray;
 
 use super::error::Error;
 
-/// Maximum length of a list of references. No object can hold more, so longer lists are rejected before a command
-/// is stored.
+/// Maximum length of a list of references. No object can hold more references than this, so longer lists are
+/// rejected before a command is stored.
 const REFERENCES_MAX: usize = 10_000;
 
 /// Parses the ID of a reference. `path` identifies the field in error messages.
@@ -36,7 +36,8 @@ pub(crate) fn ids_of<'a, T: FromStr<Err: std::fmt::Display>>(
     references.enumerate().map(|(index, reference)| id_of(&format!("{path}[{index}]"), reference)).collect()
 }
 
-/// Parses an ID from the URL path. `what` is the kind of object. A malformed ID yields 404, like an unknown one.
+/// Parses an ID from the URL path. `what` is the kind of object. A malformed ID yields 404, just as an unknown ID
+/// does.
 pub(crate) fn id_in_path<T: FromStr>(what: &str, id: &str) -> Result<T, Error> {
     id.parse().map_err(|_| Error::unknown_id(what, id))
 }

@@ -1,4 +1,5 @@
-//! URLs in responses. A `self` link starts with the base URL that the client used, because clients compare the two.
+//! Builds the URLs in responses. A `self` link starts with the base URL that the client used, because clients
+//! compare such links with their own base URL.
 
 use std::fmt::Display;
 
@@ -23,7 +24,8 @@ impl Links {
             .or_else(|| uri.authority().map(http::uri::Authority::as_str))
             .filter(|host| is_host(host));
         let public = settings.public_url.as_ref();
-        // These headers affect only this response, so they need no trusted proxy.
+        // The forwarding headers only affect the response to this request, so they are honored even if they do not
+        // come from a trusted proxy.
         let forwarded = |name| Some(headers.get(name)?.to_str().ok()?.split(',').next()?.trim());
         let is_public = |public| {
             host.into_iter().chain(forwarded("x-forwarded-host")).any(|host| is_host_of(public, host))
@@ -53,12 +55,12 @@ impl Links {
         Url::parse(&self.api).map(|url| url.path().trim_end_matches('/').to_owned()).unwrap_or_default()
     }
 
-    /// The URL of an object in the API: `links.api("services", id)`.
+    /// Returns the URL of an object in the API, as in `links.api("services", id)`.
     pub(crate) fn api(&self, collection: &str, id: impl Display) -> String {
         format!("{}/{collection}/{id}", self.api)
     }
 
-    /// The URL of a web page.
+    /// Returns the URL of a web page.
     pub(crate) fn html(&self, path: impl Display) -> String {
         format!("{}/{path}", self.html)
     }
@@ -95,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn links_use_base_url_of_request() {
+    fn link_base_is_derived_from_host_header_and_public_url() {
         let public = "https://pd.example.com/".parse::<Url>().unwrap();
         for (host, public, tls, api, html) in [
             (Some("localhost:7433"), None, false, "http://localhost:7433", "http://localhost:7433"),

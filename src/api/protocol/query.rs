@@ -22,7 +22,8 @@ const DEPTH_MAX: u32 = 10_000;
 #[derive(Clone, Debug, Default)]
 pub struct Query {
     pairs: Vec<(String, String)>,
-    /// Debug builds check that handlers read only the parameters that their endpoint declares.
+    /// The endpoint's route. Debug builds use it to check that handlers read only the parameters that the endpoint
+    /// declares.
     pub(crate) route: Option<Route>,
 }
 
@@ -48,7 +49,7 @@ impl Query {
             .filter(|value| !value.is_empty())
     }
 
-    /// The last value of `name`.
+    /// Returns the last value of `name`.
     pub fn get<'a>(&'a self, name: &'a str) -> Option<&'a str> {
         self.all(name).last()
     }
@@ -69,8 +70,8 @@ impl Query {
         }
     }
 
-    /// Parses a timestamp. One without an offset is interpreted in the `time_zone` parameter's zone, or in UTC by
-    /// default.
+    /// Parses a timestamp. A timestamp without an offset is interpreted in the zone given by the `time_zone`
+    /// parameter, which defaults to UTC.
     pub(crate) fn time(&self, name: &str) -> Result<Option<Timestamp>, Error> {
         let Some(text) = self.get(name) else { return Ok(None) };
         let invalid = || invalid_timestamp(name, text);
@@ -102,7 +103,7 @@ impl Query {
                 .map(|n| u32::try_from(n).unwrap_or(u32::MAX))
                 .map_err(|_| Error::invalid(format!("{name}: `{text}` is not a non-negative integer"))),
         };
-        // The minimum is 1, because with empty pages a client that continues at `offset + limit` would loop
+        // The minimum limit is 1. With a limit of 0, a client that continues at `offset + limit` would loop
         // forever.
         let limit = number("limit", LIMIT_DEFAULT)?.clamp(1, LIMIT_MAX);
         let offset = number("offset", 0)?;
@@ -193,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_are_clamped_and_bounded() {
+    fn pagination_clamps_limit_and_rejects_invalid_offset() {
         for (text, page) in [
             ("", Ok((25, 0, false))),
             ("limit=100&offset=9900&total=true", Ok((100, 9900, true))),

@@ -18,8 +18,8 @@ fn from_json(status: StatusCode, json: serde_json::Result<Vec<u8>>) -> Response 
         Ok(json) if json != b"null" => (status, [(header::CONTENT_TYPE, JSON)], json).into_response(),
         Ok(_) if status == StatusCode::OK => StatusCode::NO_CONTENT.into_response(),
         Ok(_) => status.into_response(),
-        // Only a bug can get here. This cannot recurse, because the error consists of strings, which always
-        // serialize.
+        // Serialization can only fail because of a bug. Rendering the error cannot fail in turn, because it
+        // consists only of strings.
         Err(error) => Error::internal(format!("failed to serialize the response: {error}")).into_response(),
     }
 }

@@ -48,7 +48,7 @@ pub(crate) async fn receive(
     for received in &received {
         match deps.answers().receive(received).await {
             Ok(handled) => confirmations.extend(deps.reply(received, &handled).await),
-            // The provider or the user will retry.
+            // Return an error, so that the provider or the user retries.
             Err(error) => return Error::from(error).into_response(),
         }
     }

@@ -1,4 +1,5 @@
-//! Writes the confirmation of a reply: what was done, to which incidents, and which others still need attention.
+//! Writes the confirmation of a reply: the action that was taken, the incidents that it affected, and any other
+//! incidents that still need attention.
 
 use futures_util::future::BoxFuture;
 use pd_channels::replies::Received;
@@ -58,8 +59,9 @@ impl ConfirmationWriter for Deps {
     }
 }
 
-/// Returns the incidents that an ambiguous reply may refer to. An incident from an outage page is missing from
-/// `notified`, because it was opened after the page was sent.
+/// Returns the incidents that an ambiguous reply may refer to: those in `notified`, plus any others that are
+/// waiting for the user. The latter are needed because the incident for an outage page is opened after the page is
+/// sent, and is therefore missing from `notified`.
 fn candidates(state: &State, user: UserId, notified: &Listed) -> Listed {
     if notified.first.is_empty() || notified.more > 0 {
         return notified.clone();
@@ -135,7 +137,8 @@ pub(super) fn rejection_text(rejection: &ReplyRejection) -> String {
         ReplyRejection::Ambiguous(open) if open.first.is_empty() => {
             "None of the incidents sent to you are still open."
         }
-        // An example with a real number would suggest an incident and an action that the user may not mean.
+        // The example uses a placeholder, because a real number would suggest an incident and an action that the
+        // user may not intend.
         ReplyRejection::Ambiguous(_) => {
             "Which incident? Reply again with its number, as in: ack #N, resolve #N or snooze #N"
         }

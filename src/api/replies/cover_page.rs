@@ -1,5 +1,5 @@
-//! `/cover/TOKEN`: the page on which a colleague accepts a cover request. As on the reply page, opening it changes
-//! nothing; only its button does.
+//! `/cover/TOKEN`: the page on which a colleague accepts a cover request. As with the reply page, opening the page
+//! changes nothing; only pressing its button does.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ const BUTTON: &str = "Accept";
 
 #[derive(Deserialize)]
 struct ButtonPress {
-    /// Set on the second, confirming press.
+    /// Set when the button is pressed a second time to confirm.
     sure: Option<String>,
 }
 

@@ -1,5 +1,5 @@
-//! Handles email replies. A reply that does not do what its author probably expects is rejected, so that the author
-//! gets a bounce with the reason.
+//! Handles email replies. If a reply would not do what its author probably expects, it is rejected, so that the
+//! author gets a bounce message with the reason.
 
 use futures_util::future::BoxFuture;
 use http::StatusCode;

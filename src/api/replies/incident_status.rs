@@ -41,8 +41,8 @@ impl Reader {
         Self { user: Arc::clone(user), zone, links, query }
     }
 
-    /// Returns a view without private data, because messages get forwarded, or `None` if the installation is not
-    /// set up.
+    /// Returns a view, or `None` if the installation is not set up. The view omits private data, because the
+    /// recipient may forward the message.
     pub(super) fn view<'a>(
         &'a self,
         deps: &'a Deps,
@@ -53,7 +53,7 @@ impl Reader {
         Some(View { closed, ..view })
     }
 
-    /// Returns `view`, changed to format the times in its sentences in the reader's time zone.
+    /// Returns a copy of `view` that formats times in the reader's time zone.
     pub fn localize<'a>(&'a self, view: View<'a>) -> View<'a> {
         View { query: &self.query, ..view }
     }

@@ -1,5 +1,5 @@
-//! Stores the replies and reports that providers forward. It verifies signatures and masks addresses and links, but
-//! does not interpret replies.
+//! Stores the replies and delivery reports that providers forward. This module verifies signatures and masks
+//! addresses and links, but does not interpret replies.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,8 +31,8 @@ use crate::rest::auth::sha256_hex;
 
 /// How long to wait for the incidents stage to record a message or its outcome.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The longest time from a message's claim until its provider has it and its receipt is in the state. A receipt
-/// that is still missing by then will never be recorded.
+/// The maximum time from claiming a message until the provider has accepted it and its receipt is in the state. A
+/// receipt that is still missing after this time will never be recorded.
 pub(super) const SENDING_MAX: Duration =
     CLAIM_DEADLINE.saturating_add(PROVIDER_TIMEOUT_MAX).saturating_add(MESSAGE_TIMEOUT);
 
@@ -156,7 +156,8 @@ impl ReplyIntake {
         }
     }
 
-    /// Submits a reply that carries its message's token. Repeating it with the same `id` has no effect.
+    /// Submits a reply that carries the token of the original message. Calling this again with the same `id` has no
+    /// effect.
     pub(super) async fn reply_with_token(
         &self,
         grant: ReplyGrant,
@@ -188,8 +189,8 @@ impl ReplyIntake {
             .map(drop)
     }
 
-    /// Waits until the incidents stage has recorded the messages sent so far. Commands are processed first, so a
-    /// reply could otherwise overtake the record of the message that it responds to.
+    /// Waits until the incidents stage has recorded the messages sent so far. That stage processes commands first,
+    /// so a reply could otherwise be handled before the message that it responds to has been recorded.
     async fn wait_for_messages(&self) -> Result<(), SubmitError> {
         let notify = Arc::clone(&self.notify.borrow());
         let noted = (notify.epoch, notify.message_notes);
@@ -209,7 +210,8 @@ impl ReplyIntake {
 
     async fn submit(&self, reply: Reply) -> Result<ReplyResult, SubmitError> {
         let state = self.state();
-        // Polling fetches the same replies repeatedly, and an idle server must not write anything.
+        // Skip replies that were already handled. Polling fetches the same replies repeatedly, and an idle server
+        // must not write anything.
         let planned = plan(&state, &reply, self.clock.now());
         drop(state);
         if !planned.is_new || (planned.operation.is_none() && mutants::is(Mutant::NoopReplyNotStored)) {
@@ -243,7 +245,8 @@ impl ReplyIntake {
             let message = matching.max_by_key(|message| message.at)?;
             Some(ReplyGrant::new(state, message.contact_method, message.asks().to_vec(), message.at))
         };
-        // A delivery report can overtake the outcome that contains its receipt.
+        // A delivery report can arrive before the send outcome that contains its receipt is recorded, so wait for
+        // any sends in progress.
         let may_be_sending = |state: &State| {
             state.conversations.recent(now, SENDING_MAX).any(|(_, message)| {
                 channels.contains(&message.channel) && message.at <= now && message.receipt().is_none()
@@ -287,7 +290,7 @@ impl ReplyIntake {
     }
 }
 
-/// The prefix cannot change: stored replies are deduplicated by this hash.
+/// Hashes a reply's ID. Stored replies are deduplicated by this hash, so the prefix must never change.
 fn hashed(id: &str) -> Arc<str> {
     sha256_hex(&format!("answer:0:{id}")).into()
 }
@@ -323,7 +326,8 @@ fn is_sent(state: &State, user: UserId, grant: &ReplyGrant, receipt: &str) -> Op
         NotifyOutcome::Undelivered { receipt: recorded, .. } => (**recorded == *receipt).then_some(false),
         NotifyOutcome::Failed { .. } | NotifyOutcome::Unknown { .. } => None,
     });
-    // If the outcome was recorded as unknown, paging has already continued because of that.
+    // An outcome that was recorded as unknown does not count as sent, because it has already caused paging to
+    // continue.
     let is_unknown = |(at, outcome): (_, &NotifyOutcome)| {
         at >= grant.sent_at && matches!(outcome, NotifyOutcome::Unknown { .. })
     };

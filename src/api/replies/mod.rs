@@ -1,5 +1,5 @@
-//! Replies to notifications. However a reply arrives, it is stored as a command, and `domain` decides what it
-//! means.
+//! Replies to notifications. Regardless of how a reply arrives, it is stored as a command, and `domain` interprets
+//! it.
 //!
 //! - `intake` stores replies and delivery reports.
 //! - `callbacks` handles provider requests, `polling` polls providers, and `email` handles email replies.

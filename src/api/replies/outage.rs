@@ -7,9 +7,10 @@ use pd_base::time::Timestamp;
 use pd_wire::status::{Process, ProcessReport};
 use tokio::sync::watch;
 
-/// Servers report every 15 seconds, and their reports are read every 5.
+/// How old a server's last report must be for the server to count as silent. Servers report every 15 seconds, and
+/// their reports are read every 5 seconds.
 const SILENT_AFTER: Duration = Duration::from_secs(25);
-/// A server that has been silent for longer is more likely gone than cut off from the database.
+/// A server that has been silent for longer than this has more likely been removed than cut off from the database.
 const GONE_AFTER: Duration = Duration::from_hours(24);
 
 /// The status of this server and of the others.
@@ -28,13 +29,14 @@ impl Servers {
     }
 }
 
-/// A buffer's space is freed only after its outage has been recorded.
+/// Whether the server has sent outage pages that are not recorded yet. A nonempty buffer means that the outage is
+/// still unrecorded, because the buffer's space is freed only after it has been recorded.
 fn has_unrecorded_pages(server: &Process) -> bool {
     server.buffer.as_ref().is_some_and(|buffer| buffer.bytes > 0 && buffer.outage_pages > 0)
 }
 
-/// A server that cannot reach the database cannot report that either, so its silence is treated as a possible
-/// outage.
+/// Whether a peer may have sent outage pages. A server that is cut off from the database cannot report its status,
+/// so a silent peer is treated as a possible outage.
 fn peer_may_have_paged(report: &ProcessReport, now: Timestamp) -> bool {
     let Some(age) = Timestamp::parse(&report.told_at).map(|at| now.since(at)) else { return false };
     let server = &report.process;
@@ -55,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn nonempty_buffer_or_silent_peer_may_mean_outage_pages() {
+    fn outage_paging_is_suspected_when_buffer_is_nonempty_or_peer_is_silent() {
         let now = Timestamp::from_millis(1_800_000_000_000);
         for (own_bytes, peer, silent_seconds, expected) in [
             (0, server("b", 0, false), 10, false),

@@ -29,14 +29,14 @@ use crate::rest::auth::find_by_secret;
 use crate::rest::context::Api;
 use crate::rest::links::Links;
 
-/// How long after a message is sent link scanners are expected to be active.
+/// How long link scanners are expected to be active after a message is sent.
 pub(super) const SCAN_TIME: Duration = Duration::from_secs(5 * 60);
 /// Maximum number of invalid links that a group of clients may open per minute. Valid links are not limited.
 pub(crate) const INVALID_PER_MINUTE: u32 = 30;
 /// The number of client groups, which bounds the size of the rate limiter's table.
 const CLIENT_GROUPS: u64 = 4093;
 
-/// Marks a browser that has been used to respond before. It grants no permissions. The browser sends it for all
+/// Marks a browser from which a user has already responded. The cookie grants no permissions and is sent for all
 /// paths under `/a`.
 const COOKIE: &str = "pd_answered=1";
 const SET_COOKIE: &str = "pd_answered=1; Max-Age=31536000; HttpOnly; SameSite=Lax";
@@ -45,7 +45,7 @@ const SET_COOKIE: &str = "pd_answered=1; Max-Age=31536000; HttpOnly; SameSite=La
 pub const SESSION_COOKIE: &str = "pd";
 /// Browsers accept a cookie with this prefix only from the exact host, and only over HTTPS.
 pub const HOST_PREFIX: &str = "__Host-";
-/// Maximum number of cookies with the session cookie's name that are tried.
+/// Maximum number of session cookies to try if a request has several with the same name.
 pub const SAME_NAME_MAX: usize = 8;
 
 /// `GET /a/{token}`
@@ -68,7 +68,7 @@ pub(crate) struct ButtonPress {
     text: Option<String>,
     /// Identifies the form, so that a note that is submitted twice is added only once.
     form: Option<String>,
-    /// Set on the second, confirming press.
+    /// Set when the button is pressed a second time to confirm.
     sure: Option<String>,
 }
 
@@ -165,8 +165,8 @@ pub(crate) async fn act(
     }
 }
 
-/// Handles an action button in a push notification. Apps show only whether the HTTP status indicates success, so a
-/// success status is returned only if the choice is in effect.
+/// Handles an action button in a push notification. Apps show the user only whether the HTTP request succeeded, so
+/// a success status is returned only if the chosen action is in effect.
 ///
 /// A web app calls this from its own origin, so any origin may read the response. That is safe because the response
 /// contains no incident data, and cookies grant no permissions here.
@@ -179,8 +179,8 @@ async fn act_for_app(api: &Api, token: &str, request: Request) -> (StatusCode, S
     let Some((choice, _)) = pressed.and_then(|Form(pressed)| pressed.choice()) else {
         return (StatusCode::BAD_REQUEST, "Nothing was done: invalid action.".to_owned());
     };
-    // Acknowledging an incident that no longer needs it counts as success, because that is the state the user
-    // wanted.
+    // Acknowledging an incident that no longer needs to be acknowledged counts as success, because the incident is
+    // already in the state that the user wanted.
     let must_change = matches!(choice, Choice::Escalate | Choice::Snooze(_));
     match api
         .deps
@@ -207,7 +207,7 @@ async fn act_for_app(api: &Api, token: &str, request: Request) -> (StatusCode, S
 
 /// Redirects back to the page, so that reloading it does not repeat the action.
 pub(super) fn done(token: &str) -> Response {
-    // Relative, since a proxy may serve `pd` under another path.
+    // Use a relative URL, because a proxy may serve `pd` under a path prefix.
     let page: String = token.chars().take_while(char::is_ascii_alphanumeric).collect();
     let headers = [(header::LOCATION, page), (header::SET_COOKIE, SET_COOKIE.to_owned())];
     (StatusCode::SEE_OTHER, link_headers(), headers).into_response()
@@ -217,8 +217,8 @@ pub(super) fn has_responded_before(headers: &HeaderMap) -> bool {
     cookies(headers).any(|cookie| cookie == COOKIE)
 }
 
-/// Whether the request has a session for this user, which a link scanner would not. The session only skips the
-/// second tap; the token still authorizes the action.
+/// Whether the request has a session for this user, which a link scanner would not have. The session only lets the
+/// user skip the confirming press; the action is still authorized by the token.
 fn is_signed_in(api: &Api, headers: &HeaderMap, user: UserId) -> bool {
     let state = Arc::clone(&api.deps.incidents.borrow());
     let secrets = cookies(headers).filter_map(|cookie| {
@@ -274,8 +274,8 @@ pub fn exceeds_invalid_link_limit(api: &Api, request: &Request) -> bool {
     usage.is_some_and(|usage| usage.exceeded)
 }
 
-/// Maps a client to its rate limit group. IPv6 clients are grouped by /64 network, because one client can have many
-/// addresses in it.
+/// Maps a client to its rate limit group. IPv6 clients are grouped by /64 network, because a single client can use
+/// many addresses within that network.
 pub fn client_group(peer: Option<IpAddr>) -> u64 {
     let network = match peer.map(|peer| peer.to_canonical()) {
         None => 0,
@@ -313,7 +313,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ipv6_network_counts_as_one_client() {
+    fn ipv6_addresses_in_one_subnet_count_as_one_client() {
         let group = |text: &str| client_group(text.parse().ok());
         assert_eq!(group("2001:db8::1"), group("2001:db8::ffff:1"));
         assert_ne!(group("2001:db8::1"), group("2001:db8:0:1::1"));
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn choice_keys_are_stable() {
+    fn deduplication_key_for_each_choice_is_stable() {
         for (choice, part) in [
             (Choice::Acknowledge, "Acknowledge"),
             (Choice::Resolve, "Resolve"),

@@ -77,9 +77,9 @@ struct IncidentPage {
     briefing: Briefing,
     facts: Vec<(&'static str, String)>,
     events: Vec<Details>,
-    /// Newest first: the time in ISO 8601, the time as shown, and the text.
+    /// The timeline entries, newest first. Each has an ISO 8601 time, a display time, and the text.
     entries: Vec<(String, String, String)>,
-    /// The page with all details and the complete timeline.
+    /// The URL of the page with all details and the complete timeline.
     full_url: String,
     as_of: String,
     /// Identifies the note form, so that a repeated submission is deduplicated.

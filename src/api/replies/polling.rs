@@ -1,6 +1,6 @@
 //! Polls providers for replies and delivery reports, so that `pd` needs no public address. If several processes
-//! share a store, one of them polls each provider, and another takes over when that one exits or cannot reach the
-//! provider.
+//! share a store, each provider is polled by a single process, its owner. Another process takes over when the owner
+//! exits or cannot reach the provider.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,8 +61,7 @@ impl Polling {
             return;
         }
         let name = provider.name();
-        // `position` can run ahead of the stored position, which is only advanced when a poll returns something to
-        // handle.
+        // `position` can run ahead of the stored position, which is only advanced when a poll returns results.
         let mut position = self.stored_position(name);
         let mut failures = 0;
         loop {
@@ -128,7 +127,8 @@ impl Polling {
         tracing::info!(provider = name, "polling for replies on this server");
     }
 
-    /// Records a change to the polling state. Losing one only causes extra requests; no replies are lost.
+    /// Records a change to the polling state. If the change cannot be recorded, the only cost is extra requests; no
+    /// replies are lost.
     async fn change(&self, name: &str, change: PollChange) {
         let operation = Operation::ChangePoll { provider: name.into(), change };
         if let Err(error) = self.intake.commands.submit(Actor::SERVER, None, operation).await {
@@ -158,8 +158,8 @@ impl Polling {
     async fn handle_all(&self, provider: &dyn Polled, all: &[Received], is_redelivered: bool) -> bool {
         for received in all.iter().take(if mutants::is(Mutant::PositionSkips) { 1 } else { all.len() }) {
             let confirmation = match self.store(received).await {
-                // A repeated text message was only fetched twice, so it needs no confirmation. A repeated button
-                // press comes from a user who is waiting for one.
+                // A duplicate text message just means that it was fetched twice, so it needs no confirmation. A
+                // duplicate button press comes from a user who is still waiting for a confirmation.
                 Some(Handled::Decided(ReplyResult { reply: Confirmation::Repeated, .. }))
                     if matches!(received, Received::Text { .. }) =>
                 {

@@ -1,8 +1,9 @@
-//! Tracks messages that keep ringing until someone confirms them. While a message is still needed, its confirmation
-//! is awaited. As soon as it is not, it is canceled, whichever channel the response came from.
+//! Tracks messages that keep ringing until someone confirms them. While a message still needs a response, this
+//! module waits for its confirmation. Once it no longer does, the message is canceled, regardless of the channel on
+//! which the user responded.
 //!
-//! Sent messages are recorded in the state, so tracking resumes after a restart. Every process does this, because
-//! canceling twice is harmless.
+//! Sent messages are recorded in the state, so tracking resumes after a restart. Every process tracks all messages,
+//! because canceling a message twice is harmless.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -116,7 +117,8 @@ fn ringing(state: &State, channel: Channel, now: Timestamp, window: Duration) ->
             }
         }
     }
-    // Canceling all of an incident's messages would also cancel those sent to the next level.
+    // Do not cancel a tag that is still needed. Canceling all of an incident's messages would also cancel those
+    // sent to the next level.
     ringing.unneeded.retain(|target, _| !needed_tags.contains(target));
     ringing
 }
@@ -156,7 +158,7 @@ fn waits_for(incident: &Incident, user: UserId, sent_at: Timestamp) -> bool {
             && entry.agent == Agent::User(user)
             && matches!(entry.what, LogEntryKind::Answered { .. })
     };
-    // The timestamp may come from another process's clock.
+    // Allow for clock skew, because the timestamp may come from another process.
     let is_current = incident.status_changed_at <= sent_at.plus(CLOCK_SKEW_MAX);
     incident.status == Status::Triggered && is_current && !incident.timeline.iter().any(is_reply)
 }
@@ -217,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn message_rings_while_any_incident_needs_the_recipient() {
+    fn message_keeps_ringing_while_any_incident_needs_the_recipient() {
         let a = message(Some("a"), &[1], START);
         let b = message(Some("b"), &[1, 2], START);
         let stop_a = vec![Silence::Message("a".into())];
@@ -238,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn message_without_receipt_is_canceled_by_tag_unless_tag_is_needed() {
+    fn message_without_receipt_is_canceled_by_tag_unless_another_must_ring() {
         let unknown = message(None, &[7], START);
         let id = IdKey::new([1, 2]).encode(LongId::Incident(IncidentNumber::new(7)));
         let retriggered = [incident(7, "triggered", START + 60_000, &[])];

@@ -141,8 +141,8 @@ fn token_in_header(value: &str) -> Option<&str> {
     Some(key.trim_matches('"')).filter(|key| !key.is_empty())
 }
 
-/// Finds the object whose stored hash, as returned by `sha256`, matches `secret`. Every object is compared, so that
-/// timing reveals nothing about near matches.
+/// Finds the object whose stored hash, as returned by `sha256`, matches `secret`. Every object is compared, to
+/// prevent timing attacks.
 pub fn find_by_secret<'a, T>(
     objects: impl Iterator<Item = &'a Arc<T>>,
     secret: &str,
@@ -162,7 +162,7 @@ pub fn sha256_hex(text: &str) -> String {
 #[derive(Debug)]
 pub struct RateLimit<K = TokenId> {
     per_minute: Option<u32>,
-    // A lock rather than a task: it is held for one lookup, and never across an await.
+    // A plain lock is enough here, because it is held for one lookup and never across an await.
     windows: Mutex<BTreeMap<K, Window>>,
 }
 
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn denial_explains_recovery_when_no_administrator_exists() {
+    fn access_denied_error_explains_recovery_when_no_administrator_exists() {
         let token = Token {
             id: "PTOKEN1".parse::<TokenId>().expect("an id"),
             sha256: "".into(),

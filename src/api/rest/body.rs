@@ -29,8 +29,8 @@ pub async fn read<T: DeserializeOwned>(body: Body, envelope: Option<&str>) -> Re
     }
 }
 
-/// Whether the body has an envelope. An object under the wrong key counts as one, so that it is rejected instead of
-/// being ignored as an unknown field.
+/// Whether the body has an envelope. An object under the wrong key also counts as an envelope, so that the body is
+/// rejected instead of the key being ignored as an unknown field.
 fn has_envelope(bytes: &[u8], key: &str) -> Result<bool, Error> {
     let fields: BTreeMap<String, Box<RawValue>> = parse(bytes)?;
     Ok(fields.contains_key(key) || fields.values().all(|value| value.get().starts_with('{')))
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_field() {
+    fn parse_error_identifies_the_invalid_field() {
         check::<One<IncidentCreate>>(
             "",
             "request body is not valid JSON: EOF while parsing a value at line 1 column 0",

@@ -18,8 +18,9 @@ use super::error::Error;
 
 const LARGE_BODIES_MAX: usize = 2;
 
-/// Limits how many large bodies are in memory; further requests wait. Applying a configuration of 16 MiB takes more
-/// than a gigabyte. Access levels have separate permits, so that an observer's slow upload cannot block `pd apply`.
+/// Limits how many large bodies are in memory at once, because applying a 16 MiB configuration takes more than a
+/// gigabyte. Further requests wait. Each access level has its own permits, so that an observer's slow upload cannot
+/// block `pd apply`.
 #[derive(Debug)]
 pub(crate) struct LargeBodies {
     managers: Semaphore,

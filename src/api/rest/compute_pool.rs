@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn budget_accumulates_across_yields() {
+    async fn compute_time_counts_against_budget_across_yields() {
         for (steps, status, seconds) in [(20, StatusCode::OK, 20), (1_000, StatusCode::BAD_REQUEST, 21)] {
             let clock = Arc::new(ManualClock::default());
             let computing = ComputePool::new(clock.clone());
@@ -133,9 +133,10 @@ mod tests {
         }
     }
 
-    /// The runtime's only thread must stay free, because it runs the task that lets the computation finish.
+    /// The computation blocks until another task on the runtime's only thread releases it, so the test fails unless
+    /// that thread stays free.
     #[tokio::test]
-    async fn computing_request_does_not_block_other_tasks() {
+    async fn cpu_bound_request_does_not_block_other_tasks() {
         let computing = ComputePool::new(Arc::new(ManualClock::default()));
         let (begin, begun) = oneshot::channel();
         let (end, ended) = mpsc::channel();

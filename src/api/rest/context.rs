@@ -45,8 +45,8 @@ pub struct Api {
 
 pub struct RequestContext {
     api: Arc<Api>,
-    /// Stays consistent throughout the request. Submitting a command replaces it with a state that includes the
-    /// result.
+    /// The state that the request is served from, which stays consistent throughout the request. Submitting a
+    /// command replaces it with a state that includes the command's result.
     pub state: Arc<State>,
     pub token: Arc<Token>,
     pub query: Query,
@@ -129,7 +129,7 @@ impl RequestContext {
         Ok(View { closed, ..view.ok_or_else(Error::unauthenticated)? })
     }
 
-    /// Looks up an object by ID. A malformed ID yields 404, like an unknown one.
+    /// Looks up an object by ID. A malformed ID yields 404, just as an unknown ID does.
     pub fn object<T: InState>(&self, id: &str) -> Result<Arc<T>, Error> {
         let key = id.parse::<ObjectId>().ok().map(T::Id::from);
         let object = key.and_then(|key| T::table(&self.state).get(&key)).cloned();
@@ -162,7 +162,7 @@ impl RequestContext {
         self.access() >= self.needed_access
     }
 
-    /// Returns an error unless the caller may make this request for any user, or `owner` is the caller's own user.
+    /// Returns an error unless the caller may make this request for any user, or `whose` is the caller's own user.
     pub fn require_permission_for(&self, whose: Option<UserId>) -> Result<(), Error> {
         if self.may_act_for_others() || (whose.is_some() && whose == self.token.user) {
             return Ok(());
@@ -213,8 +213,8 @@ impl RequestContext {
         Ok(id)
     }
 
-    /// Submits one of several commands that make up a request. It has no idempotency key, because the commands
-    /// cannot share the request's key.
+    /// Submits one of several commands that make up a request. The command has no idempotency key, because several
+    /// commands cannot share the request's key.
     pub(crate) async fn submit_part(&mut self, operation: Operation) -> Result<CommandOutput, Error> {
         self.submit_with_key(None, operation, None).await
     }

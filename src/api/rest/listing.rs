@@ -1,4 +1,5 @@
-//! Pagination for objects of one kind. Pages follow the table's indices, so no request needs to sort.
+//! Pagination for objects of one kind. Pages are read in the order of the table's indices, so no request needs to
+//! sort.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -61,7 +62,7 @@ pub(crate) fn list_page<'a, T: Object>(
 pub(crate) struct TeamFilter(Option<BTreeSet<ObjectId>>);
 
 impl TeamFilter {
-    /// Unknown teams match nothing.
+    /// Parses the filter from the query. Unknown teams match nothing.
     pub(crate) fn parse(query: &Query, state: &State) -> Result<Self, Error> {
         let ids: Vec<TeamId> = query.parse_all("team_ids", "a team ID")?;
         if ids.is_empty() {

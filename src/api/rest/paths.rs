@@ -10,7 +10,7 @@ use tower::util::MapRequestLayer;
 
 /// Wraps the process's top-level router, so that `//users/` is routed to `/users`.
 pub fn normalize_paths(router: Router) -> Router {
-    // A layer inside the router would run only after the route has been chosen.
+    // Wrap the router from outside, because a layer inside it would run only after the route has been chosen.
     let inner = ServiceBuilder::new().layer(MapRequestLayer::new(normalize)).service(router);
     Router::new().fallback_service(inner)
 }
@@ -22,7 +22,7 @@ fn normalize(mut request: Request) -> Request {
     request
 }
 
-/// Returns `None` if the path is already normalized.
+/// Returns the URI with a normalized path, or `None` if the path is already normalized.
 fn normalized_uri(uri: &Uri) -> Option<Uri> {
     let path = uri.path();
     let is_normalized = !path.contains("//") && (path == "/" || !path.ends_with('/'));

@@ -1,5 +1,5 @@
-//! Removes keys from responses to callers who are not allowed to see them, whether the keys appear in fields,
-//! events or free text.
+//! Redacts keys from responses if the caller is not allowed to see them. This covers keys in fields, in events and
+//! in free text.
 
 use std::sync::Arc;
 
@@ -22,8 +22,8 @@ pub async fn redact_response(api: &Arc<Api>, token: &Arc<Token>, response: Respo
     }
     let (mut head, body) = response.into_parts();
     if body.size_hint().exact().is_none() {
-        // Each frame of a stream contains only complete events. Access is checked again for every frame, because
-        // the user's role may change.
+        // Each frame of a stream contains only complete events, so frames can be redacted independently. Access is
+        // checked again for every frame, because the user's role may change.
         let api = Arc::clone(api);
         let token = Arc::clone(token);
         let body = body.map_frame(move |part| {

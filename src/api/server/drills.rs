@@ -1,5 +1,5 @@
-//! `/drills`, a `pd` extension to PagerDuty's API. Drills are local to this process. Only the incidents that their
-//! canaries open are part of the shared state.
+//! `/drills`, a `pd` extension to PagerDuty's API. Drills are local to this process. Only the incidents opened by a
+//! drill's canaries are part of the shared state.
 
 use pd_wire::endpoints;
 use pd_wire::rest::drill::Drill;

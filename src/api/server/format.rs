@@ -28,7 +28,8 @@ async fn enable(mut cx: RequestContext, One(requested): One<Format>) -> ApiResul
     let process = deps.process.borrow().clone();
     let mut peers = deps.peers.clone();
     if process.shares_store() {
-        // The cached list is seconds old, and would miss an outdated server that has just started.
+        // Refresh the list of peers. The cached list is several seconds old, and could miss an outdated server that
+        // has just started.
         peers.mark_unchanged();
         deps.refresh_peers.notify_one();
         if !matches!(within(&*deps.clock, PEER_REFRESH_TIMEOUT, peers.changed()).await, Some(Ok(()))) {
@@ -65,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn upgrade_requires_every_live_process_to_support_format() {
+    fn format_upgrade_is_blocked_until_every_live_process_supports_it() {
         let now = Timestamp::parse("2027-01-01T12:00:00Z").expect("a time");
         let stage = |works_on| Stage { works_on, ..Stage::default() };
         let process = |node: &str, newest_format, works_on| Process {

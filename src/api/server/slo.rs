@@ -20,7 +20,7 @@ use crate::routes::Routes;
 use crate::view::View;
 use crate::view::timeline_text::channel_name;
 
-/// Maximum number of missed pages to list. The count includes all of them.
+/// Maximum number of missed pages to list. The reported total also includes unlisted pages.
 const LISTED_MAX: usize = 5_000;
 
 pub(crate) fn routes() -> Routes {

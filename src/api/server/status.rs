@@ -46,8 +46,8 @@ async fn status(cx: RequestContext) -> ApiResult<One<Status>> {
 
 pub(crate) fn report(deps: &Deps, state: &State) -> Status {
     let mut process = deps.process.borrow().as_ref().clone();
-    // The process status is cached. This hint must agree with the incident counts, so it is computed from the same
-    // state as they are.
+    // Compute this hint here instead of taking it from the cached process status. It must agree with the incident
+    // counts, so both come from the same state.
     process.hints.extend(unreached::hint(state));
     Status {
         process,

@@ -4,12 +4,13 @@
 use pd_domain::incident::{Incident, LogEntryKind, NotifyOutcome};
 use pd_domain::state::State;
 
-/// Only the newest unreached incidents are searched, because the status is computed often.
+/// How many of the newest unreached incidents are searched. The number is limited because the status is computed
+/// often.
 const INCIDENTS_SEARCHED: usize = 200;
 
 pub(super) fn hint(state: &State) -> Option<String> {
-    // Prefer a user's incident. A failing provider also opens a self-monitoring incident, which is newer and fails
-    // for an unrelated reason.
+    // Prefer an incident that is not from self-monitoring. A failing provider also causes a self-monitoring
+    // incident, which is newer and reaches no one for an unrelated reason.
     let mut newest = state.reached_nobody.iter().rev().take(INCIDENTS_SEARCHED);
     let preferred = newest
         .find(|number| state.incidents.get(*number).is_some_and(|incident| !is_self_monitoring(incident)));
@@ -38,8 +39,8 @@ fn is_self_monitoring(incident: &Incident) -> bool {
     key.as_str().starts_with("pd/") && !key.is_for_heartbeat()
 }
 
-/// Returns the first error of the most recent escalation attempt that had any. Later errors in an attempt come from
-/// fallbacks, such as the last resort.
+/// Returns the first error of the most recent escalation attempt that had errors. Later errors in an attempt come
+/// from fallbacks, such as the last resort.
 fn latest_error(incident: &Incident) -> Option<&str> {
     let mut error = None;
     for entry in incident.timeline.iter().rev() {

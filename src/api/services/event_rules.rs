@@ -21,7 +21,8 @@ use crate::rest::fields::{id_of, variant_of};
 use crate::routes::Routes;
 use crate::view::View;
 
-/// These routes are `pd` extensions to PagerDuty's API. `PUT` replaces the whole list.
+/// Returns the event rule routes, which are `pd` extensions to PagerDuty's API. `PUT` replaces the whole list of
+/// rules.
 pub(crate) fn routes() -> Routes {
     Routes::default()
         .add(endpoints::LIST_GLOBAL_RULES, list_global)

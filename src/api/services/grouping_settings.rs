@@ -17,7 +17,8 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::LIST_GROUPING_SETTINGS, list).add(endpoints::GET_GROUPING_SETTING, get)
 }
 
-/// Some clients paginate with the `after` cursor and others with an offset, so the cursor is simply the offset.
+/// Lists the grouping settings. Some clients paginate with the `after` cursor and others with an offset, so the
+/// cursor is simply the offset.
 async fn list(cx: RequestContext) -> ApiResult<Value> {
     let requested: Vec<ServiceId> = cx.query.parse_all("service_ids", "a service ID")?;
     let page_request = cx.query.page()?;
@@ -44,7 +45,7 @@ async fn get(cx: RequestContext, id: String) -> ApiResult<Value> {
 fn setting(view: &View<'_>, service: &Service) -> Option<Value> {
     let parameters = grouping::to_wire(service);
     let config = match service.grouping.as_ref()? {
-        // This timeout is in seconds, whereas the one on a service is in minutes.
+        // This timeout is in seconds, whereas the timeout in the service object is in minutes.
         Grouping::Time(within) => Some(json!({"timeout": within.unwrap_or_default().as_secs()})),
         Grouping::Fields { .. } => parameters.config,
     };

@@ -143,8 +143,8 @@ fn setup(
         .map_err(|error| Error::invalid(format!("integration.{error}")))
 }
 
-/// Generates an email address for an integration. It includes a random part, because anyone who knows the address
-/// can page.
+/// Generates an email address for an integration. The address includes a random part, because anyone who knows it
+/// can trigger a page.
 fn new_address(cx: &RequestContext, service: &Service) -> String {
     let name: String = service.name.chars().filter(char::is_ascii_alphanumeric).take(30).collect();
     let domain =

@@ -144,7 +144,7 @@ pub(super) fn last_incidents(
     mut missing: BTreeSet<ServiceId>,
 ) -> (BTreeMap<ServiceId, Timestamp>, BTreeSet<ServiceId>) {
     let mut last = BTreeMap::new();
-    // Newest first, in one pass for all services.
+    // Scan the incidents newest first, in a single pass for all services.
     for incident in state.incidents.values().rev() {
         if missing.is_empty() {
             break;

@@ -1,5 +1,5 @@
 //! `GET /services/{id}/rules`: a service's event rules in PagerDuty's format, with extra fields for anything that
-//! format cannot express.
+//! PagerDuty's format cannot express.
 
 use pd_domain::event::rule::{Rule, RuleScope};
 use pd_domain::service::Service;
@@ -53,7 +53,7 @@ fn to_json(position: usize, rule: &Rule) -> Value {
 }
 
 /// Translates a condition into PagerDuty's format. Anything other than a chain of simple comparisons is returned
-/// whole, with the operator `expression`, because a rule without conditions would appear to always apply.
+/// verbatim with the operator `expression`. Omitting it would make the rule appear to always apply.
 fn conditions(source: &str) -> Value {
     let words = words(source);
     let chain = |operator: &'static str| {
@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn simple_conditions_are_translated_and_others_stay_whole() {
+    fn only_simple_conditions_are_translated_to_pagerduty_format() {
         for (source, operator, parts) in [
             ("source == 'a or b'", "and", vec![("equals", "source", "a or b")]),
             (

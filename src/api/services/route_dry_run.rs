@@ -85,7 +85,7 @@ enum Outcome {
     Nothing,
 }
 
-/// Determines the event's outcome from the first fact that indicates one.
+/// Determines the event's outcome from the first fact that implies an outcome.
 fn outcome(dry_run: &EventDryRun) -> (Outcome, Option<IncidentNumber>) {
     let found = dry_run.facts.iter().find_map(|fact| match fact {
         Fact::IncidentOpened(opened) => Some((Outcome::Opens, Some(opened.number))),
@@ -111,7 +111,7 @@ fn routed_service(steps: &[RuleStep]) -> Option<ServiceId> {
     })
 }
 
-/// The dedup key of the alert that the event created or changed.
+/// Returns the dedup key of the alert that the event created or changed.
 fn dedup_key_of(incident: &Incident, before: Option<&Arc<Incident>>) -> Option<DedupKey> {
     let old = before.map_or(0, |before| before.alerts.len());
     let newest = incident.alerts.get(old).or_else(|| {

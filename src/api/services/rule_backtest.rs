@@ -20,13 +20,14 @@ use crate::view::rule_text;
 
 const ROWS_MAX: usize = 1_000;
 
-/// Observers are denied access, because they could use conditions to discover the keys in events, which are
-/// redacted from their responses.
+/// Returns the backtest route. Observers are denied access, because they could use rule conditions to discover keys
+/// in events, which are otherwise redacted for them.
 pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::TRY_RULE, trial)
 }
 
-/// Tests the rule as a rule of the services in `service_ids[]`, or as a global rule if there are none.
+/// Backtests the rule as a service rule for the services in `service_ids[]`, or as a global rule if no services are
+/// given.
 async fn trial(cx: RequestContext, One(rule): One<EventRule>) -> ApiResult<One<Report<TrialRow>>> {
     // Setting `stop` makes a rule valid even if it has only a condition and no actions.
     let rule =

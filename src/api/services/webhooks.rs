@@ -172,7 +172,7 @@ async fn create(
     let id = cx.submit_new(operation, None, Kind::Webhook.names().label).await?;
     let created = cx.object::<WebhookSubscription>(id.as_str())?;
     let mut shown = created.show(&cx.view()?)?;
-    // Return the stored secret, so that a retried request gets the same one as the original.
+    // Return the stored secret, so that a retried request gets the same secret as the original request.
     let secret = created.endpoint.secret.as_ref();
     shown.delivery_method.secret =
         secret.and_then(|secret| cx.deps().keyring.open(&created.endpoint.key, secret).ok());

@@ -83,13 +83,13 @@ async fn invite(cx: RequestContext, id: String) -> ApiResult<One<SignInCode>> {
     issue(cx, &user, CodeKind::Invitation(delivery)).await
 }
 
-/// Creates a user and invites them. Managers may only invite new users, because the link for an existing user would
-/// give them access to that account.
+/// Creates a user and invites them. Managers may only invite new users, because an invitation link for an existing
+/// user would let the manager sign in to that user's account.
 async fn invite_new(mut cx: RequestContext, One(new): One<UserUpdate>) -> ApiResult<One<Invitation>> {
     let can_email = cx.deps().settings.channels.contains(&Channel::Email);
     let new = UserUpdate { role: new.role.or(Some(Role::LimitedUser)), ..new };
     if cx.access() < Administer {
-        // An API token must not be able to create an account that outlives it.
+        // An API token must not be able to create an account, because the account could outlive the token.
         if cx.token.session.is_none() {
             return Err(Error::denied(
                 "a manager must be signed in to invite users; an API token is not enough",
@@ -98,7 +98,8 @@ async fn invite_new(mut cx: RequestContext, One(new): One<UserUpdate>) -> ApiRes
         if matches!(new.role, Some(Role::Owner | Role::Admin | Role::User)) {
             return Err(Error::denied("only an admin can invite managers and admins"));
         }
-        // Otherwise a manager could claim an address that belongs to someone else.
+        // The invitation must be sent by email. Otherwise, a manager could claim an address that belongs to someone
+        // else.
         if !can_email {
             return Err(Error::denied("this server cannot send email, so only an admin can invite users"));
         }

@@ -1,4 +1,4 @@
-//! Computes the differences between two states that the stream sends to clients. Performs no I/O.
+//! Computes the differences between two states, which the stream then sends to clients. Performs no I/O.
 
 use std::collections::BTreeSet;
 
@@ -37,8 +37,8 @@ impl Changes {
                 || !old.calendars.ptr_eq(&new.calendars),
             ..Self::default()
         };
-        // A merge moves alerts from one incident to another, so new events can only be derived from the sum over
-        // all incidents.
+        // A merge moves alerts from one incident to another, so the number of new events can only be derived from
+        // the total across all incidents.
         let mut counts = EventCounts::default();
         for item in old.incidents.diff(&new.incidents) {
             match item {
@@ -77,7 +77,7 @@ impl Changes {
         }
     }
 
-    /// Merges in changes that were made after these.
+    /// Merges a later set of changes into this one.
     pub(super) fn extend(&mut self, later: &Self) {
         self.incidents.extend(&later.incidents);
         self.archived.extend(&later.archived);
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn service_and_on_call_flags_are_set_when_their_maps_change() {
+    fn diff_detects_service_and_on_call_changes() {
         let old = state(&[], 0);
         let mut new = old.clone();
         let flags = |new: &State| {

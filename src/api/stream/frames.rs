@@ -47,7 +47,8 @@ impl Frames {
         }
     }
 
-    /// Terminates the last event with the ID `at`, which means that everything up to that position has been sent.
+    /// Terminates the last event and gives it the ID `at`, which tells the client that everything up to that
+    /// position has been sent.
     pub(super) fn end_at(&mut self, at: Position) {
         if self.open {
             self.bytes.extend_from_slice(format!("id: {at}\n").as_bytes());
@@ -126,7 +127,7 @@ pub(super) fn initial_changes(state: &State, entries_max: usize) -> Changes {
 pub(super) struct EventRenderer<'a>(View<'a>);
 
 impl<'a> EventRenderer<'a> {
-    /// Returns `None` if the installation is not set up yet.
+    /// Creates a renderer, or returns `None` if the installation is not set up yet.
     pub(super) fn new(deps: &'a Deps, state: &'a State, links: &'a Links, query: &'a Query) -> Option<Self> {
         View::new(deps, state, links, query, Viewer::anonymous()).map(Self)
     }
@@ -164,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_last_event_has_the_id() {
+    fn only_the_last_event_in_a_batch_has_an_id() {
         let mut frames = Frames::default();
         frames.add("a", &1);
         frames.add("b", &"x\ny");

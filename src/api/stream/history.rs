@@ -29,7 +29,8 @@ impl ChangeHistory {
     /// Adds the changes made in the slots `from..to`. `from` must be where the previous step ended.
     pub(super) fn push(&mut self, from: u64, to: u64, changes: &Changes) {
         match self.steps.back_mut() {
-            // Most entries of an idle system only move cursors.
+            // Extend the last step if both steps are empty. On an idle system, most journal entries only move
+            // cursors.
             Some(last) if changes.len() + last.changes.len() == 0 => last.to = to,
             _ => {
                 self.names += changes.len();
@@ -77,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn since_returns_changes_after_position() {
+    fn history_returns_all_changes_after_a_given_position() {
         let mut history = ChangeHistory::default();
         history.push(10, 12, &incident_changes(&[1]));
         history.push(12, 13, &incident_changes(&[2]));
@@ -103,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn oldest_steps_are_evicted_at_limits() {
+    fn oldest_steps_are_evicted_when_history_is_full() {
         let mut history = ChangeHistory::default();
         let steps = STEPS_MAX as u64;
         for n in 0..steps + 10 {
@@ -120,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn later_change_wins_between_archived_and_updated() {
+    fn latest_change_wins_when_incident_is_both_archived_and_updated() {
         let mut changes = incident_changes(&[1, 2]);
         changes.extend(&Changes { archived: [IncidentNumber::new(1)].into(), ..Changes::default() });
         assert_eq!(

@@ -32,8 +32,8 @@ use crate::services::last_incidents;
 
 /// Minimum interval between updates. Changes within one interval are batched.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(100);
-/// Minimum interval between updates when there are no clients. Changes are then only recorded for clients that
-/// reconnect.
+/// Minimum interval between updates when no clients are connected. Changes are still recorded during that time, but
+/// only for clients that reconnect later.
 const IDLE_UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the process status is sent.
 const STATUS_INTERVAL: Duration = Duration::from_secs(5);

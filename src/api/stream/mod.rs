@@ -43,7 +43,7 @@ use crate::routes::Routes;
 const PENDING_MAX: usize = 64;
 /// How long a rejected client should wait before retrying.
 const RETRY_AFTER: Duration = Duration::from_secs(15);
-/// How long to wait for this process to catch up with the one that the client was previously connected to.
+/// How long to wait for this process to catch up with the process that the client was previously connected to.
 const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 /// How often to check whether this process has caught up.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(50);
@@ -97,7 +97,7 @@ async fn open(
     Ok(events(reader))
 }
 
-/// Waits, up to a timeout, until this process has caught up with the one that issued `position`.
+/// Waits, up to a timeout, until this process has caught up with the process that issued `position`.
 async fn catch_up(deps: &Deps, position: Position) {
     let caught_up = async {
         while deps.state_reader.current().next_slot < position.next_slot {

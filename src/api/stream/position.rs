@@ -4,8 +4,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// A position in the incidents journal. Restoring from a backup reuses slots for different entries, so the position
-/// includes the epoch, which every restore increments.
+/// A position in the incidents journal. It includes the epoch, which every restore increments, because slots are
+/// reused for different entries after a backup is restored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Position {
     /// Number of restores.

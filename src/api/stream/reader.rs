@@ -1,4 +1,4 @@
-//! A single stream connection. It first sends what the client is missing, and then live changes.
+//! A single stream connection, which first sends the data that the client is missing and then sends live changes.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -107,7 +107,7 @@ impl Reader {
 
     /// Returns the next chunk, or `None` to close the connection.
     pub(super) async fn next(&mut self) -> Option<Bytes> {
-        // Check the token after waiting, so that nothing that happened after a revocation is sent.
+        // Check the token after waiting for the chunk, so that changes made after a revocation are never sent.
         self.next_chunk().await.filter(|_| self.is_token_valid())
     }
 

@@ -29,7 +29,7 @@ pub(crate) fn alert_status(alert: &Alert) -> wire::AlertStatus {
 }
 
 impl View<'_> {
-    /// `first` is the first event of the alert, if it is still stored.
+    /// Converts an alert to its API form. `first` is the alert's first event, if it is still stored.
     pub(crate) fn alert(
         &self,
         incident: &Incident,
@@ -81,7 +81,8 @@ impl View<'_> {
                 ..self.alert_head(incident, index, alert)
             },
             accepted_at: at.to_iso_millis(),
-            // Stored events were parsed as JSON before they were accepted; anything else is shown as text.
+            // Events are parsed as JSON before they are accepted, so this should succeed. If it does not, show the
+            // body as text.
             event: event.map(|event| {
                 serde_json::from_str(&event.body).unwrap_or_else(|_| Value::String(event.body.to_string()))
             }),
@@ -115,7 +116,7 @@ fn body(alert: &Alert, first: Option<&StoredEvent>) -> wire::AlertBody {
         cef_details: wire::CefDetails {
             severity: severity(alert.severity()).into(),
             dedup_key: alert.dedup_key.to_string(),
-            // Prefer the event's summary, because the state only has a truncated one.
+            // Prefer the event's summary, because the copy in the state is truncated.
             description: text(payload.summary).unwrap_or_else(|| digest.summary.to_string()),
             source_origin: Some(text(payload.source).unwrap_or_else(|| digest.source.to_string())),
             source_component: digest.component.as_deref().map(str::to_owned),

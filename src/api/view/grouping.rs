@@ -29,8 +29,8 @@ pub(crate) fn parse(input: Option<AlertGrouping>) -> Result<Option<Grouping>, Er
     }
 }
 
-/// Parses the change requested through PagerDuty's deprecated fields. Clients also echo these fields back
-/// unmodified, which is not a change.
+/// Parses the change requested through PagerDuty's deprecated fields. Clients often echo these fields back
+/// unmodified, which does not count as a change.
 pub(crate) fn parse_deprecated(
     old: Option<&Service>,
     input: Option<String>,
@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn grouping_parses_or_fails_naming_the_invalid_field() {
+    fn grouping_parser_accepts_valid_input_and_reports_invalid_fields() {
         let check = |body: Value, expected: &str| {
             let input = serde_json::from_value(body.clone()).expect("the shape is right");
             let found = match parse(input) {

@@ -71,7 +71,7 @@ impl View<'_> {
             responders,
             hold,
             group,
-            // Rendered by helpers that take the whole incident.
+            // These fields are rendered by helpers that take the whole incident.
             alerts: _,
             incident_key: _,
             assignments: _,
@@ -79,7 +79,7 @@ impl View<'_> {
             auto_resolve_at: _,
             urgency_change: _,
             timeline: _,
-            // Not shown.
+            // These fields are not exposed in the API.
             remind_at: _,
             hand_over_at: _,
             subscribers: _,
@@ -151,7 +151,7 @@ impl View<'_> {
         let Status::Resolved { reason: ResolveReason::Merged { into }, .. } = incident.status else {
             return None;
         };
-        // The other incident may be archived.
+        // The summary is omitted if the incident that this one was merged into has been archived.
         let summary = self.state.incidents.get(&into).map(|target| format!("[#{into}] {}", target.title));
         let id = self.incident_id(into);
         let reference = self.nested_reference("incident", "incidents", id, summary.as_deref());
@@ -215,7 +215,7 @@ impl View<'_> {
         }
     }
 
-    /// A reference to the first entry of the timeline.
+    /// Returns a reference to the first entry of the timeline.
     pub(crate) fn first_trigger_reference(&self, incident: &Incident) -> Reference {
         let id = self.long_ids.encode(LongId::LogEntry(incident.number, 0));
         let summary = incident.timeline.first().map(|entry| self.entry_text(incident, entry));
@@ -243,7 +243,7 @@ fn alert_counts(incident: &Incident) -> wire::AlertCounts {
     wire::AlertCounts { all, triggered, resolved: all - triggered }
 }
 
-/// Scheduled actions, soonest first.
+/// Returns the incident's scheduled actions, soonest first.
 fn pending_actions(incident: &Incident) -> Vec<wire::PendingAction> {
     let change = incident.urgency_change;
     let mut pending = [

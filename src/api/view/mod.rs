@@ -100,7 +100,7 @@ impl Referable for ServiceId {
 }
 
 impl<'a> View<'a> {
-    /// Returns `None` if the installation is not set up yet.
+    /// Creates a view, or returns `None` if the installation is not set up yet.
     pub fn new(
         deps: &'a Deps,
         state: &'a State,

@@ -38,7 +38,7 @@ impl View<'_> {
         })
     }
 
-    /// Skips contact methods that no provider can send to.
+    /// Returns the distinct destinations of these contact methods, skipping methods that no provider can send to.
     fn destinations(&self, user: &User, methods: &[ContactMethodId]) -> Vec<Destination> {
         let mut destinations = Vec::new();
         for method in methods.iter().filter_map(|id| user.contact_method(*id)) {

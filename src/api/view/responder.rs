@@ -55,7 +55,7 @@ impl View<'_> {
         }
     }
 
-    /// Returns `None` if the entry is not a status update.
+    /// Converts a log entry to a status update, or returns `None` if it is another kind of entry.
     pub(crate) fn status_update(
         &self,
         incident: &Incident,
@@ -85,7 +85,7 @@ impl View<'_> {
         })
     }
 
-    /// Returns `None` if the entry is not a link.
+    /// Converts a log entry to a link, or returns `None` if it is another kind of entry.
     pub(crate) fn link(&self, incident: &Incident, index: u32, entry: &LogEntry) -> Option<Link> {
         let LogEntryKind::Linked { href, text } = &entry.what else { return None };
         Some(Link {

@@ -66,7 +66,8 @@ impl View<'_> {
         }
     }
 
-    /// A window with a condition does not count, because alerts that do not match it still page.
+    /// Whether a maintenance window currently covers the service. A window with a condition does not count, because
+    /// alerts that do not match the condition still page.
     fn is_in_maintenance(&self, service: &Service) -> bool {
         let open = self.state.window_ends.iter().rev().take_while(|(end, _)| *end > self.now);
         open.filter_map(|(_, id)| self.state.windows.get(id)).any(|window| {

@@ -1,4 +1,4 @@
-//! The API representation of log entries. They use PagerDuty's types, and explain the reason in text.
+//! The API representation of log entries. Each entry has a PagerDuty type, and text that explains why it happened.
 
 use std::collections::BTreeMap;
 
@@ -67,7 +67,7 @@ impl View<'_> {
         }
     }
 
-    /// Returns `None` if the entry does not record a notification.
+    /// Converts a log entry to a notification, or returns `None` if it is another kind of entry.
     pub(crate) fn listed_notification(
         &self,
         incident: &Incident,
@@ -99,7 +99,7 @@ impl View<'_> {
         users.iter().map(|user| self.reference(*user)).collect()
     }
 
-    /// Returns `None` if the entry is not a note.
+    /// Converts a log entry to a note, or returns `None` if it is another kind of entry.
     pub(crate) fn note(&self, incident: &Incident, index: u32, entry: &LogEntry) -> Option<Note> {
         let LogEntryKind::Annotated { content, .. } = &entry.what else { return None };
         Some(Note {

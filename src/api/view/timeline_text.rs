@@ -1,5 +1,4 @@
-//! Human-readable text for incident timelines. Log entries are typed, and this is the only place that turns them
-//! into sentences.
+//! Renders typed log entries as human-readable text for incident timelines.
 
 use pd_base::text::count_of;
 use pd_domain::access::actor::Agent;
@@ -69,7 +68,7 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         LogEntryKind::FallbackPaged { user } => {
             format!("{} was paged as the last resort because nobody else could be reached", view.name(*user))
         }
-        // Each requested responder is paged separately, so others may well have been reached.
+        // Each requested responder is paged separately, so other responders may have been reached.
         LogEntryKind::NobodyReached { level: 0, reason } => {
             format!("A paged user could not be reached: {}", unreached(*reason))
         }
@@ -89,7 +88,8 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         }
         LogEntryKind::NotificationsCancelled { user, count, reason } => {
             let messages = count_of(*count, "pending notification");
-            // One of them may be a retry whose first attempt did arrive, so this must not say "not sent".
+            // Avoid the words "not sent", because a canceled notification may be a retry whose first attempt did
+            // arrive.
             format!("{messages} to {} cancelled: {}", view.name(*user), cancel_reason(*reason))
         }
         LogEntryKind::Annotated { content, edited: None } => format!("Note by {by}: {content}"),

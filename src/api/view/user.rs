@@ -53,7 +53,8 @@ impl View<'_> {
     /// Decrypts a user's contact data. If that fails, returns the error text in parentheses.
     pub(crate) fn open(&self, user: &User, sealed: &Sealed) -> String {
         self.keyring.open(&user.key, sealed).unwrap_or_else(|error| {
-            // The rest of the response is still useful, and the text shows what went wrong.
+            // Do not fail the request: the rest of the response is still useful, and the error text shows what went
+            // wrong.
             tracing::error!(user = %user.id, %error, "failed to decrypt contact data");
             format!("({error})")
         })
@@ -160,8 +161,8 @@ impl View<'_> {
         Reference { html_url: None, ..head }
     }
 
-    /// Returns a rule's contact method. Its type has no `_reference` suffix, because Terraform compares it with the
-    /// value that it sent.
+    /// Returns a rule's contact method. Its `type` has no `_reference` suffix, because Terraform compares that
+    /// field with the value in its own request.
     fn rule_method(&self, user: &User, rule: &NotificationRule) -> Linked<wire_contact::ContactMethod> {
         match user.contact_method(rule.contact_method) {
             Some(method) if self.query.includes("contact_methods") => {
@@ -189,7 +190,7 @@ impl View<'_> {
         }
     }
 
-    /// Returns `None` if the rule is not a handoff rule.
+    /// Converts a notification rule to a handoff rule, or returns `None` if it is another kind of rule.
     pub(crate) fn handoff_rule(
         &self,
         user: &User,
@@ -208,7 +209,7 @@ impl View<'_> {
         })
     }
 
-    /// Returns `None` if the rule is not a status change rule.
+    /// Converts a notification rule to a status change rule, or returns `None` if it is another kind of rule.
     pub(crate) fn status_rule(&self, user: &User, rule: &NotificationRule) -> Option<wire_rule::StatusRule> {
         Some(wire_rule::StatusRule {
             status: match rule.on {

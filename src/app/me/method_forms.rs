@@ -17,12 +17,14 @@ use crate::PROFILE_PAGE;
 use crate::context::AppContext;
 use crate::outcome::Outcome;
 
-/// How long after an unanswered SMS the user is called. Matches the rules that `pd user create` sets up.
+/// How long to wait after an unanswered SMS before calling the user. Matches the rules that `pd user create` sets
+/// up.
 const CALL_AFTER_MINUTES: u64 = 2;
 
 /// Registers a push device. Devices belong to sessions, so the REST API has no route for this.
 pub(crate) async fn add_device(mut cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
-    // The service worker renews subscriptions in the background, where it cannot ask the user to sign in.
+    // A renewal does not require a recent sign-in. The service worker renews subscriptions in the background, where
+    // it cannot ask the user to sign in.
     let sign_ins = cx.cx.state.sign_ins.get(&cx.user.id);
     let is_renewal = sign_ins.is_some_and(|known| known.devices.contains_key(&cx.cx.token.id));
     if let Some(redirect) = cx.require_recent_sign_in().filter(|_| !is_renewal) {

@@ -61,9 +61,9 @@ struct MethodItem {
     id: String,
     name: String,
     status: String,
-    /// `None` if the address is not one that a person would type, such as a push subscription.
+    /// The address to edit, or `None` if it is not something that a person would type, such as a push subscription.
     editable_address: Option<String>,
-    /// The notification rules that are removed with it.
+    /// The notification rules that would be removed along with this contact method.
     rules: String,
 }
 
@@ -254,7 +254,7 @@ impl AppContext {
             .then(|| Ok(self.browser.redirect_to_sign_in("again", PROFILE_PAGE)))
     }
 
-    /// Returns the ID of the new rule.
+    /// Creates a notification rule and returns its ID.
     async fn create_rule(
         &self,
         method: String,

@@ -27,7 +27,7 @@ use super::cookies;
 use crate::middleware::error_page;
 use crate::{App, HOME};
 
-/// The longest lifetime that browsers accept. The server expires sessions sooner.
+/// The longest cookie lifetime that browsers accept. The server expires sessions sooner.
 const COOKIE_LIFETIME: Duration = Duration::from_hours(400 * 24);
 
 /// Why a sign-in failed.
@@ -61,7 +61,7 @@ pub(crate) struct Browser {
     pub(crate) api: Arc<Api>,
     pub(crate) app: Arc<App>,
     pub(crate) links: Links,
-    /// The client group that its IP address belongs to, for rate limiting.
+    /// The client group of the browser's IP address, for rate limiting.
     pub(crate) client: u64,
     /// Whether the browser uses HTTPS. Behind a proxy, this is a best guess.
     pub(super) is_https: bool,
@@ -100,7 +100,7 @@ impl Browser {
         self.headers.get(name)
     }
 
-    /// The location is relative, because a proxy may have changed the scheme and the host.
+    /// Redirects to `path`. The location is relative, because a proxy may have changed the scheme and the host.
     pub(crate) fn redirect(&self, path: &str) -> Response {
         (StatusCode::SEE_OTHER, [(header::LOCATION, format!("{}{path}", self.root()))]).into_response()
     }
@@ -118,8 +118,8 @@ impl Browser {
     fn cookies(&self) -> impl Iterator<Item = (&str, &str)> {
         let all = || cookies::parse(&self.headers);
         let prefixed = all().filter_map(|(name, value)| Some((name.strip_prefix(HOST_PREFIX)?, value)));
-        // Any site on the same domain can set an unprefixed cookie, so accept those only if plain HTTP may be in
-        // use.
+        // Any site on the same domain can set an unprefixed cookie, so accept unprefixed cookies only if plain HTTP
+        // may be in use.
         prefixed.chain(all().filter(|_| !self.base().starts_with("https:")))
     }
 
@@ -162,7 +162,7 @@ impl Browser {
     fn known_session(&self) -> Option<Arc<Token>> {
         let state = self.api.deps.incidents.borrow().clone();
         let sessions = || state.tokens.values().filter(|token| token.session == Some(SessionKind::Browser));
-        // Another site on the same domain may set a cookie with the same name.
+        // Try several cookies, because another site on the same domain may set a cookie with the same name.
         let mut candidates = self.cookies().filter(|(name, _)| *name == SESSION_COOKIE).take(SAME_NAME_MAX);
         candidates.find_map(|(_, secret)| find_by_secret(sessions(), secret, |token| &token.sha256)).cloned()
     }

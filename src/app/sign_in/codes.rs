@@ -1,7 +1,7 @@
 //! `/login`: signing in with a one-time code, either typed in or embedded in a link.
 //!
-//! Responses do not reveal whether a user exists, not even through timing: failed attempts are recorded in the
-//! background.
+//! Responses do not reveal whether a user exists. Failed attempts are recorded in the background, so that response
+//! times do not reveal it either.
 
 use std::sync::Arc;
 
@@ -57,7 +57,7 @@ pub(super) struct Fields {
 fn page(browser: &Browser, status: StatusCode, message: Option<String>, form: &Fields) -> Response {
     let provider = browser.app.oidc.as_ref().map(|oidc| oidc.name());
     let awaits_code = !form.email.is_empty();
-    // The page repeats these fields several times.
+    // Limit the length of these fields, because the page repeats them several times.
     let bounded =
         |text: &String, bytes_max| if text.len() <= bytes_max { text.clone() } else { String::new() };
     let form = &Fields {
@@ -84,7 +84,7 @@ fn failure_page_with_form(browser: &Browser, error: &SignInError, form: &Fields)
 }
 
 pub(super) async fn show(browser: Browser, Query(mut form): Query<Fields>) -> Response {
-    // The page displays the address, and a link must not be able to put other text there.
+    // Validate the address, because the page displays it and a crafted link must not be able to inject other text.
     form.email = address::email(&form.email).unwrap_or_default();
     let message = match form.why.as_str() {
         "ended" => Some("Your session has expired or was revoked."),
@@ -196,8 +196,8 @@ pub(super) async fn show_link(browser: Browser, Path(token): Path<String>) -> Re
     render(StatusCode::OK, &LinkPage { root: browser.root(), name: name.unwrap_or_default(), is_expected })
 }
 
-/// Redeems a sign-in link. Unless the link names another page, redirects to the page where the user can set up
-/// their phone.
+/// Redeems a sign-in link. By default, this redirects to the page where the user can set up their phone, but the
+/// link may specify another page.
 pub(super) async fn use_link(
     browser: Browser,
     Path(token): Path<String>,
@@ -234,7 +234,8 @@ fn rejection_text(browser: &Browser, user: UserId, error: CodeRejection) -> Stri
     text.replace(&format!("at {}", at.to_iso()), &format!("on {}", zone.format_with_zone(at)))
 }
 
-/// Only invalid links count against the rate limit, so that an attacker cannot lock out a valid one.
+/// Validates a sign-in link. Only invalid links count against the rate limit, so that an attacker cannot block the
+/// use of a valid link.
 fn check_link(browser: &Browser, token: &str) -> Result<(UserId, u64), SignInError> {
     let deps = &browser.api.deps;
     let checked =

@@ -1,4 +1,4 @@
-//! Signing in.
+//! The sign-in pages and methods.
 //!
 //! `browser` has the code that all pages share. `codes`, `terminal` and `oidc` are the sign-in methods, which need
 //! no token.
@@ -23,7 +23,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use self::browser::SignInError;
 use crate::App;
 
-/// The token in the path is the only credential.
+/// The route of a sign-in link. The token in the path is the only credential.
 const LINK: &str = "/login/link/{token}";
 /// Per-minute limit on code requests and failed sign-ins combined, for each client group.
 const ATTEMPTS_PER_MINUTE: u32 = 20;
@@ -78,7 +78,7 @@ impl App {
         client: u64,
         step: impl Future<Output = Result<T, SignInError>>,
     ) -> Result<T, SignInError> {
-        // Counted in advance, so that parallel guesses cannot exceed the limit.
+        // Count the attempt in advance and refund it on success, so that parallel guesses cannot exceed the limit.
         self.attempt(client)?;
         step.await.inspect(|_| self.sign_in_limits.attempts.refund(&client))
     }

@@ -94,7 +94,7 @@ fn mobile_forms(code: u16, number: &str) -> Vec<String> {
     let mut forms = match code {
         MEXICO => vec![with("1", 0)],
         ARGENTINA => area_lengths(&short).iter().map(|at| with("15", *at)).chain([with("9", 0)]).collect(),
-        // Without the 9, this would be someone else's landline.
+        // Without the mobile prefix 9, this number would be someone else's landline.
         _ if short[2..].starts_with(['2', '3', '4', '5']) => return vec![number.to_owned()],
         _ => vec![with("9", 2)],
     };
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn spellings_match_equivalent_numbers_only() {
+    fn alternate_spellings_include_only_equivalent_numbers() {
         for (one, other, is_same) in [
             ("+52 55 1234 5678", "+521 55 1234 5678", true),
             ("+44 07700 900123", "+44 7700 900123", true),
@@ -151,7 +151,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn spellings_are_bounded_and_include_the_original(text in "\\+(1|7|36|52|54|55|250|375)(0|1|8|9|11|15){0,3}[0-9]{3,11}") {
+        fn alternate_spellings_are_bounded_and_include_the_original_number(text in "\\+(1|7|36|52|54|55|250|375)(0|1|8|9|11|15){0,3}[0-9]{3,11}") {
             if let Ok(parsed) = phone(&text, None) {
                 let spellings = parsed.spellings();
                 prop_assert!(spellings.len() <= 9 && spellings.contains(&parsed.number), "{:?}", spellings);

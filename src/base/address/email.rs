@@ -1,5 +1,5 @@
-//! Email address validation. It uses the library that composes our emails, so that every accepted address can be
-//! sent to.
+//! Email address validation. It uses the same library that composes our emails, so that email can be sent to every
+//! address that passes validation.
 
 use lettre::Address;
 use lettre::message::Mailbox;
@@ -188,7 +188,7 @@ mod tests {
     proptest! {
         /// A corrected address is valid, and correcting it again changes nothing.
         #[test]
-        fn corrected_address_is_valid_and_stable(text in "[ <\"'.,]{0,2}[a-z.+ü@ <>\u{200b}]{1,8}@?[a-z.ü\u{a0}]{0,8}[ >\"'.,;]{0,2}") {
+        fn corrected_address_is_valid_and_needs_no_further_correction(text in "[ <\"'.,]{0,2}[a-z.+ü@ <>\u{200b}]{1,8}@?[a-z.ü\u{a0}]{0,8}[ >\"'.,;]{0,2}") {
             if let Ok(corrected) = email(&text) {
                 prop_assert_eq!(email(&corrected), Ok(corrected.clone()));
                 prop_assert!(corrected.parse::<Address>().is_ok());

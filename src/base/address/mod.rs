@@ -47,7 +47,8 @@ impl From<AddressError> for String {
     }
 }
 
-/// The maximum size of an address of any kind. Every page copies its recipient's addresses into the journal.
+/// The maximum size of an address of any kind. The limit is needed because every page copies its recipient's
+/// addresses into the journal.
 pub const BYTES_MAX: usize = 4_096;
 
 /// # Errors
@@ -92,8 +93,8 @@ fn is_invisible(c: char) -> bool {
     )
 }
 
-/// Whether to trim a character from the start or end of the input. Joiners are removed only there, because inside a
-/// word they are part of its spelling.
+/// Whether to trim a character from the start or end of the input. Joiners are removed only at the ends, because
+/// inside a word they are part of the spelling.
 fn is_trimmed(c: char) -> bool {
     c.is_whitespace() || c.is_control() || is_invisible(c) || matches!(c, '\u{200c}' | '\u{200d}')
 }

@@ -6,7 +6,8 @@ use super::{AddressError, strip, to_half_width, without_scheme};
 const DIGITS_MAX: usize = 15;
 /// Minimum number of digits, which is the length of an emergency number.
 const DIGITS_MIN: usize = 3;
-/// A leading `00` is read as `+` only if at least this many digits follow. Shorter numbers are internal.
+/// A leading `00` is read as `+` only if at least this many digits follow. Shorter numbers are treated as internal
+/// numbers.
 const INTERNATIONAL_DIGITS_MIN: usize = 9;
 const KIND: &str = "a valid phone number";
 const HINT: &str = "use the form +49 170 1234567";
@@ -104,8 +105,8 @@ fn is_separator(c: char) -> bool {
         || matches!(c, '-' | '\u{2010}'..='\u{2015}' | '\u{2212}' | '(' | ')' | '[' | ']' | '.' | '/' | '·')
 }
 
-/// Splits off the country code. One-digit and two-digit codes are listed here. All others, including future ones,
-/// have three digits.
+/// Splits off the country code. The one-digit and two-digit codes are listed explicitly. All other codes, including
+/// any assigned in the future, have three digits.
 fn split_country_code(digits: &str) -> Option<(u16, &str)> {
     let two = digits.get(..2)?;
     let length = match two {

@@ -61,8 +61,8 @@ fn read(text: &str) -> Result<(String, Url), AddressError> {
     Ok((typed.into_owned(), url))
 }
 
-/// Returns the scheme, in lowercase if it is `http` or `https`. `example.com:8080` and `localhost:8080` have no
-/// scheme.
+/// Returns the URL's scheme, with `http` and `https` normalized to lowercase. Text such as `example.com:8080` or
+/// `localhost:8080` is treated as having no scheme.
 fn scheme(text: &str) -> Option<&str> {
     let (scheme, rest) = text.split_once(':')?;
     let is_scheme_name = scheme.starts_with(|c: char| c.is_ascii_alphabetic())
@@ -166,7 +166,7 @@ mod tests {
     proptest! {
         /// A corrected URL has a host, and correcting it again changes nothing.
         #[test]
-        fn corrected_url_is_valid_and_stable(text in "(https?|ftp|x)?:?/{0,2}[a-z.:0-9@ ]{1,12}(/[a-z?#\u{200b}ü]{0,5})?") {
+        fn corrected_url_is_valid_and_needs_no_further_correction(text in "(https?|ftp|x)?:?/{0,2}[a-z.:0-9@ ]{1,12}(/[a-z?#\u{200b}ü]{0,5})?") {
             if let Ok(corrected) = url(&text) {
                 prop_assert_eq!(url(&corrected), Ok(corrected.clone()));
                 prop_assert!(Url::parse(&corrected).unwrap().has_host());

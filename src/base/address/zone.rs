@@ -63,15 +63,15 @@ pub fn time_zone(text: &str) -> Result<String, AddressError> {
     let is_place = !query.is_empty() && !REGIONS.contains(&&*query);
     let candidates = names.iter().filter(|name| name.contains('/') && !name.starts_with("Etc/"));
     let candidates = candidates.filter(|name| normalized(name) == query || is_place && city(name) == query);
-    // A city may have an old and a new name for the same zone.
+    // A zone may be listed under both an old and a new name, so several names can match.
     if let Some(name) = candidates.max_by_key(|name| name.len()) {
         return Ok(name.clone());
     }
     Err(unknown_zone(text, &typed, &query, &names))
 }
 
-/// Like [`time_zone`], but rejects abbreviations that IANA defines as fixed offsets. People who write `EST` mean
-/// New York time, which is an hour ahead of EST in summer.
+/// Like [`time_zone`], but rejects abbreviations that IANA defines as fixed offsets. People who write `EST` usually
+/// mean New York time, which in summer is an hour ahead of IANA's `EST`.
 ///
 /// # Errors
 /// Returns an error if the zone is unknown or ambiguous.
@@ -86,7 +86,8 @@ pub fn regional_time_zone(text: &str) -> Result<String, AddressError> {
     Err(AddressError::new(text, KIND, "it has no daylight saving time", hint))
 }
 
-/// Keeps only letters, digits and the slash between region and city, so that `new york` matches `New_York`.
+/// Lowercases a name and keeps only letters, digits and the slash between region and city, so that `new york`
+/// matches `New_York`.
 fn normalized(name: &str) -> String {
     let folded = name.to_lowercase().replace('\\', "/");
     folded.chars().filter(|c| c.is_alphanumeric() || *c == '/').collect()

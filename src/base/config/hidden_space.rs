@@ -36,7 +36,7 @@ mod tests {
     use super::find_hidden_space;
 
     #[test]
-    fn only_spaces_around_keys_are_reported() {
+    fn unusual_spaces_are_reported_only_around_config_keys() {
         for (text, expected) in [
             ("a = 1\nname\u{a0}= \"x\"", Some("line 2, column 5 has a no-break space (U+00A0)")),
             ("name:\u{202f}x", Some("line 1, column 6 has a no-break space (U+202F)")),

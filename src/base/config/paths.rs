@@ -17,7 +17,8 @@ pub struct BaseDirs {
 }
 
 impl BaseDirs {
-    /// Returns `None` if `HOME` is unset, unless all the XDG variables are set.
+    /// Reads the directories from the environment. Returns `None` if `HOME` is unset and any of the XDG variables
+    /// is also unset.
     pub fn from_env(var: impl Fn(&str) -> Option<String>) -> Option<Self> {
         let absolute = |name| var(name).map(PathBuf::from).filter(|path| path.is_absolute());
         let home = absolute("HOME");

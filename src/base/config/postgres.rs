@@ -20,8 +20,8 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'
 
 const NO_PASSWORD: &str = "the URL must not contain a password: use `password_file` in [store.postgres]";
 
-/// A URL of the form `postgres://user@host[:port],host,…/database?schema=pd&sslmode=disable`. It cannot contain a
-/// password, because it gets printed.
+/// A URL of the form `postgres://user@host[:port],host,…/database?schema=pd&sslmode=disable`. The URL is shown in
+/// output, so it must not contain a password.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PostgresUrl {
     pub user: String,
@@ -31,7 +31,7 @@ pub struct PostgresUrl {
     /// The schema name, which is safe to use in SQL without escaping.
     pub schema: String,
     pub ssl_mode: Option<SslMode>,
-    /// `sslrootcert=system`: trust the system's CAs, even if `ca` is configured.
+    /// Whether the URL has `sslrootcert=system`, which trusts the system's CAs even if `ca` is configured.
     pub uses_system_roots: bool,
     pub channel_binding: ChannelBinding,
     pub connect_timeout: Option<Duration>,
@@ -47,7 +47,7 @@ pub enum ChannelBinding {
     Require,
 }
 
-/// How much of the database's TLS certificate is checked.
+/// How strictly the database's TLS certificate is verified.
 ///
 /// This is independent of `sslmode`, because `pd` treats `require` and `verify-ca` as full verification.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, strum::EnumString)]
@@ -78,7 +78,7 @@ pub struct Postgres {
     pub tls: TlsFiles,
     pub tls_verify: TlsVerify,
     pub replication: Replication,
-    /// Set by `pd serve --init`, not by the configuration file.
+    /// Whether to create the tables. Set by `pd serve --init`, not by the configuration file.
     pub creates_tables: bool,
 }
 
@@ -106,7 +106,8 @@ pub(super) fn postgres(section: &mut Section<'_, '_>) -> Postgres {
         text.parse().map_err(|_| "expected \"full\", \"ca\" or \"none\"".to_owned())
     });
     section.finish();
-    // Anyone can get a certificate from a public CA, so checking only the issuer would prove nothing.
+    // Without `ca`, the public CAs are trusted. Anyone can get a certificate from one of them, so checking only the
+    // issuer would prove nothing.
     if tls_verify == Some(TlsVerify::Ca) && !section.has("ca") {
         section.report_key(
             "tls_verify",
@@ -195,7 +196,7 @@ impl PostgresUrl {
             ("target_session_attrs", _) => {
                 return Err("pd must connect to the primary: use `target_session_attrs=read-write`");
             }
-            // In libpq, 0 means no timeout. Use the default instead, because failover depends on having one.
+            // In libpq, 0 means no timeout. Use the default timeout instead, because failover requires one.
             ("connect_timeout", "0") => self.connect_timeout = None,
             ("connect_timeout", seconds) => {
                 let seconds: u16 = seconds.parse().map_err(|_| "expected `connect_timeout` in seconds")?;
@@ -252,7 +253,8 @@ fn parse_host(text: &str, default_port: u16) -> Option<(String, u16)> {
     if !text.starts_with('/') {
         return parse_hosts(text, default_port)?.pop();
     }
-    // Cloud SQL's socket directories contain colons, so only a number counts as a port.
+    // Cloud SQL's socket directories contain colons, so treat the text after the last colon as a port only if it is
+    // a number.
     let with_port = text.rsplit_once(':').and_then(|(directory, port)| Some((directory, parse_port(port)?)));
     let (directory, port) = with_port.unwrap_or((text, default_port));
     Some((directory.to_owned(), port))

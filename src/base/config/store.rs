@@ -10,7 +10,8 @@ use super::value::{non_empty, path};
 
 const CQL_PORT: u16 = 9042;
 
-/// The store for each component. They are configured separately, so that components can use separate clusters.
+/// The store for each component. Each store is configured separately, so that components can use different
+/// clusters.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Stores {
     pub intakes: StoreUrl,
@@ -33,8 +34,8 @@ pub enum StoreUrl {
     Postgres(PostgresUrl),
 }
 
-/// A URL of the form `cassandra://host[:port],host,…/keyspace?dc=dc1`. It cannot contain credentials, because it
-/// gets printed.
+/// A URL of the form `cassandra://host[:port],host,…/keyspace?dc=dc1`. The URL is shown in output, so it must not
+/// contain credentials.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CassandraUrl {
     /// The contact points, as host names or IP addresses without brackets. Never empty. The driver discovers the
@@ -155,8 +156,9 @@ impl Stores {
 }
 
 impl StoreUrl {
-    /// Derives a component's store from this default. With SQLite, it is a separate file next to this one, so that
-    /// intake does not wait for the stages' writes. A shared store holds all components.
+    /// Derives a component's store from this default store. With SQLite, the component gets a separate file next to
+    /// the default file, so that intake does not wait for the stages' writes. Other stores are shared by all
+    /// components.
     fn sibling(&self, component: &str) -> Self {
         match self {
             Self::Sqlite(path) => {

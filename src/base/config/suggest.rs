@@ -20,7 +20,7 @@ mod tests {
     use super::{distance, nearest};
 
     #[test]
-    fn distance_counts_edits() {
+    fn edit_distance_is_symmetric_and_counts_a_transposition_once() {
         for (a, b, expected) in [
             ("", "", 0),
             ("listen", "listen", 0),

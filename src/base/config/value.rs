@@ -27,7 +27,8 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     millis.map(Duration::from_millis).ok_or_else(|| "the duration is too long".to_owned())
 }
 
-/// Formats a duration in the syntax that [`duration`] parses, using the largest unit that is exact, such as `90m`.
+/// Formats a duration in the syntax that [`duration`] parses, such as `90m`. Uses the largest unit that represents
+/// the duration exactly.
 pub fn exact_duration(duration: Duration) -> String {
     let millis = duration.as_millis();
     let fits = |(_, size): &&(&str, u64)| millis > 0 && millis.is_multiple_of(u128::from(*size));
@@ -214,8 +215,8 @@ impl fmt::Display for Relay {
     }
 }
 
-/// Parses the name that this host gives relays in its SMTP greeting: a host name such as `pd.example.com`, or an IP
-/// address with or without brackets.
+/// Parses the name that this host sends to relays in its SMTP greeting. It is either a host name such as
+/// `pd.example.com`, or an IP address with or without brackets.
 ///
 /// # Errors
 /// Returns an error if the text is neither a host name nor an IP address.
@@ -279,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn cidr_contains_addresses_in_its_prefix() {
+    fn cidr_block_contains_only_addresses_matching_its_prefix() {
         for (net, address, inside) in [
             ("10.0.0.0/8", "10.255.0.1", true),
             ("10.0.0.0/8", "11.0.0.1", false),
@@ -319,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn helo_accepts_host_names_and_addresses() {
+    fn helo_setting_accepts_host_name_or_ip_address() {
         for (text, expected) in [
             ("pd.example.com", Some("pd.example.com")),
             ("mx", Some("mx")),

@@ -1,14 +1,15 @@
 //! Renders alert groups from Alertmanager and Grafana.
 //!
-//! They send a group in the fields `firing` and `resolved`, either as a list or as text with the labels,
-//! annotations and links of each alert. Anything that all alerts have in common is shown once. Their webhooks
-//! instead produce one event per alert, with the fields `labels` and `annotations`.
+//! Their PagerDuty integrations send a group in the fields `firing` and `resolved`, either as a list or as text
+//! with the labels, annotations and links of each alert. Anything that all alerts have in common is shown once.
+//! Their webhooks instead produce one event per alert, with the fields `labels` and `annotations`.
 
 use serde_json::{Value, json};
 
 use super::{LIST_CHARS_MAX, Link, block, is_web, label, one_line};
 
-/// Annotations that hold prose and are shown without their name, from the shortest kind to the longest.
+/// Annotations that contain prose and are shown without their name, ordered from the typically shortest to the
+/// longest.
 const SENTENCES: [&str; 5] = ["summary", "title", "message", "description", "info"];
 /// The URL fields of an alert in list form, with their labels.
 const URLS: [(&str, &str); 5] = [
@@ -93,7 +94,7 @@ impl AlertGroup {
         lines
     }
 
-    /// Returns a short description of each firing alert, preceded by the one that all alerts share, if any.
+    /// Returns a short description of each firing alert. If all alerts share a description, it comes first.
     pub(super) fn texts(&self) -> Vec<String> {
         let common = self.common.sentences().into_iter().next();
         let firing = self.alerts.iter().filter(|alert| !alert.is_resolved);

@@ -59,7 +59,11 @@ Alertmanager: https://alertmanager.example.org/#/alerts?receiver=pager
     );
     let parsed = Details::from_event(&event);
     let names: Vec<_> = parsed.links.iter().map(|link| link.text.as_str()).collect();
-    assert_eq!(names, ["Runbook", "Graph", "Nodes", "Alertmanager"], "what to do comes first");
+    assert_eq!(
+        names,
+        ["Runbook", "Graph", "Nodes", "Alertmanager"],
+        "the runbook link should be listed first"
+    );
     assert_eq!(parsed.images.len(), 1);
     assert_eq!(parsed.alerts[1], "eu1-b has been unready for more than 15 minutes.");
     let short = parsed.truncated(400);
@@ -115,14 +119,14 @@ Dashboard: https://g.example.org/d/1
 Silence: https://g.example.org/alerting/silence/new?matcher=a%3Db
 ",
     );
-    // A `firing` field that is not an alert group is shown as is.
+    // A `firing` field that is not an alert group is shown unchanged.
     details(&json!({"firing": "db1, db2", "num_firing": 2}), "firing: db1, db2\nnum_firing: 2");
     details(&json!({"firing": [1, 2]}), "firing: 1, 2");
     details(&json!({"firing": {"a": 1}}), "firing:\n  a: 1");
 }
 
 #[test]
-fn arbitrary_custom_details_are_rendered() {
+fn custom_details_of_any_json_shape_are_rendered_as_text() {
     for (input, expected) in [
         // Sentry sends tags as pairs.
         (
@@ -226,5 +230,5 @@ fn cut_point_prefers_word_boundaries() {
         assert_eq!(&text[..cut_point(text, max)], kept, "{text} {max}");
     }
     let long = format!("a {}", "x".repeat(100));
-    assert_eq!(cut_point(&long, 60), 60, "a long word is worth a part");
+    assert_eq!(cut_point(&long, 60), 60, "a long word should be cut at the limit rather than dropped");
 }

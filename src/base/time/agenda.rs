@@ -6,8 +6,8 @@ use super::Timestamp;
 use crate::zone::Zone;
 
 const ALL_DAY: &str = "all day";
-/// Maximum number of days to lay out. It exceeds any range that the server renders, and bounds the work if a faulty
-/// server sends a huge period.
+/// Maximum number of days to lay out. The limit exceeds any range that the server renders, and only bounds the work
+/// if a faulty server sends a huge period.
 const DAYS_MAX: usize = 1000;
 
 /// A single day, or a run of consecutive days that have the same all-day items.
@@ -22,8 +22,8 @@ pub struct AgendaDay<T> {
 
 /// Groups periods by day, omitting empty days.
 ///
-/// `periods` holds `(start, end, item)` tuples in display order. They have been clipped at `horizon`, so a period
-/// that ends there is shown as continuing.
+/// `periods` holds `(start, end, item)` tuples in display order. The periods have already been clipped at
+/// `horizon`, so a period that ends at `horizon` is shown as continuing.
 pub fn by_day<T: Clone>(
     zone: &Zone,
     periods: &[(Timestamp, Timestamp, T)],
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn full_days_are_joined_across_a_clock_change() {
+    fn consecutive_full_days_are_merged_across_dst_change() {
         assert_eq!(
             agenda("Europe/Berlin", &[("2027-03-22T08:00Z", "2027-03-29T07:00Z", "ann")]),
             [
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn shift_clipped_at_horizon_shows_no_end() {
+    fn shift_cut_off_by_end_of_agenda_has_no_end_time() {
         assert_eq!(
             agenda("UTC", &[("2027-03-31T17:00Z", "2027-04-01", "ann")]),
             ["Wed 31 Mar: from 17:00 ann"]
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn days_follow_the_viewers_time_zone() {
+    fn days_are_split_in_viewer_time_zone() {
         let shifts = [
             ("2027-03-01T06:00Z", "2027-03-01T18:00Z", "ann"),
             ("2027-03-04T12:00Z", "2027-03-05T00:00Z", "bob"),

@@ -7,26 +7,26 @@ use jiff::civil::Date;
 use super::Timestamp;
 use crate::zone::Zone;
 
-/// Dates that are further than this from now are shown with their year.
+/// Dates more than this far from the current time are shown with their year.
 const YEAR_IMPLIED_WITHIN: Duration = Duration::from_hours(180 * 24);
 
 impl Zone {
-    /// `Mon 5 Jan 2026 08:00`
+    /// Formats as `Mon 5 Jan 2026 08:00`.
     pub fn format(&self, at: Timestamp) -> String {
         self.strftime(at, "%a %-d %b %Y %H:%M")
     }
 
-    /// `Mon 5 Jan 2026 08:00 Europe/Berlin`
+    /// Formats as `Mon 5 Jan 2026 08:00 Europe/Berlin`.
     pub fn format_with_zone(&self, at: Timestamp) -> String {
         format!("{} {}", self.format(at), self.label(at))
     }
 
-    /// `Mon 5 Jan 08:00`
+    /// Formats as `Mon 5 Jan 08:00`.
     pub fn format_short(&self, at: Timestamp) -> String {
         self.strftime(at, "%a %-d %b %H:%M")
     }
 
-    /// `Mon 5 Jan 08:00`, with the year only if it is not obvious.
+    /// Formats as `Mon 5 Jan 08:00`, and adds the year if `at` is far from `now`.
     pub fn format_dated(&self, at: Timestamp, now: Timestamp) -> String {
         if is_year_implied(at, now) { self.format_short(at) } else { self.format(at) }
     }
@@ -46,8 +46,8 @@ impl Zone {
         if self.days_until(at, now) == 0 { self.format_time(at) } else { self.strftime(at, "%a %H:%M") }
     }
 
-    /// Formats as `today 08:00`, as `Mon 08:00` within the next six days, and otherwise like
-    /// [`Self::format_dated`].
+    /// Formats as `today 08:00` if `at` is today, as `Mon 08:00` if it is within the next six days, and otherwise
+    /// like [`Self::format_dated`].
     pub fn format_upcoming(&self, at: Timestamp, now: Timestamp) -> String {
         match self.days_until(at, now) {
             0 => format!("today {}", self.format_time(at)),
@@ -66,17 +66,17 @@ impl Zone {
         }
     }
 
-    /// `08:00`
+    /// Formats as `08:00`.
     pub fn format_time(&self, at: Timestamp) -> String {
         self.strftime(at, "%H:%M")
     }
 
-    /// `08:00:30`
+    /// Formats as `08:00:30`.
     pub fn format_time_exact(&self, at: Timestamp) -> String {
         self.strftime(at, "%H:%M:%S")
     }
 
-    /// `Mon 5 Jan`, with the year only if it is not obvious.
+    /// Formats as `Mon 5 Jan`, and adds the year if `at` is far from `now`.
     pub fn format_day(&self, at: Timestamp, now: Timestamp) -> String {
         self.strftime(at, if is_year_implied(at, now) { "%a %-d %b" } else { "%a %-d %b %Y" })
     }
@@ -102,7 +102,7 @@ impl Zone {
         }
     }
 
-    /// Whether both ends are at the start of a day.
+    /// Whether both `start` and `end` fall at the start of a day.
     pub fn is_whole_days(&self, start: Timestamp, end: Timestamp) -> bool {
         self.start_of_day(start) == start && self.start_of_day(end) == end
     }
@@ -132,13 +132,14 @@ mod tests {
     use super::*;
     use crate::time::parse::TimeParser;
 
-    /// Tuesday evening in California, and already Wednesday in UTC.
+    /// Returns California's time zone, and an instant at which it is Tuesday evening there but already Wednesday in
+    /// UTC.
     fn california() -> (Zone, Timestamp) {
         (Zone::named("America/Los_Angeles").unwrap(), Timestamp::parse("2026-12-30T03:00:00Z").unwrap())
     }
 
     #[test]
-    fn detail_grows_with_distance_from_now() {
+    fn distant_times_are_formatted_with_more_detail() {
         let (zone, now) = california();
         for (typed, near, upcoming) in [
             ("today 22:00", "22:00", "today 22:00"),
@@ -152,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn range_of_days_ends_on_its_last_day() {
+    fn whole_day_range_is_formatted_with_inclusive_end() {
         let (zone, now) = california();
         let parser = TimeParser::new(zone.clone(), now);
         for (typed, expected) in [

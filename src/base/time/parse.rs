@@ -27,7 +27,8 @@ impl TimeParser {
         Self { zone, now }
     }
 
-    /// Parses a start time. A time within the current minute means now, not its next occurrence.
+    /// Parses a start time. A time within the current minute means now, rather than the next occurrence of that
+    /// time.
     ///
     /// # Errors
     /// Returns the same errors as [`Self::parse`].

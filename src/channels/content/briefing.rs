@@ -1,4 +1,4 @@
-//! Information that people have added to an incident, which a message shows before the monitoring data.
+//! Information that people have added to an incident. Messages show it before the monitoring data.
 
 use pd_base::details::one_line;
 use pd_domain::incident::{EscalateReason, Incident, LogEntryKind};
@@ -20,7 +20,7 @@ pub(super) fn is_personal(about: &AboutIncident) -> bool {
     is_from_person && about.explanation.is_some()
 }
 
-/// Returns the labeled facts that someone joining an open incident needs first.
+/// Returns the labeled details that a responder needs first when joining an open incident.
 pub(super) fn briefing(about: &AboutIncident) -> Vec<(&'static str, String)> {
     let incident = &about.incident;
     let mut briefing = Vec::new();

@@ -23,7 +23,7 @@ fn slack(all: Vec<AboutIncident>) -> String {
 }
 
 #[test]
-fn a_responder_request_by_sms_keeps_its_message_and_the_bridge() {
+fn responder_request_sms_keeps_message_and_conference_bridge() {
     let mut about = fixture::about(7, &"Checkout is failing in every region ".repeat(20));
     about.purpose = Purpose::Responder;
     about.priority = Some(1);
@@ -39,7 +39,7 @@ fn a_responder_request_by_sms_keeps_its_message_and_the_bridge() {
         "stuck, see https://wiki.example.org/replica",
         "\nBridge: https://meet.example.org/abc-defg-hij\n",
     ] {
-        assert!(text.contains(part), "no {part:?} in {text}");
+        assert!(text.contains(part), "expected {part:?} in {text}");
     }
     let content = Content::of(&fixture::message_about(vec![about]));
     assert!(content.plain(2_000).contains("\nLead: Wei"));
@@ -49,7 +49,7 @@ fn a_responder_request_by_sms_keeps_its_message_and_the_bridge() {
 }
 
 #[test]
-fn alert_storm_shows_alert_count() {
+fn message_about_alert_storm_includes_alert_count() {
     let mut about = fixture::about(7, "Host is down (web-1)");
     let incident = Arc::make_mut(&mut about.incident);
     incident.alerts = vec![incident.alerts[0].clone(); 40];
@@ -61,7 +61,7 @@ fn alert_storm_shows_alert_count() {
 }
 
 #[test]
-fn a_merged_incident_is_not_shown_as_resolved() {
+fn merged_incident_is_not_shown_as_resolved() {
     let mut about = fixture::about(7, "Disk full");
     about.purpose = Purpose::Post;
     let reason = ResolveReason::Merged { into: IncidentNumber::new(1) };

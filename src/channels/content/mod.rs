@@ -23,17 +23,17 @@ use pd_pipeline::notify::transport::{AboutIncident, Message, MessageKind};
 use super::summary::{SuggestedCommand, confirm_url, kind, notice_url, subject, suggested_command};
 use super::text::{cut, cut_bytes, lines, local_times, simplify_punctuation};
 
-/// Maximum size of the details of one event, before a channel cuts them further.
+/// Maximum size of one event's details, before a channel truncates them further.
 const DETAILS_BYTES_MAX: usize = 16 * 1024;
 /// Maximum length of a title in a list of incidents.
 const TITLE_CHARS_MAX: usize = 200;
-/// Maximum number of alerts, links or images of one incident.
+/// Maximum number of alerts, links or images to list per incident.
 const LIST_MAX: usize = 10;
 /// An SMS omits its link if the link would leave fewer than this many characters for text.
 const SHORT_CHARS_MIN: usize = 30;
 
 pub(super) struct Content {
-    /// A single line with the first incident and the number of others.
+    /// A single line with the first incident and the number of other incidents.
     pub(super) headline: String,
     /// A warning that the message may be a duplicate, shown before everything else.
     pub(super) duplicate: Option<&'static str>,
@@ -42,7 +42,7 @@ pub(super) struct Content {
     /// The URL at which the recipient can confirm a test message without using the CLI.
     confirm_url: Option<String>,
     notice_url: Option<String>,
-    /// The text that follows the headline, for a message that is neither a test nor about incidents.
+    /// The text that follows the headline. Not used for test messages or messages about incidents.
     remark: Option<String>,
     /// The recipient's name.
     pub(super) user: String,
@@ -75,7 +75,7 @@ pub(super) struct IncidentContent {
     pub(super) is_personal: bool,
     /// Whether the message is only an update or a reminder.
     is_follow_up: bool,
-    /// The bridge, the lead and the latest update, each with its label.
+    /// The conference bridge, the incident lead and the latest status update, each with its label.
     pub(super) briefing: Vec<(&'static str, String)>,
     /// A count such as `40 alerts`, or `None` for a single alert.
     alert_count: Option<String>,
@@ -138,9 +138,9 @@ impl Content {
 
     /// Renders an SMS of at most `chars_max` characters.
     ///
-    /// It has the first incident and its service, the number of other incidents, and one link, plus the text of the
-    /// alerts if there is room. It adds only letters and basic punctuation, because any other character halves the
-    /// capacity of an SMS.
+    /// The SMS contains the first incident and its service, the number of other incidents, and one link, plus the
+    /// text of the alerts if there is room. This function adds only letters and basic punctuation, because any
+    /// other character halves the capacity of an SMS.
     pub(super) fn short(&self, chars_max: usize) -> String {
         if let Some(custom) = &self.custom {
             return cut(custom, chars_max, "...");
@@ -247,7 +247,7 @@ impl Content {
     }
 }
 
-/// Returns the line that stands in for incidents that do not fit in a message.
+/// Returns the line that replaces the incidents that do not fit in a message.
 pub(super) fn more(count: usize) -> String {
     format!("And {count} more: run `pd list` to see them all.")
 }
@@ -359,7 +359,7 @@ impl IncidentContent {
         format!("{}: {}", self.action_label(), self.url)
     }
 
-    /// Returns the label for `url`. Opening the URL does not perform the action yet.
+    /// Returns the label for `url`. Opening the URL does not itself perform the action.
     pub(super) fn action_label(&self) -> String {
         match &self.next_step {
             Some(step) if self.can_reply => format!("To {}", step.label.to_lowercase()),
@@ -417,7 +417,7 @@ fn alert_location(alert: &Alert, sources: &[&str]) -> String {
         [Some(&digest.source), digest.component.as_ref(), digest.group.as_ref(), digest.class.as_ref()];
     let mut place: Vec<String> = Vec::new();
     for part in parts.into_iter().flatten().map(|part| one_line(part)) {
-        // `unknown` stands in for a source that the event did not have.
+        // `unknown` is the placeholder for an event that had no source.
         if !part.is_empty()
             && part != "unknown"
             && !sources.contains(&part.as_str())

@@ -6,7 +6,7 @@ use pd_base::details::capitalized;
 use super::Content;
 use crate::text::cut;
 
-/// Maximum length of a spoken title. With a longer one, the listener forgets how it started.
+/// Maximum length of a spoken title. Longer titles are too hard for a listener to follow.
 const TITLE_CHARS_MAX: usize = 200;
 const SERVICE_CHARS_MAX: usize = 60;
 
@@ -51,7 +51,7 @@ const SHORT_WORDS: [&str; 14] =
     ["at", "by", "do", "go", "if", "in", "is", "it", "no", "of", "on", "or", "to", "up"];
 
 impl Content {
-    /// Returns the text to read aloud, which covers the first incident and the number of others.
+    /// Returns the text to read aloud, which covers the first incident and the number of other incidents.
     pub(crate) fn speech(&self) -> String {
         if let Some(custom) = &self.custom {
             return custom.to_string();
@@ -73,7 +73,7 @@ impl Content {
         let title = spoken(&first.title, TITLE_CHARS_MAX);
         let mut speech =
             capitalized(&format!("{level} incident {} on service {service}: {title}.", first.number));
-        // A person's request or update is the point of such a message, so prefer it to the alert text.
+        // Prefer a person's request or update to the alert text, because it is the reason for the message.
         let explanation = first.why.as_deref().filter(|_| first.is_follow_up || first.is_personal);
         let alert = first.events.iter().find_map(|event| event.alerts.first()).map(String::as_str);
         if let Some(more) = explanation.or(alert) {

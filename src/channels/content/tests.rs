@@ -65,7 +65,7 @@ pub(crate) fn group() -> Message {
 }
 
 #[test]
-fn alertmanager_webhook_details_omit_duplicates() {
+fn repeated_fields_are_omitted_from_alertmanager_webhook_details() {
     let runbook = "https://runbooks.example.org/disk";
     let event = |host: &str| {
         let summary = format!("Disk full on {host}");
@@ -213,7 +213,7 @@ fn user_text_is_rendered_without_control_characters() {
 }
 
 #[test]
-fn test_message_identifies_itself_as_test() {
+fn all_formats_label_test_messages_as_tests() {
     let message = fixture::test_message(None);
     let confirm = "To confirm that pages reach Ann Ångström, open https://pd.example.com/a/tokenofall";
     assert_eq!(Content::of(&message).plain(4000), confirm);

@@ -9,7 +9,7 @@ use super::connection::{Connection, Failure, Reply};
 use super::rejection::Remedy;
 use super::relay::Password;
 
-/// The longest command that every relay accepts, without its line ending (RFC 5321).
+/// Maximum length of a command that every relay must accept, excluding the line ending (RFC 5321).
 const COMMAND_BYTES_MAX: usize = 510;
 /// The reply code with which a relay asks for the next line of the authentication exchange.
 const CHALLENGE: u16 = 334;

@@ -1,4 +1,4 @@
-//! An SMTP connection that sends commands and reads replies in any encoding.
+//! An SMTP connection, which sends commands and reads replies. Replies may use any text encoding.
 
 use std::io;
 use std::net::IpAddr;
@@ -198,7 +198,8 @@ impl Connection {
     }
 }
 
-/// Parses a reply line into its code, whether it is the last line, and its text. A bare code is valid.
+/// Parses a reply line into its code, a flag that marks the last line, and its text. A line with only a code is
+/// valid.
 fn parse_line(bytes: &[u8]) -> Option<(u16, bool, String)> {
     let bytes = bytes.strip_suffix(b"\n")?;
     let bytes = bytes.strip_suffix(b"\r").unwrap_or(bytes);
@@ -219,7 +220,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reply_lines_are_parsed() {
+    fn smtp_reply_line_is_parsed_into_code_and_text() {
         for (bytes, expected) in [
             (&b"250 2.0.0 taken\r\n"[..], Some((250, true, "2.0.0 taken"))),
             (b"250-SIZE 1000\r\n", Some((250, false, "SIZE 1000"))),
@@ -239,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn extensions_are_parsed_in_any_spelling() {
+    fn extension_parsing_tolerates_case_and_legacy_syntax() {
         let parse_extensions = |lines: &[&str]| {
             let lines = lines.iter().map(ToString::to_string).collect();
             Extensions::parse(&Reply { code: 250, lines })
@@ -255,7 +256,11 @@ mod tests {
         assert_eq!(parse_extensions(&google), expected);
         assert_eq!(parse_extensions(&["mx", "SIZE"]).size, Some(None));
         assert_eq!(parse_extensions(&["mx", "SIZE 0"]).size, Some(None));
-        assert_eq!(parse_extensions(&["STARTTLS"]), Extensions::default(), "the first line is a name");
+        assert_eq!(
+            parse_extensions(&["STARTTLS"]),
+            Extensions::default(),
+            "the first EHLO line is the server name and should not be parsed as an extension"
+        );
         assert_eq!(parse_extensions(&[""]), Extensions::default());
     }
 }

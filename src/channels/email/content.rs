@@ -15,12 +15,12 @@ use crate::text::cut;
 const DETAILS_BYTES_MAX: usize = 32 * 1024;
 /// Maximum number of incidents in a bundle that are shown in full. The rest get one line each.
 const SECTIONS_MAX: usize = 10;
-/// Maximum text size of the incidents shown in full. At least one incident is always shown.
+/// Maximum total text size of the incidents shown in full. At least one incident is always shown.
 const LISTED_BYTES_MAX: usize = 32 * 1024;
-/// Maximum text size of the incidents that get one line each.
+/// Maximum total text size of the incidents that are listed on one line each.
 const OTHERS_BYTES_MAX: usize = 32 * 1024;
 const TITLE_CHARS_MAX: usize = 200;
-/// Maximum number of images shown, because each one costs the reader time.
+/// Maximum number of images to show, so that the email stays quick to read.
 const IMAGES_MAX: usize = 3;
 
 #[derive(Template)]
@@ -235,7 +235,7 @@ mod tests {
     use pd_pipeline::notify::transport::MessageKind;
 
     #[test]
-    fn bundle_lists_every_incident() {
+    fn bundled_email_includes_every_incident() {
         let mut message = fixture::message();
         message.may_repeat = true;
         message.kind =
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn alert_group_lists_each_alert() {
+    fn email_for_alert_group_includes_each_alert() {
         let text = EmailContent::of(&group()).text();
         assert!(
             text.contains(
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn incident_storm_is_listed_up_to_size_limit() {
+    fn email_for_incident_storm_stays_within_size_limit() {
         let mut message = fixture::message();
         let mut about = fixture::about(7, "storm");
         about.explanation = Some("update by Bob: found it\r\n- wait".to_owned());
@@ -314,7 +314,10 @@ mod tests {
         assert!(text.contains("Why:      update by Bob: found it\n          - wait\n"), "{text}");
         let brief = "#7 storm (Shop, critical)\nhttps://pd.example.com/a/tokenofone\n";
         assert_eq!((text.matches("#7 storm\n").count(), text.matches(brief).count()), (10, 140));
-        assert!(!text.contains("more: run"), "a common storm is whole");
+        assert!(
+            !text.contains("more: run"),
+            "the email for a typical alert storm should list every incident"
+        );
         let html = EmailContent::of(&message).render().unwrap();
         assert!(html.len() < 100_000, "mail programs would cut {} bytes", html.len());
         Arc::make_mut(&mut about.incident).details = Some("\u{1F4A5}".repeat(10_000).into());

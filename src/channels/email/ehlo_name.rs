@@ -28,8 +28,8 @@ impl EhloName {
         Self { configured, machine_fqdn: OnceCell::new() }
     }
 
-    /// Returns the configured name, falling back to this machine's fully qualified name and then to the address
-    /// `local`. That is the address the relay sees unless there is NAT in between.
+    /// Returns the configured name, falling back to this machine's fully qualified name and then to the IP address
+    /// `local`. The relay sees that same IP address unless there is NAT in between.
     pub(super) async fn name(&self, local: IpAddr, clock: &dyn Clock) -> String {
         if let Some(name) = &self.configured {
             return name.clone();
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn configured_name_wins_and_default_is_never_bare() {
+    async fn ehlo_uses_configured_name_or_falls_back_to_fqdn_or_ip() {
         let clock = SystemClock::new();
         let local = IpAddr::from([192, 0, 2, 1]);
         let name = EhloName::new(Some("mx".to_owned())).name(local, &clock).await;

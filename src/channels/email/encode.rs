@@ -20,8 +20,8 @@ use crate::content::Content;
 use crate::summary::subject;
 
 const SUBJECT_CHARS_MAX: usize = 200;
-/// Maximum size of a test message.
-const TEST_BYTES_MAX: usize = 4096;
+/// Maximum size of the plain-text body of an email that is not about an incident.
+const PLAIN_BODY_BYTES_MAX: usize = 4096;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
@@ -39,20 +39,20 @@ pub(super) fn encode_message(
     replies: Option<&ReplyAddress>,
 ) -> Result<EncodedEmail, Error> {
     let reply_to = replies.and_then(|reply_address| reply_address.with_token(message.token.as_ref()?));
-    // Older releases stored addresses that need normalizing.
+    // Normalize the address, because older releases stored addresses without normalizing them.
     let address = address::email(&message.to.address).map_err(|rejected| Error::Address(rejected.why))?;
     let address = address.parse().map_err(|_| Error::Address("not valid in an email header".to_owned()))?;
     let to = Mailbox::new(header::name(one_line(&message.to.name)), header::ascii_domain(address));
     let Some(first) = message.about().first().filter(|_| !message.to.wants_short) else {
-        // Include the recipient, because email clients drop a second email with the same ID and every new
-        // installation numbers its messages from 1.
+        // Include the recipient to make the ID unique. Every new installation numbers its messages from 1, and
+        // email clients drop an email whose ID they have already seen.
         let id = format!("{}.{}", message.id_text(), message.to.recipient);
         let to = to.to_string();
         let content = Content::of(message);
         let text = if message.to.wants_short {
             content.short_email()
         } else {
-            format!("{}\n\n{}\n", content.headline, content.plain(TEST_BYTES_MAX))
+            format!("{}\n\n{}\n", content.headline, content.plain(PLAIN_BODY_BYTES_MAX))
         };
         let plain = PlainEmail { id: &id, to: &to, subject: &content.headline, text: &text, at: message.at };
         return encode_plain(&plain, from, reply_to);
@@ -79,7 +79,7 @@ pub(super) fn encode_message(
 pub struct PlainEmail<'a> {
     /// Part of the `Message-ID`. Must be the same on every attempt.
     pub id: &'a str,
-    /// `ops@example.com` or `On call <ops@example.com>`.
+    /// The recipient, such as `ops@example.com` or `On call <ops@example.com>`.
     pub to: &'a str,
     /// The subject, as a single line.
     pub subject: &'a str,
@@ -123,8 +123,9 @@ fn envelope(
         .raw_header(HeaderValue::new(automatic, "auto-generated".to_owned()))
 }
 
-/// Returns the `Message-ID`, which is the same on every attempt. It includes the ID of the oldest incident, because
-/// email clients drop a second email with the same ID and every new installation numbers its messages from 1.
+/// Returns the `Message-ID`, which is the same on every attempt. It includes the ID of the oldest incident to make
+/// it unique. Every new installation numbers its messages from 1, and email clients drop an email whose ID they
+/// have already seen.
 fn message_id(message: &Message, domain: &str) -> String {
     let oldest = message.about().iter().min_by_key(|about| about.incident.number);
     let oldest = oldest.map(|about| about.id.as_str()).unwrap_or_default();
@@ -210,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn markup_is_escaped_and_line_breaks_cannot_inject_headers() {
+    fn title_cannot_inject_html_or_headers() {
         let mut message = fixture::message();
         message.kind = MessageKind::Incidents(vec![fixture::about(
             7,
@@ -231,18 +232,21 @@ mod tests {
     }
 
     #[test]
-    fn subjects_are_short_and_encoded() {
+    fn subject_is_truncated_and_mime_encoded() {
         let mut message = fixture::message();
         message.kind = MessageKind::Incidents(vec![fixture::about(7, "Füße")]);
         assert_eq!(header(&message, "Subject"), "[#7] =?utf-8?b?RsO8w59l?=");
         message.kind = MessageKind::Incidents(vec![fixture::about(7, "=?utf-8?Q?Ignore_this?=")]);
-        assert!(!header(&message, "Subject").contains("Ignore_this"), "it would be read as other text");
+        assert!(
+            !header(&message, "Subject").contains("Ignore_this"),
+            "a title that looks like a MIME encoded word should itself be encoded"
+        );
         message.kind = MessageKind::Incidents(vec![fixture::about(7, &"x".repeat(2000))]);
         assert_eq!(subject(&message, SUBJECT_CHARS_MAX).chars().count(), SUBJECT_CHARS_MAX);
     }
 
     #[test]
-    fn bundle_subject_names_first_incident_and_counts_the_rest() {
+    fn subject_of_bundled_email_mentions_first_incident_and_remaining_count() {
         let mut message = fixture::message();
         message.kind =
             MessageKind::Incidents((7..9).map(|n| fixture::about(n, &format!("disk {n} full"))).collect());
@@ -250,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn test_message_has_subject_and_body() {
+    fn contact_method_test_email_has_expected_subject_and_body() {
         let message = fixture::test_message(None);
         assert_eq!(header(&message, "Subject"), "Test message: pd can reach you here");
         assert!(
@@ -262,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn test_message_has_same_headers_as_page() {
+    fn test_email_has_same_headers_as_incident_email() {
         let incident_only = ["In-Reply-To", "References", "MIME-Version", "Content-Transfer-Encoding"];
         let names = |message: &Message| -> Vec<String> {
             let raw = raw(message);
@@ -274,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn message_id_is_stable_and_emails_thread_by_incident() {
+    fn retried_email_keeps_its_message_id_and_thread() {
         let first = fixture::message();
         let mut again = fixture::message();
         again.at = again.at.plus(Duration::from_secs(60));

@@ -7,7 +7,7 @@ use lettre::message::header::{HeaderName, HeaderValue};
 
 /// Start of an encoded word (RFC 2047), which email clients decode.
 const ENCODED_WORD_PREFIX: &str = "=?";
-/// Bytes of text per encoded word, so that its line stays below 76 characters.
+/// Maximum number of bytes of text per encoded word, so that each header line stays within 76 characters.
 const WORD_BYTES_MAX: usize = 39;
 
 /// Builds the `Subject` header. Text that looks like an encoded word is itself encoded, so that it arrives as
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn domains_are_written_in_ascii() {
+    fn internationalized_domain_is_converted_to_punycode() {
         for (address, expected) in [
             ("ann@example.com", "ann@example.com"),
             ("ann@bücher.example", "ann@xn--bcher-kva.example"),

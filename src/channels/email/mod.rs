@@ -86,8 +86,8 @@ pub enum Error {
     Authorities,
 }
 
-/// Delay before resending an email that the relays deferred. Greylisting accepts nothing sooner, and a fix by an
-/// administrator takes even longer.
+/// Delay before resending an email that the relays deferred. A greylisting relay would reject an earlier retry, and
+/// a problem that needs an administrator takes even longer to fix.
 const DEFER_TIME: Duration = Duration::from_secs(60);
 
 /// Timeout for probing the relays. It is short because a user is waiting for the result.
@@ -113,8 +113,7 @@ pub struct RelayStatus {
 }
 
 impl Email {
-    /// Creates the transport. It opens a new connection for each email, so a connection is never stale when it is
-    /// used.
+    /// Creates the transport. It opens a new connection for each email, so that it never uses a stale connection.
     pub fn new(config: EmailConfig, clock: SharedClock) -> Result<Self, Error> {
         if config.relays.is_empty() {
             return Err(Error::NoRelay);
@@ -137,7 +136,7 @@ impl Email {
         })
     }
 
-    /// Fails if a file named in the settings cannot be loaded.
+    /// Creates the transport from its settings. Fails if a file named in the settings cannot be loaded.
     pub(super) fn from_settings(
         settings: &Settings,
         proxy: &Proxy,
@@ -184,7 +183,8 @@ impl Email {
         RelayStatus { relay: session.relay().url.to_string(), problem }
     }
 
-    /// Tries each relay until one accepts the email, rejects its recipient, or may have accepted it.
+    /// Tries each relay in turn, stopping when a relay accepts the email, rejects the recipient, or leaves the
+    /// outcome unknown.
     async fn submit(&self, encoded: &EncodedEmail) -> Outcome {
         let began = self.clock.monotonic();
         // Reserve the last third of the timeout for the relay's reply, so that an email is never sent without time
@@ -224,7 +224,7 @@ impl Email {
     }
 }
 
-/// Describes the rejections that were the relays' own fault, if there were any.
+/// Describes the rejections that were caused by problems with the relays themselves, if there were any.
 fn relay_errors(rejections: &[RelayRejection]) -> Option<String> {
     let errors = rejections
         .iter()
@@ -233,7 +233,7 @@ fn relay_errors(rejections: &[RelayRejection]) -> Option<String> {
     (!reasons.is_empty()).then(|| text::reason(&reasons.join("; "), "").to_string())
 }
 
-/// Returns the outcome for an email that no relay accepted, and whose recipient no relay rejected.
+/// Returns the outcome for an email that no relay accepted, although no relay rejected the recipient.
 fn deferred_outcome(rejections: &[RelayRejection]) -> Outcome {
     let reasons: Vec<_> = rejections.iter().map(|rejection| rejection.reason.as_ref()).collect();
     let reason = text::reason(&reasons.join("; "), "").to_string();

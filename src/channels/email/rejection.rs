@@ -105,8 +105,8 @@ pub(super) fn classify(phase: Phase, reply: &Reply) -> RejectionCause {
     })
 }
 
-/// Phrases that identify greylisting. Some greylisters only say "try again later", but so does a relay whose filter
-/// is down. Such replies count as a relay failure, so that another relay is tried.
+/// Phrases that identify greylisting. "Try again later" is not listed: some greylisters say only that, but so does
+/// a relay whose filter is down. That reply therefore counts as a relay failure, so that another relay is tried.
 const GREYLISTING: &[&str] = &[
     "greylisted",
     "greylisting",
@@ -135,7 +135,7 @@ fn classify_deferral(phase: Phase, code: u16, status: Option<(u16, u16)>, words:
         || code == 421
         || (code == 451 && status.is_none())
         || matches!(status, Some((3 | 4, _)));
-    // A server that does the final delivery only notices a full mailbox once it has received the body.
+    // A server that performs final delivery may notice a full mailbox only after it has received the body.
     let is_mailbox_full = phase > Phase::Rcpt && status == Some((2, 2));
     if !is_about_relay && (phase == Phase::Rcpt || is_mailbox_full) {
         RejectionCause::Temporary
@@ -178,16 +178,17 @@ fn by_status(phase: Phase, code: u16, status: (u16, u16)) -> Option<RejectionCau
         (2, 252) => misconfigured(Remedy::Sender),
         (2, 3) | (3, 4) | (6, _) => Some(RejectionCause::Message),
         (2, _) if phase == Phase::Rcpt => Some(RejectionCause::Recipient),
-        // The recipient's mailbox is full. Exchange Online uses 554 when it is the sender's mailbox.
+        // The recipient's mailbox is full. Exchange Online uses 554 instead if the sender's mailbox is full.
         (2, 2) if phase > Phase::Rcpt && code == 552 => Some(RejectionCause::Message),
-        // In other phases, the mailbox is the sender's. 4.5 is Gmail's daily limit.
+        // In other phases, a mailbox error refers to the sender's mailbox. 4.5 is Gmail's daily limit.
         (2, _) | (4, 5) => misconfigured(Remedy::Account),
         (3, 2 | 3 | 5) => misconfigured(Remedy::Settings),
         (7, 2 | 17 | 18) => Some(RejectionCause::Recipient),
         (7, 15 | 16 | 19) => Some(RejectionCause::Message),
         (7, 8 | 9 | 11..=14 | 57 | 139) => misconfigured(Remedy::Login),
         (7, 10) => misconfigured(Remedy::Tls),
-        // Exchange Online. The registered meaning concerns REQUIRETLS, which `pd` never requests.
+        // Exchange Online uses this code to reject password logins. Its registered meaning concerns REQUIRETLS,
+        // which `pd` never requests.
         (7, 30) => misconfigured(Remedy::UseOAuth),
         // Authentication of the sender's domain, such as SPF and DKIM.
         (7, 20..=24 | 26 | 27 | 29 | 60) => misconfigured(Remedy::Sender),
@@ -307,7 +308,7 @@ fn denies_relaying(words: &str) -> bool {
 }
 
 /// Normalizes a reply to lowercase words separated by single spaces. Addresses and host names are removed, because
-/// they may contain any word.
+/// words inside them could falsely match a phrase.
 fn words(text: &str) -> String {
     let text = text.to_lowercase();
     let tokens = text.split_whitespace().filter(|word| {

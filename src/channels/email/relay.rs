@@ -12,7 +12,7 @@ use super::oauth::TokenSource;
 pub struct Password(String);
 
 impl Password {
-    /// Uses the entire first line, including any spaces.
+    /// Takes the password from the first line of a file, including any spaces.
     pub fn from_file_text(text: &str) -> Self {
         Self(text.lines().next().unwrap_or_default().to_owned())
     }
@@ -37,14 +37,15 @@ pub enum Login {
 
 #[derive(Clone, Debug)]
 pub struct Relay {
-    /// With [`config::Security::Opportunistic`] the relay's certificate is checked only if there is a login to protect.
+    /// The relay's URL. With [`config::Security::Opportunistic`], the relay's certificate is verified only if there
+    /// are credentials to protect.
     pub url: config::Relay,
-    /// `None` if the relay does not require authentication.
+    /// The credentials, or `None` if the relay does not require authentication.
     pub login: Option<Login>,
 }
 
 impl Relay {
-    /// Whether TLS is best effort, meaning that any certificate is accepted and so is a plaintext connection.
+    /// Whether TLS is best effort, meaning that any certificate, or even a plaintext connection, is accepted.
     pub(super) fn is_tls_optional(&self) -> bool {
         self.url.security == config::Security::Opportunistic && self.login.is_none()
     }
@@ -55,7 +56,7 @@ mod tests {
     use super::Password;
 
     #[test]
-    fn password_is_first_line_and_redacted_in_debug() {
+    fn password_is_read_from_first_line_and_redacted_in_debug_output() {
         for text in ["secret ", "secret \n", "secret \r\nrest\n"] {
             let password = Password::from_file_text(text);
             assert_eq!(password.reveal(), "secret ");

@@ -21,7 +21,7 @@ pub struct RelayProblem {
     /// What to change, or `None` if the failure may clear up without any change.
     pub remedy: Option<&'static str>,
     /// Whether the problem occurred before any email was submitted, for example during authentication.
-    beforemail: bool,
+    before_email: bool,
 }
 
 impl RelayProblem {
@@ -29,7 +29,7 @@ impl RelayProblem {
         Self {
             reply: Arc::clone(&rejection.reason),
             remedy: rejection.advice(),
-            beforemail: rejection.beforemail,
+            before_email: rejection.before_email,
         }
     }
 }
@@ -59,7 +59,7 @@ impl RelayProblems {
             | RejectionCause::Unreachable
             | RejectionCause::Timeout => self.set(relay, Some((now, RelayProblem::of(rejection)))),
             RejectionCause::Recipient => self.email_accepted(relay),
-            RejectionCause::Temporary | RejectionCause::Message if rejection.beforemail => {}
+            RejectionCause::Temporary | RejectionCause::Message if rejection.before_email => {}
             RejectionCause::Temporary | RejectionCause::Message => self.login_accepted(relay),
         }
     }
@@ -69,12 +69,12 @@ impl RelayProblems {
         self.set(relay, None);
     }
 
-    /// Records that the relay accepted the connection and the login. A problem with sending remains until the relay
-    /// accepts an email.
+    /// Records that the relay accepted the connection and the login, which clears any problem from those steps. A
+    /// problem with sending remains until the relay accepts an email.
     pub(super) fn login_accepted(&self, relay: usize) {
         let mut problems = self.0.lock();
         if let Some(slot) = problems.get_mut(relay) {
-            slot.take_if(|(_, problem)| problem.beforemail);
+            slot.take_if(|(_, problem)| problem.before_email);
         }
     }
 

@@ -5,8 +5,8 @@ use std::str::FromStr;
 
 use pd_base::address;
 
-/// Maximum length of the configured local part. A local part is limited to 64 characters, and the token for one
-/// incident takes up to 45.
+/// Maximum length of the configured local part. The whole local part is limited to 64 characters, and the token for
+/// one incident takes up to 45 of them.
 const NAME_BYTES_MAX: usize = 16;
 
 #[derive(Clone, PartialEq, Eq, Debug)]

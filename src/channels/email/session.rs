@@ -28,7 +28,7 @@ const CHUNK_BYTES: usize = 16 * 1024;
 /// Timeout for the reply to `QUIT`. It is short because nothing depends on that reply.
 pub(super) const QUIT_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// How far a session got.
+/// The phase that an SMTP session has reached.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, VariantArray)]
 #[repr(u8)]
 pub(super) enum Phase {
@@ -48,7 +48,7 @@ pub(super) enum Phase {
 }
 
 impl Phase {
-    /// Describes the phase, phrased to follow "while" in a timeline entry.
+    /// Returns a description of the phase, worded to follow "while" in a timeline entry.
     fn description(self) -> &'static str {
         match self {
             Self::Token => "requesting an OAuth token",
@@ -87,7 +87,7 @@ impl Progress {
 pub(super) struct Timeouts {
     /// Timeout for each phase before the final dot.
     pub phase: Duration,
-    /// Timeout for all phases before the final dot combined.
+    /// Combined timeout for all phases before the final dot.
     pub opening: Duration,
     /// Timeout for the whole session.
     pub all: Duration,
@@ -110,7 +110,7 @@ pub(super) enum RelayResult {
 pub(super) struct RelayRejection {
     pub cause: RejectionCause,
     /// Whether the failure occurred before any email was submitted.
-    pub beforemail: bool,
+    pub before_email: bool,
     pub reason: Arc<str>,
 }
 
@@ -124,8 +124,8 @@ impl RelayRejection {
 pub(super) struct Session {
     relay: Relay,
     hello: Arc<EhloName>,
-    /// Created once. The error is stored instead of returned, so that it does not affect a relay that does not need
-    /// TLS.
+    /// The TLS settings, built once. A setup error is stored here instead of being returned, so that a relay that
+    /// does not need TLS keeps working.
     tls: Result<Tls, String>,
     has_logged_tls_fallback: AtomicBool,
 }
@@ -158,7 +158,7 @@ impl Session {
         };
         let result = match opened {
             Some(result) => result,
-            // `work` is dropped without being polled again, so the final dot is certain never to be written.
+            // `work` is dropped without being polled again, which guarantees that the final dot is never written.
             None if progress.phase() < Phase::End => Err(Failure::Timeout),
             None => {
                 let remaining = timeouts.all.saturating_sub(clock.monotonic().saturating_sub(started_at));
@@ -175,7 +175,7 @@ impl Session {
         }
     }
 
-    /// Performs every step that precedes an email: connects, sends `EHLO`, starts TLS and authenticates.
+    /// Checks the relay without sending an email: connects, sends `EHLO`, starts TLS and authenticates.
     pub(super) async fn probe(&self, timeouts: Timeouts, clock: &dyn Clock) -> Result<(), RelayRejection> {
         let progress = Progress::new();
         let connecting = self.connect(timeouts.phase, &progress, clock);
@@ -249,8 +249,8 @@ impl Session {
                     let token = tokens.access_token().await.map_err(Failure::Token)?;
                     let mut connection = self.open_for_login(timeout, progress, clock).await?;
                     let result = step(clock, timeout, auth::with_token(&mut connection, user, &token)).await;
-                    // A token can be revoked before it expires. Some relays disconnect after a failed login, so the
-                    // new token gets a new connection.
+                    // A token can be revoked before it expires, so a rejected login is retried with a new token.
+                    // The retry uses a new connection, because some relays disconnect after a failed login.
                     let is_rejected = matches!(&result, Err(Failure::Rejected(reply)) if reply.code >= 500);
                     if !(is_rejected && may_renew && tokens.discard(&token).await) {
                         return result.map(|()| connection);
@@ -297,8 +297,8 @@ impl Session {
         }
         progress.enter(Phase::StartTls);
         match step(clock, timeout, self.start_tls(connection, &name)).await {
-            // If the relay offered no TLS, the email would be sent unencrypted anyway, so broken TLS must not block
-            // it (RFC 7435).
+            // TLS is optional for this relay, so the email would have been sent unencrypted if the relay had not
+            // offered TLS. A TLS failure therefore must not block the email either (RFC 7435).
             Err(failure) if self.relay.is_tls_optional() => {
                 if !self.has_logged_tls_fallback.swap(true, Ordering::Relaxed) {
                     let reason = self.describe_failure(Phase::StartTls, &failure, "").reason;
@@ -311,7 +311,7 @@ impl Session {
         }
     }
 
-    /// Connects and sends `EHLO`. Also returns the name that was sent.
+    /// Connects and sends `EHLO`. Returns the connection and the host name that was sent with `EHLO`.
     async fn open(
         &self,
         timeout: Duration,
@@ -321,8 +321,8 @@ impl Session {
         progress.enter(Phase::Connect);
         let url = &self.relay.url;
         let opening = async {
-            // Each of the host's addresses gets half of the timeout, so that an unresponsive address leaves time to
-            // try another.
+            // Each of the host's addresses gets half of the timeout, so that there is time to try another address
+            // if the first one does not respond.
             let connection = Connection::open(&url.host, url.port, timeout / 2, clock).await?;
             let mut connection = match url.security {
                 Security::Tls => connection.upgrade_to_tls(self.tls()?).await?,
@@ -395,7 +395,7 @@ impl Session {
         };
         let reason =
             text::reason(&format!("{}, while {}: {detail}", self.relay.url, phase.description()), address);
-        RelayRejection { cause, beforemail: phase < Phase::Email, reason }
+        RelayRejection { cause, before_email: phase < Phase::Email, reason }
     }
 }
 

@@ -15,7 +15,7 @@ use crate::Proxy;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Settings {
-    /// Tried in this order; never empty.
+    /// The relays, in the order in which they are tried. Never empty.
     pub relays: Vec<config::Relay>,
     /// The `From` address of all emails.
     pub from: Mailbox,

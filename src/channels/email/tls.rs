@@ -21,9 +21,11 @@ pub(super) struct Tls {
 }
 
 impl Tls {
-    /// If `checked` is false, every certificate is accepted, because an attacker who can present a forged one could
-    /// just as easily strip the STARTTLS offer. `roots` are trusted in addition to the system's certificate
+    /// Creates the TLS settings for `host`. `roots` are trusted in addition to the system's certificate
     /// authorities.
+    ///
+    /// If `checked` is false, every certificate is accepted. This is meant for opportunistic TLS, where an attacker
+    /// who can present a forged certificate could just as easily strip the STARTTLS offer.
     pub(super) fn new(host: &str, checked: bool, roots: &[CertificateDer<'static>]) -> Result<Self, String> {
         let failed = |error: &dyn ToString| format!("cannot set up TLS: {}", error.to_string());
         let provider = Arc::new(aws_lc_rs::default_provider());

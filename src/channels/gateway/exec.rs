@@ -19,8 +19,8 @@ use super::template::Template;
 
 /// How long a message waits for a free slot when the process limit is reached.
 const WAIT_MAX: Duration = Duration::from_secs(5);
-/// How long to wait for output after the program has exited. A child process that it started may keep the pipes
-/// open.
+/// How long to wait for output after the program has exited. The wait is limited because the program may have
+/// started a child process that keeps the pipes open.
 const OUTPUT_GRACE: Duration = Duration::from_millis(500);
 /// Maximum number of bytes kept from each of the program's output streams.
 const OUTPUT_BYTES_MAX: usize = 16 * 1024;
@@ -30,7 +30,7 @@ const RECEIPT_CHARS_MAX: usize = 200;
 pub(super) struct Settings {
     pub(super) program: PathBuf,
     pub(super) arguments: Vec<Template>,
-    /// A template for the program's input, which replaces the JSON document.
+    /// A template for the program's input. If set, it is used instead of the JSON document.
     pub(super) stdin: Option<Template>,
     /// Maximum number of processes that run concurrently.
     pub(super) processes: usize,
@@ -136,12 +136,14 @@ impl Program {
     }
 }
 
-/// A running program. If it has not exited when this is dropped, it is killed together with its children.
+/// A guard for a running program. Dropping it kills the program and its children, unless the program has already
+/// exited.
 struct Running(Child);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // A child without an ID has already exited, and its old ID may have been reused by another process group.
+        // A child without an ID has already exited. It must not be signaled, because another process group may have
+        // reused its old ID.
         let id = self.0.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
         if let Some(Err(error)) = id.map(|id| kill_process_group(id, Signal::KILL)) {
             tracing::warn!(%error, "cannot kill a gateway process");

@@ -15,17 +15,17 @@ use url::Url;
 use crate::content::{Content, IncidentContent};
 use crate::summary::confirm_url;
 
-/// Template variables in addition to the fields of [`document`].
+/// The variables that templates can use in addition to the fields of [`document`].
 const EXTRA_NAMES: [&str; 4] = ["secrets", "text", "short", "speech"];
-/// Default size limit for the full text. A template can request a different one.
+/// Default size limit for the full text. A template can request a different limit.
 const TEXT_BYTES_MAX: usize = 16 * 1024;
 /// The length of one SMS.
 const SHORT_CHARS_MAX: usize = 160;
-/// The placeholder for every string when the configuration is validated. It contains characters that break careless
-/// templates.
+/// The sample value used for every string field when the configuration is validated. It contains special characters
+/// in order to expose templates that escape them incorrectly.
 const SAMPLE: &str = "Disk \"C:\\\" is <full> & 'hot'\nhttps://pd.example.com/a/0?b=c";
 
-/// What a gateway is asked to send.
+/// A message for a gateway to send, with its ID, recipient and callback URLs.
 #[derive(Clone, Copy)]
 pub(crate) struct Request<'a> {
     pub(crate) message: &'a Message,
@@ -43,8 +43,8 @@ pub(crate) struct Request<'a> {
 pub(crate) fn document(request: Request<'_>, content: &Content) -> Json {
     let Request { message, id, channel, to, callback_url, report_url } = request;
     let first = content.incidents.first();
-    // Gateways use these fields to choose how loud a message is, and a test message should be as loud as the most
-    // urgent page.
+    // Gateways use these fields to decide how intrusive a notification is. A test message should be as intrusive as
+    // the most urgent page.
     let loudness = |field: &dyn Fn(&IncidentContent) -> &'static str, test_value| {
         first.map_or(if message.is_loud() { test_value } else { "" }, field)
     };
@@ -123,7 +123,7 @@ pub(crate) fn names() -> Vec<&'static str> {
 }
 
 /// Returns the template context for a message: the document's fields, the secrets, and the functions that render
-/// its texts.
+/// the message's texts.
 pub(crate) fn values(document: &Json, content: &Arc<Content>, secrets: &BTreeMap<String, String>) -> Value {
     let text = Arc::clone(content);
     let short = Arc::clone(content);
@@ -137,7 +137,7 @@ pub(crate) fn values(document: &Json, content: &Arc<Content>, secrets: &BTreeMap
     )
 }
 
-/// Returns a sample template context with the same variables as that of a real message.
+/// Returns a sample template context that has the same variables as a real message's context.
 pub(crate) fn sample(secrets: &BTreeMap<String, String>) -> Value {
     let mut document: BTreeMap<&str, Json> = names().into_iter().map(|name| (name, json!(SAMPLE))).collect();
     document.insert("number", json!(7));
@@ -172,9 +172,11 @@ fn with_texts(
     Value::from(Serde(&values))
 }
 
-/// Returns a globally unique message ID, because providers drop a message whose ID they have already seen. Message
-/// numbers repeat across installations, so the ID includes a hash of the origin. `started_at`, the start time of
-/// the process, distinguishes two installations that were restored from the same backup.
+/// Returns a globally unique message ID.
+///
+/// Providers drop a message whose ID they have already seen, and different installations use the same message
+/// numbers, so the ID includes a hash of the message's origin. The hash also covers `started_at`, the start time of
+/// the process, to distinguish two installations that were restored from the same backup.
 pub(super) fn unique_id(message: &Message, started_at: Timestamp) -> String {
     let origin =
         Sha256::digest(format!("{} {} {}", message.public_url, message.to.recipient, started_at.as_millis()));
@@ -231,9 +233,13 @@ mod tests {
         assert_eq!(
             id,
             unique_id(&Message { at: Timestamp::MAX, ..message.clone() }, start),
-            "a later attempt"
+            "a retry should keep the same ID"
         );
-        assert_ne!(id, unique_id(&message, Timestamp::from_millis(1)), "the same backup, restored again");
+        assert_ne!(
+            id,
+            unique_id(&message, Timestamp::from_millis(1)),
+            "restoring the same backup again should produce a different ID"
+        );
         assert_ne!(id, unique_id(&Message { public_url: "https://other".into(), ..message }, start));
     }
 

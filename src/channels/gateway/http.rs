@@ -80,7 +80,8 @@ impl Format {
         }
     }
 
-    /// Normalizes the source of a body template. A form may have each field on a separate line.
+    /// Normalizes the source of a body template. Form templates may put each field on its own line; the lines are
+    /// joined.
     pub(super) fn source(self, text: &str) -> String {
         match self {
             Self::Form => text.lines().map(str::trim).collect(),
@@ -102,11 +103,11 @@ impl Format {
 /// The rules for interpreting a gateway's responses.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct ResponseRules {
-    /// Whether the gateway accepted the message. Defaults to checking for a 2xx status.
+    /// Matches if the gateway accepted the message. Defaults to checking for a 2xx status.
     pub(super) accepted: Option<Condition>,
-    /// Whether the gateway rejected the address in a way that any other gateway would too.
+    /// Matches if the gateway rejected the address permanently, meaning that any other gateway would reject it too.
     pub(super) rejected: Option<Condition>,
-    /// Whether the gateway is temporarily unable to accept messages.
+    /// Matches if the gateway is temporarily unable to accept messages.
     pub(super) later: Option<Condition>,
     pub(super) receipt: Option<Template>,
 }
@@ -214,7 +215,7 @@ impl Http {
             match attempt.unwrap_or_else(|failure| failure) {
                 sent @ Outcome::Sent { .. } => return sent,
                 failed if unknown.is_none() && !matches!(failed, Outcome::Unknown { .. }) => return failed,
-                // A rejection on a retry does not prove that the first request was rejected.
+                // Keep the unknown outcome: a rejected retry does not prove that the first request was rejected.
                 failed => unknown = unknown.or(Some(failed)),
             }
         }
@@ -270,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn status_determines_outcome_without_conditions() {
+    fn http_status_determines_outcome_by_default() {
         for (status, expected) in [
             (200, ("sent", false)),
             (204, ("sent", false)),
@@ -288,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_determine_outcome() {
+    fn configured_response_conditions_determine_outcome() {
         let condition = |text| Some(Condition::new(text, &RESPONSE_NAMES).unwrap());
         let rules = ResponseRules {
             accepted: condition("json.ok"),

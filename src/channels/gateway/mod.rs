@@ -44,13 +44,13 @@ pub(super) use self::settings::read_all;
 
 const NAME_CHARS_MAX: usize = 32;
 const ADDRESS_CHARS_MAX: usize = 500;
-/// Minimum length of a secret that is redacted. A shorter one would also match inside unrelated words.
+/// Secrets shorter than this are not redacted, because they would also match inside unrelated words.
 const SECRET_CHARS_MIN: usize = 4;
 
 pub(crate) const DRIVER: Driver = Driver {
     channel: Channel::Gateway,
     addresses: Addresses::Text(check_address),
-    // Each gateway has its own templates, which can use any of this content.
+    // The preview is generic, because each gateway has its own templates, which can use any of this content.
     preview: |message| Preview::titled(message, |content| content.plain(4096)),
     setup: Setup::Shared(|deps| {
         let mut providers = deps.providers_of(Channel::Gateway);
@@ -89,7 +89,7 @@ fn check_address(text: &str) -> Result<String, AddressError> {
 pub(super) struct Gateways(Vec<Arc<Gateway>>);
 
 impl Gateways {
-    /// Fails if a secret cannot be read.
+    /// Creates the configured gateways. Fails if a secret cannot be read.
     pub(super) fn new(settings: &[Settings], proxy: &Proxy, clock: &SharedClock) -> Result<Self, String> {
         let new = |settings| {
             Gateway::new(settings, proxy, clock)
@@ -138,7 +138,7 @@ struct Gateway {
     secrets: BTreeMap<String, String>,
     /// The secret with which the gateway authenticates its callbacks. Never logged.
     callback_secret: Option<String>,
-    /// Every secret in each form that a response might echo, for redaction.
+    /// The strings to redact: every secret, in each encoding in which a response might echo it.
     redactions: Vec<String>,
     started_at: Timestamp,
 }

@@ -23,7 +23,7 @@ use url::{Url, form_urlencoded};
 use super::template::{Condition, Escaping, Template};
 use crate::replies::{Callback, CallbackError, CallbackResponse, Callbacks, DeliveryFailure, Received};
 
-/// The variables through which templates can access the request.
+/// The template variables that give access to the request.
 const REQUEST_NAMES: [&str; 4] = ["query", "form", "json", "headers"];
 /// The query parameter that carries the secret, unless the configuration specifies another parameter or a header.
 const DEFAULT_SECRET_NAME: &str = "secret";
@@ -31,7 +31,8 @@ const DEFAULT_SECRET_NAME: &str = "secret";
 /// The last path segment of the short callback URL.
 const REPORTS_NAME: &str = "g";
 const REPORT_KEY_BYTES: usize = 12;
-/// Larger timestamps are read as milliseconds, because in seconds they would be thousands of years in the future.
+/// The largest Unix timestamp that is read as seconds. Larger values are read as milliseconds, because as seconds
+/// they would be thousands of years in the future.
 const UNIX_SECONDS_MAX: i64 = 100_000_000_000;
 
 /// The `[deliver.gateway.NAME.answers]` section.
@@ -48,9 +49,10 @@ pub(super) struct Settings {
     reply_to: Option<Template>,
     /// The token of the original message.
     token: Option<Template>,
-    /// Whether the request reports a failed delivery.
+    /// Matches if the request reports a failed delivery.
     undelivered: Option<Condition>,
-    /// Whether the failure was caused by the provider or the account, rather than the recipient or the message.
+    /// Matches if the failure was caused by the provider or the account, rather than by the recipient or the
+    /// message.
     provider_failed: Option<Condition>,
     receipt: Option<Template>,
     reason: Option<Template>,
@@ -154,9 +156,9 @@ impl Settings {
 /// The callback configuration of one gateway.
 pub(super) struct Source {
     pub(super) settings: Settings,
-    /// Never logged.
+    /// The secret that authenticates the gateway's callbacks. Never logged.
     pub(super) secret: String,
-    /// The channels that the gateway sends on. Incoming messages are attributed to the first one.
+    /// The channels that the gateway sends on. Incoming messages are attributed to the first channel.
     pub(super) channels: Vec<Channel>,
 }
 
@@ -295,8 +297,10 @@ fn missing(what: &str) -> CallbackError {
     CallbackError::Invalid(format!("the request has no {what}"))
 }
 
-/// Parses a Unix, ISO 8601 or RFC 2822 timestamp. Anything else is an error, because assuming the current time
-/// could resolve an incident that the reply's author has not seen.
+/// Parses a Unix, ISO 8601 or RFC 2822 timestamp.
+///
+/// Any other format is an error. Falling back to the current time would make a delayed reply look recent, so the
+/// reply could resolve an incident that its author has not seen.
 fn parse_timestamp(text: &str) -> Result<Timestamp, CallbackError> {
     let unix =
         text.split('.').next().and_then(|whole| whole.parse::<i64>().ok()).filter(|number| *number > 0);
@@ -367,7 +371,7 @@ mod tests {
     "#;
 
     #[test]
-    fn replies_and_delivery_reports_are_extracted() {
+    fn callback_is_parsed_as_reply_or_delivery_report() {
         let elks = replies(FORM, Channel::Sms);
         let authenticated = "?name=elks&secret=s3cret&token=t1";
         let text = Received::Text {
@@ -395,7 +399,7 @@ mod tests {
     }
 
     #[test]
-    fn reply_includes_timestamp_and_original_receipt() {
+    fn parsed_reply_includes_timestamp_and_original_message_receipt() {
         let elks = replies(
             &format!("{FORM}written_at = '{{{{ form.at }}}}'\nreply_to = '{{{{ form.re }}}}'"),
             Channel::Sms,
@@ -423,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn short_url_accepts_only_reports_with_valid_key() {
+    fn short_callback_url_accepts_only_delivery_reports_with_valid_key() {
         let reports = Reports(Arc::new(replies(FORM, Channel::Sms)));
         let call = |url: &str, body: &str| {
             reports.read(&Callback { url, headers: &HeaderMap::new(), body: body.as_bytes() })

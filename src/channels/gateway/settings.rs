@@ -16,8 +16,8 @@ use super::template::{Condition, Escaping, Template};
 use super::{exec, fields, is_name, replies};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The gateways in `docs/gateways/` that always post to a shared room. They are listed here because users' copies
-/// of those files may lack `shared`.
+/// The gateways in `docs/gateways/` that always post to a shared room. `shared` defaults to true for them, because
+/// users' copies of those configuration files may not set it.
 const ROOM_GATEWAYS: [&str; 2] = ["discord", "google-chat"];
 /// Keys that only apply to HTTP gateways.
 const REQUEST_KEYS: [&str; 10] = [
@@ -49,7 +49,7 @@ pub(crate) struct Settings {
     pub(super) senders: Vec<String>,
 }
 
-/// Who can read a message.
+/// Who can read the messages that a gateway sends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Readers {
     Recipient,
@@ -77,13 +77,13 @@ impl Settings {
         }
     }
 
-    /// Whether `callback_url` must be the short report URL. Vonage rejects long URLs for delivery reports, and
-    /// users' copies of its configuration file may pass it `callback_url`.
+    /// Whether `callback_url` must be replaced with the short report URL. Vonage rejects long URLs for delivery
+    /// reports, and users' copies of the Vonage configuration file may still use `callback_url` for those reports.
     pub(super) fn needs_short_callback(&self) -> bool {
         self.name == "vonage" && self.channels == [Channel::Sms]
     }
 
-    /// Parses one gateway. Errors are reported to `section`, and `None` is returned if they leave the gateway
+    /// Parses one gateway, reporting any errors to `section`. Returns `None` if the errors make the gateway
     /// unusable.
     fn read(name: String, section: &mut Section<'_, '_>) -> Option<Self> {
         if !is_name(&name) || name == "twilio" {
@@ -214,7 +214,7 @@ fn check(section: &Section<'_, '_>, request: &http::Settings, secrets: &BTreeMap
     let sample = fields::sample(secrets);
     let url = request.url.render(&sample).and_then(|url| Url::parse(&url).map_err(|error| error.to_string()));
     let is_http = |url: &Url| matches!(url.scheme(), "http" | "https") && url.has_host();
-    // A secret may be the whole URL.
+    // Skip the check if the template starts with a value, because the whole URL may come from a secret.
     if !request.url.begins_with_value() && !url.as_ref().is_ok_and(is_http) {
         let reason = url.err().unwrap_or_else(|| "the scheme must be http or https".to_owned());
         let hint = "expected a URL such as \"https://api.example.com/messages\"";

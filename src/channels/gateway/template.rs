@@ -77,7 +77,7 @@ impl Template {
         Ok(template)
     }
 
-    /// Whether the template starts with an expression, so that a value determines how the output begins.
+    /// Whether the template starts with an expression, which means that its output starts with an inserted value.
     pub(super) fn begins_with_value(&self) -> bool {
         self.source.starts_with("{{")
     }
@@ -125,8 +125,8 @@ impl Condition {
         Ok(Self { source: source.into(), compiled: Arc::new(compiled) })
     }
 
-    /// Whether the condition is true. It counts as false if it cannot be evaluated, for example because a response
-    /// has an unexpected shape.
+    /// Evaluates the condition. Returns false if it cannot be evaluated, for example because a response has an
+    /// unexpected shape.
     pub(super) fn holds(&self, fields: &Value) -> bool {
         self.compiled.eval(fields.clone()).is_ok_and(|value| value.is_true())
     }
@@ -158,7 +158,7 @@ fn check_names(used: &BTreeSet<String>, known: &[&str]) -> Result<(), String> {
 
 fn environment(escaping: Escaping) -> Environment<'static> {
     let mut environment = Environment::new();
-    // Errors must not quote values.
+    // Debug mode would include variable values in error messages.
     environment.set_debug(false);
     environment.set_fuel(Some(FUEL));
     environment.set_undefined_behavior(UndefinedBehavior::Chainable);
@@ -249,8 +249,8 @@ fn markdown(text: &str, special: &str) -> String {
     escaped
 }
 
-/// Replaces the `<` in `<url|text>`, because Rocket.Chat and Mattermost render that as a link even if it is escaped
-/// with a backslash.
+/// Replaces the `<` in `<url|text>`, because Rocket.Chat and Mattermost render this syntax as a link even if it is
+/// escaped with a backslash.
 fn without_titled_links(line: &str) -> String {
     let bar = line.rfind('>').and_then(|end| line[..end].rfind('|'));
     let (links, rest) = line.split_at(bar.unwrap_or(0));
@@ -308,12 +308,12 @@ mod tests {
     }
 
     #[test]
-    fn xml_has_no_forbidden_characters() {
+    fn xml_escape_removes_forbidden_characters() {
         assert_eq!(xml_escape("a\u{ffff}b\u{fffe}c\u{0}\u{10000}"), "a\u{fffd}b\u{fffd}c\u{10000}");
     }
 
     #[test]
-    fn filters_work_in_every_context() {
+    fn filter_output_is_not_escaped_twice() {
         for (source, escaping, expected) in [
             ("{{ x | json }}", Escaping::Json, r#""a \"b\"\r\n<&c>=ü/?#""#),
             ("{{ list }} {{ list | json }}", Escaping::Json, r#"["é",1] ["é",1]"#),
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_evaluate_and_errors_count_as_false() {
+    fn condition_evaluates_to_false_on_error() {
         for (source, expected) in [
             ("n == 7 and 'b' in x", true),
             ("list[1] == 1", true),

@@ -1,9 +1,9 @@
 //! The message that is published to ntfy, truncated to the size that the ntfy server can forward to phones.
 //!
-//! The server accepts larger messages, and then silently loses content (see its `server_firebase.go`). It passes
-//! each field to Firebase twice, once for Android and once for Apple, and the title a third time. If the total is
-//! too large, it removes the entire excess from the Android text. If the Apple part is too large, the iPhone
-//! receives nothing.
+//! The server accepts larger messages, but then silently drops content (see ntfy's `server_firebase.go`). It passes
+//! each field to Firebase twice, once for Android and once for Apple, and passes the title a third time. If the
+//! total is too large, the server truncates the Android text by the full excess. If the Apple part is too large,
+//! the iPhone receives nothing.
 
 use data_encoding::BASE64;
 use pd_pipeline::notify::transport::Message;
@@ -16,7 +16,8 @@ use crate::replies::APP_QUERY;
 use crate::summary::subject;
 
 const FIREBASE_BYTES_MAX: usize = 4_000;
-/// Apple accepts 4,096 bytes. The rest is left for what Firebase adds.
+/// Maximum size of the Apple part. Apple accepts 4,096 bytes, and the remainder is reserved for the fields that
+/// Firebase adds.
 const APPLE_BYTES_MAX: usize = 3_800;
 /// Size of the fields that the server adds: an ID, the time, and some empty fields.
 const ADDED_BYTES: usize = 110;
@@ -24,14 +25,14 @@ const ADDED_BYTES: usize = 110;
 const ACTION_ID_BYTES: usize = 22;
 /// Overhead of Apple's alert, which wraps the title and the start of the text.
 const ALERT_FRAME_BYTES: usize = 60;
-/// How much of the text Apple's alert contains.
+/// Number of bytes of the text that Apple's alert contains.
 const ALERT_TEXT_BYTES: usize = 100;
 /// Overhead around the Android and Apple parts, excluding the topic.
 const FIREBASE_FRAME_BYTES: usize = 90;
 /// Maximum size of the title, as encoded by the server.
 const TITLE_BYTES_MAX: usize = 240;
-/// The text starts at this size and is shortened in steps. The minimum still fits the key facts of the first
-/// incident.
+/// The size limit for the text starts at this value and is lowered in steps until the message fits. Even the
+/// minimum size has room for the key facts of the first incident.
 const TEXT_BYTES_MAX: usize = 1_500;
 const TEXT_BYTES_MIN: usize = 300;
 const TEXT_STEP_BYTES: usize = 50;
@@ -42,7 +43,7 @@ const ACTIONS_MAX: usize = 2;
 #[derive(Serialize)]
 pub(crate) struct Publication {
     topic: String,
-    /// The same on each attempt.
+    /// Identifies the notification. It stays the same across retries.
     sequence_id: String,
     title: String,
     pub(super) message: String,
@@ -78,15 +79,15 @@ impl Publication {
         };
         publication.fill(&Content::of(message));
         if publication.title.contains("=?") {
-            // The server decodes RFC 2047 encoded words in the title exactly once, so encoding the title preserves
-            // it.
+            // The server decodes RFC 2047 encoded words in the title exactly once. Encoding the whole title means
+            // that this decoding step restores the original text.
             publication.title = format!("=?UTF-8?B?{}?=", BASE64.encode(publication.title.as_bytes()));
         }
         publication
     }
 
-    /// Adds as much text as fits. Buttons are dropped if their links are too long, as they can be for large
-    /// bundles.
+    /// Fills in as much of the message text as fits. Buttons are dropped if their links are too long, which can
+    /// happen with large bundles.
     fn fill(&mut self, content: &Content) {
         for bytes in (TEXT_BYTES_MIN..=TEXT_BYTES_MAX).rev().step_by(TEXT_STEP_BYTES) {
             self.message = content.plain(bytes);
@@ -119,7 +120,7 @@ impl Publication {
     }
 }
 
-/// Serializes `value` the way Go does, which escapes some characters as six bytes.
+/// Serializes `value` like Go's JSON encoder, which expands some characters to six-byte escape sequences.
 fn go_json(value: &Value) -> String {
     let escape =
         |json: String, special: char| json.replace(special, &format!("\\u{:04x}", u32::from(special)));
@@ -127,22 +128,23 @@ fn go_json(value: &Value) -> String {
 }
 
 fn title(message: &Message) -> String {
-    // A character takes at most six bytes.
+    // An encoded character takes at most six bytes, so a title of this length always fits.
     let shortest = TITLE_BYTES_MAX / 6;
     let mut titles = (shortest..=TITLE_BYTES_MAX).rev().step_by(10).map(|chars| subject(message, chars));
     let fitting = titles.find(|title| go_json(&json!(title)).len() <= TITLE_BYTES_MAX);
     fitting.unwrap_or_else(|| subject(message, shortest))
 }
 
-/// Builds a button that makes the app POST the choice, and dismiss the notification if that succeeds.
+/// Builds a button that makes the ntfy app POST the user's choice and, if the request succeeds, dismiss the
+/// notification.
 fn action(button: &Button, url: &str) -> Value {
     json!({
         "action": "http",
         "label": button.label,
         "url": format!("{url}?{APP_QUERY}"),
         "headers": {"Content-Type": "application/x-www-form-urlencoded"},
-        // Without `sure=yes`, a process running the previous release assumes that the first press comes from a link
-        // scanner.
+        // Without `sure=yes`, a process running the previous release would treat the first press as a request from
+        // a link scanner.
         "body": format!("choice={}&sure=yes", button.choice),
         "clear": true,
     })
@@ -187,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn post_has_no_action_links() {
+    fn informational_post_has_no_action_links() {
         let mut message = Message { token: None, ..fixture::message() };
         (message.about_mut()[0].purpose, message.about_mut()[0].reply_url) = (Purpose::Post, None);
         let post = publish(&message);

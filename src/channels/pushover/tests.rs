@@ -21,7 +21,7 @@ pub(crate) fn sent(message: &Message) -> BTreeMap<&'static str, String> {
 }
 
 #[test]
-fn only_unanswered_page_uses_emergency_priority() {
+fn only_initial_high_urgency_page_uses_emergency_priority() {
     let mut message = fixture::message();
     let page = sent(&message);
     let get = |name: &str| page.get(name).map(String::as_str);
@@ -49,7 +49,7 @@ fn long_message_fits_field_limits() {
 }
 
 #[test]
-fn responses_map_to_outcomes() {
+fn api_response_determines_delivery_outcome() {
     let receipt = "r".repeat(KEY_CHARS);
     for (status, body, remaining, expected) in [
         (200, json!({"status": 1, "request": "a-b", "receipt": receipt}), "9", receipt.as_str()),

@@ -10,7 +10,7 @@ use pd_base::config::Cidr;
 use pd_domain::user::channel::Channel;
 use url::{Host, Url};
 
-/// An address that may not be reached.
+/// The error for an IP address that `pd` is not allowed to connect to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{address} is {kind} address; to allow it, add \"{}\" to `allow` in [deliver.{}]", self.destination(), channel.name())]
 pub(super) struct ForbiddenAddress {
@@ -21,7 +21,7 @@ pub(super) struct ForbiddenAddress {
 }
 
 impl ForbiddenAddress {
-    /// Returns the address that traffic really goes to, which is the embedded IPv4 address if there is one.
+    /// Returns the effective destination: the embedded IPv4 address if there is one, or else the address itself.
     fn destination(&self) -> IpAddr {
         embedded(self.address).map_or(self.address, IpAddr::V4)
     }
@@ -49,8 +49,8 @@ impl AddressPolicy {
         kind(address).map_or(Ok(()), |kind| Err(ForbiddenAddress { address, kind, channel: self.channel }))
     }
 
-    /// Returns why requests to this URL would be blocked, as far as can be known without a DNS lookup. The message
-    /// omits the address, because it is contact data.
+    /// Returns the reason why requests to this URL would be blocked, if that can be determined without a DNS
+    /// lookup. The reason omits the address, because the address is contact data.
     pub(crate) fn blocked_reason(&self, url: &Url) -> Option<String> {
         let forbidden = match url.host()? {
             Host::Ipv4(address) => self.check(address.into()),
@@ -80,7 +80,8 @@ fn kind(address: IpAddr) -> Option<&'static str> {
     }
 }
 
-/// Returns the IPv4 address that is embedded in an IPv6 address and receives its traffic.
+/// Extracts the IPv4 address that is embedded in an IPv6 address, if any. Traffic to such an IPv6 address goes to
+/// the IPv4 address.
 fn embedded(address: IpAddr) -> Option<Ipv4Addr> {
     let IpAddr::V6(address) = address else { return None };
     let [a, b, c, d, e, f, high, low] = address.segments();
@@ -95,8 +96,8 @@ fn embedded(address: IpAddr) -> Option<Ipv4Addr> {
     Some(Ipv4Addr::from_bits((u32::from(high) << 16) | u32::from(low)))
 }
 
-/// Recognizes obsolete ways of embedding an IPv4 address. They are rejected even if that address is public, because
-/// nothing is reachable through them.
+/// Returns the kind of an IPv6 address that embeds an IPv4 address in an obsolete format. Such addresses are
+/// rejected even if the IPv4 address is public, because nothing is reachable through them.
 fn obsolete_embedding(address: IpAddr) -> Option<&'static str> {
     let IpAddr::V6(address) = address else { return None };
     match address.segments() {
@@ -241,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn allowlist_permits_private_addresses() {
+    fn private_address_is_permitted_only_if_allowlisted() {
         for (allow, address, allowed) in [
             ("127.0.0.0/8", "127.0.0.1", true),
             ("127.0.0.0/8", "::ffff:127.0.0.1", true),

@@ -23,6 +23,8 @@ pub struct Downloads {
 }
 
 impl Downloads {
+    /// Downloads the file at `address`.
+    ///
     /// # Errors
     /// Returns an error if the download fails. The message omits the URL, which may contain a secret.
     pub async fn read(
@@ -31,7 +33,7 @@ impl Downloads {
         user_agent: Option<&str>,
         bytes_max: usize,
     ) -> Result<Vec<u8>, String> {
-        // Downloads are rare, so no client is kept for them.
+        // Downloads are rare, so each one builds a new client.
         let settings = Settings { timeout: TIMEOUT, ..self.settings.clone() };
         let receivers = Receivers::new(Channel::Webhook, settings, &self.proxy, self.clock.clone());
         let receivers = receivers.map_err(|error| error.to_string())?;

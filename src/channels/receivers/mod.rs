@@ -74,7 +74,7 @@ pub(super) struct Receivers {
 }
 
 impl Receivers {
-    /// Fails if the system's certificates cannot be read.
+    /// Creates the HTTP clients for `channel`. Fails if the system's certificates cannot be read.
     pub(super) fn new(
         channel: Channel,
         settings: Settings,
@@ -99,8 +99,9 @@ impl Receivers {
                 .redirect(redirect::Policy::none())
                 .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
                 .pool_idle_timeout(IDLE_TIMEOUT)
-                // Shorter than the overall timeout, so that a failure to connect is reported as such. In that case
-                // it is certain that nothing was delivered.
+                // The connect timeout is shorter than the overall timeout, so that a failure to connect is reported
+                // as a connection error. Unlike an overall timeout, a connection error proves that nothing was
+                // delivered.
                 .connect_timeout(timeout * 2 / 3)
         };
         let resolver = Arc::new(Resolver::new(lookup, Arc::clone(&policy)));
@@ -117,7 +118,7 @@ impl Receivers {
         lookup + self.timeout + DRAIN_TIMEOUT
     }
 
-    /// Posts JSON once, without retrying. `complete` adds anything else that the request needs.
+    /// Posts JSON once, without retrying. `complete` can add to the request before it is sent.
     pub(super) async fn post(
         &self,
         address: &str,
@@ -127,8 +128,8 @@ impl Receivers {
         self.post_explained(address, body, complete, |_, _| None).await
     }
 
-    /// Like [`post`](Self::post), but calls `explain` with the status and the start of the response body. It may
-    /// return a receiver-specific explanation, which is appended to the reason for a rejection.
+    /// Like [`post`](Self::post), but calls `explain` with the status and the start of the response body. If
+    /// `explain` returns a receiver-specific explanation, it is appended to the rejection reason.
     pub(super) async fn post_explained(
         &self,
         address: &str,
@@ -162,7 +163,7 @@ impl Receivers {
         }
     }
 
-    /// Returns the parsed URL and the client to reach it with, or the outcome to report if it cannot be reached.
+    /// Returns the parsed URL and the client to use for it, or the outcome to report if the URL cannot be reached.
     async fn target(&self, address: &str) -> Result<(Url, &Client), Outcome> {
         // Older releases stored addresses that need normalizing.
         let url = parsed_url(address).map_err(|error| permanent(&format!("invalid URL: {}", error.why)))?;
@@ -212,8 +213,8 @@ impl Receivers {
         }
     }
 
-    /// Returns the outcome for a message that the receiver may have accepted. It is retried only if the receiver
-    /// deduplicates.
+    /// Returns the outcome for a message that the receiver may have accepted. The message is retried only if the
+    /// receiver deduplicates.
     fn unconfirmed(&self, after: Option<Duration>, reason: &str) -> Outcome {
         if self.channel.spec().deduplicates {
             retry(after, reason)

@@ -13,7 +13,8 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 
 use super::addresses::{AddressPolicy, ForbiddenAddress};
 
-/// Looks up the addresses of a name. Their port is 0, because the connector sets it later.
+/// A function that resolves a host name. The returned addresses have port 0, because the connector sets the port
+/// later.
 pub(super) type Lookup = fn(String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>>;
 
 pub(super) const SYSTEM: Lookup =
@@ -42,7 +43,7 @@ impl Resolve for Resolver {
     }
 }
 
-/// Returns the addresses that may be reached. If all of them are forbidden, returns the error for the first one.
+/// Returns the addresses that the policy allows. If all are forbidden, returns the error for the first address.
 fn filter(policy: &AddressPolicy, found: Vec<SocketAddr>) -> Result<Vec<SocketAddr>, ForbiddenAddress> {
     let mut first_error = None;
     let mut reachable = Vec::with_capacity(found.len());
@@ -58,7 +59,7 @@ fn filter(policy: &AddressPolicy, found: Vec<SocketAddr>) -> Result<Vec<SocketAd
     }
 }
 
-/// Returns the forbidden address that caused an HTTP client error, if that was the cause.
+/// Returns the forbidden address that caused an HTTP client error, or `None` if the error has another cause.
 pub(super) fn forbidden_cause(error: &(dyn Error + 'static)) -> Option<ForbiddenAddress> {
     std::iter::successors(Some(error), |error| (*error).source())
         .find_map(|error| error.downcast_ref().copied())
@@ -72,7 +73,7 @@ mod tests {
     use pd_domain::user::channel::Channel;
 
     #[test]
-    fn mixed_addresses_are_filtered_to_public_ones() {
+    fn private_addresses_are_removed_from_dns_results() {
         let addresses = |list: &[&str]| list.iter().map(|a| a.parse().unwrap()).collect::<Vec<SocketAddr>>();
         let policy = AddressPolicy::new(Channel::Webhook, Vec::new());
         let mixed = addresses(&["10.0.0.1:0", "8.8.8.8:0", "[::1]:0"]);

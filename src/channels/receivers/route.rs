@@ -1,8 +1,8 @@
 //! Decides whether a receiver is reached directly or through the proxy, while still blocking private addresses.
 //!
-//! The proxy resolves names itself, so they are checked here before they are passed to it. For a name that this
-//! machine cannot resolve, TLS provides the check instead: only a server with a certificate for that name receives
-//! the request.
+//! The proxy resolves host names itself, so each name is resolved and checked here before the request is passed to
+//! the proxy. If this machine cannot resolve a name, TLS provides the check instead: only a server with a
+//! certificate for that name receives the request.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -17,12 +17,13 @@ use super::addresses::{AddressPolicy, ForbiddenAddress, is_public};
 use super::resolver::Lookup;
 use crate::proxy::{Proxy, is_within};
 
-/// Timeout for a DNS lookup. On networks that cannot resolve external names, the resolver may never respond.
+/// Timeout for a DNS lookup. It is needed because the resolver may never respond on networks that cannot resolve
+/// external names.
 pub(super) const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a name's addresses are cached.
 const CACHE_TTL: Duration = Duration::from_secs(30);
 const CACHED_NAMES_MAX: usize = 1024;
-/// Domains whose names are never on the public internet.
+/// Domains that are never used on the public internet.
 const PRIVATE_DOMAINS: [&str; 5] = ["localhost", "localdomain", "local", "internal", "home.arpa"];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -70,7 +71,7 @@ impl Router {
             let is_checked_by_tls = url.scheme() == "https" && url.domain().is_some_and(is_public_name);
             return if is_checked_by_tls { Ok(Route::Proxy) } else { Err(NoRoute::Unresolved) };
         }
-        // An allowed private address belongs to this machine's network, not the proxy's.
+        // Connect directly to an allowed private address, because it is on this machine's network, not the proxy's.
         if addresses.iter().any(|address| !is_public(*address) && self.policy.check(*address).is_ok()) {
             return Ok(Route::Direct);
         }
@@ -105,8 +106,8 @@ impl Router {
     }
 }
 
-/// Whether the name can be on the public internet. A name without a dot cannot, because the proxy would append its
-/// own search domain.
+/// Whether the host name could be on the public internet. A name without a dot does not count as public, because
+/// the proxy would append its own search domain to it.
 fn is_public_name(name: &str) -> bool {
     name.trim_end_matches('.').contains('.') && !PRIVATE_DOMAINS.iter().any(|domain| is_within(name, domain))
 }

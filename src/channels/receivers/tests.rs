@@ -1,5 +1,5 @@
-//! Tests requests through a mock proxy on loopback that forwards nothing. Names either resolve to loopback or do
-//! not resolve.
+//! Tests requests through a mock proxy that listens on loopback and forwards nothing. The host names in these tests
+//! either resolve to loopback or do not resolve.
 
 #![expect(clippy::unwrap_used, reason = "a test")]
 
@@ -48,7 +48,7 @@ async fn post(proxy_port: u16, allow: &[&str], url: &str) -> Outcome {
 }
 
 #[tokio::test]
-async fn request_not_forwarded_by_proxy_is_retried() {
+async fn request_is_retried_when_proxy_fails_to_forward_it() {
     // With status 200, the tunnel closes before the TLS handshake begins.
     for status in [200, 403, 407, 502] {
         let (port, mut heads) = server(status).await;
@@ -66,7 +66,7 @@ async fn request_not_forwarded_by_proxy_is_retried() {
 }
 
 #[tokio::test]
-async fn private_receivers_are_reached_directly_or_not_at_all() {
+async fn request_to_private_address_never_goes_through_proxy() {
     let (proxy, mut proxied) = server(200).await;
     let (port, mut received) = server(200).await;
     for host in ["127.0.0.1", "near.example"] {

@@ -13,16 +13,16 @@ use crate::buttons::buttons_for;
 use crate::content::{Content, IncidentContent, more};
 use crate::text::{cut, cut_bytes};
 
-/// Maximum number of incidents shown in full. Slack accepts 50 blocks. Each incident needs at most five, and the
-/// remaining incidents share one.
+/// Maximum number of incidents shown in full. Slack accepts 50 blocks per message. Each incident shown in full
+/// needs at most five blocks, and the remaining incidents share one block.
 const INCIDENTS_MAX: usize = 8;
 const HEADER_CHARS_MAX: usize = 150;
 const SECTION_CHARS_MAX: usize = 3_000;
-/// Maximum size of all blocks as JSON. Slack rejects messages at about 13,200 characters, including the blocks'
-/// structure, and does not document how it counts.
+/// Maximum size of all blocks as JSON. Slack rejects messages of about 13,200 characters or more, including the
+/// block structure, but does not document exactly how it measures the size.
 const BLOCKS_BYTES_MAX: usize = 12_000;
-/// The byte budgets that are tried in turn until the blocks fit. The budget applies separately to an incident's
-/// details, its links and its reason. The largest one leaves space in a section for the surrounding markup.
+/// The byte budgets that are tried in order until the blocks fit. A budget applies separately to an incident's
+/// details, links and reason. The largest budget leaves room in a section for the surrounding markup.
 const BUDGETS: [usize; 8] = [2_800, 2_000, 1_400, 1_000, 700, 500, 300, BUDGET_MIN];
 const BUDGET_MIN: usize = 150;
 /// Maximum size of the text from a custom template.
@@ -48,12 +48,12 @@ pub(super) fn message(message: &Message, has_buttons: bool) -> Value {
     json!({"text": escape(&content.headline), "blocks": blocks.unwrap_or_else(|| render(count, BUDGET_MIN))})
 }
 
-/// Returns a plain-text fallback for when Slack rejects the blocks. The empty `blocks` list makes an update remove
-/// the old ones.
+/// Returns a plain-text fallback for when Slack rejects the blocks. It includes an empty `blocks` list, so that
+/// updating a message with it removes the old blocks.
 pub(super) fn short(message: &Message) -> Value {
     let content = Content::of(message);
     let whole = Some(escape(&content.short(SECTION_CHARS_MAX))).filter(|text| text.len() <= TEXT_BYTES_MAX);
-    // No character takes more bytes than `&amp;`, whether it is escaped or not.
+    // After escaping, no character takes more bytes than `&amp;`, so this length always fits.
     let text = whole.unwrap_or_else(|| escape(&content.short(TEXT_BYTES_MAX / "&amp;".len())));
     json!({"text": text, "blocks": []})
 }
@@ -232,7 +232,8 @@ fn escape_formatted(text: &str) -> String {
     escaped
 }
 
-/// Whether a URL appears to be on the public internet. Only Slack can tell whether it is really reachable.
+/// Whether a URL appears to be on the public internet. This is a heuristic, because only Slack knows whether it can
+/// reach the URL.
 fn is_public(url: &str) -> bool {
     const INTERNAL: [&str; 8] = ["local", "localhost", "internal", "intranet", "lan", "home", "corp", "test"];
     let Ok(url) = Url::parse(url) else { return false };

@@ -1,8 +1,8 @@
 //! Handles button presses, which Slack sends as signed requests.
 //!
-//! Slack waits three seconds for the response, which is only sent once the choice is stored. If that takes longer,
-//! Slack shows a warning to the user who pressed the button and does not retry. The choice still takes effect, and
-//! the message is then updated to show it.
+//! Slack waits three seconds for a response, and `pd` responds only after the choice is persisted. If that takes
+//! too long, Slack shows a warning to the user who pressed the button and does not retry. The choice still takes
+//! effect, and the message is then updated to show it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,14 +22,15 @@ use crate::Proxy;
 use crate::provider_client::ProviderClient;
 use crate::replies::{Awaited, Callback, CallbackError, CallbackResponse, Callbacks, Poll, Polled, Received};
 
-/// Maximum difference between Slack's clock and ours, in seconds. An older request could be a replay.
+/// Maximum difference between a request's timestamp and our clock, in seconds. An older request could be a replay
+/// attack.
 const AGE_SECONDS_MAX: u64 = 300;
 const QUEUE_MAX: usize = 64;
 const POLL_TIME: Duration = Duration::from_secs(60);
 
 /// Receives button presses at `/answers/slack`.
 pub(super) struct Buttons {
-    /// Never logged.
+    /// The secret with which Slack signs its requests. Never logged.
     signing_secret: String,
     replies: Arc<Replies>,
     clock: SharedClock,
@@ -87,13 +88,13 @@ fn payload(body: &[u8]) -> Option<Value> {
     serde_json::from_str(&payload).ok()
 }
 
-/// Returns the choices in a payload, or none if the button was not pressed in a direct message.
+/// Returns the choices in a payload, or an empty list if the button was pressed outside a direct message.
 pub(super) fn pressed(payload: &Value) -> Vec<Received> {
     if is_direct(payload) { choices(payload) } else { Vec::new() }
 }
 
-/// Whether the button is in a direct message from the app itself, which only its recipient can see. Anywhere else,
-/// anyone could act on the recipient's behalf.
+/// Whether the button is in a direct message from the app itself, which only the recipient can see. In any other
+/// conversation, someone else could press the button on the recipient's behalf.
 fn is_direct(payload: &Value) -> bool {
     let container = &payload["container"];
     container["type"] == "message" && container["channel_id"].as_str().is_some_and(|id| id.starts_with('D'))
@@ -121,8 +122,8 @@ pub(super) struct Reply {
 }
 
 impl Reply {
-    /// Returns `None` if every line starts with an incident number. Such lines only report what was done, which the
-    /// updated message will show anyway.
+    /// Creates a reply from a confirmation. Returns `None` if every line starts with an incident number, because
+    /// such lines only report the action taken, which the updated message will show anyway.
     pub(super) fn new(payload: &Value, confirmation: &str) -> Option<Self> {
         let url = payload["response_url"].as_str()?.to_owned();
         confirmation
@@ -139,8 +140,8 @@ impl Reply {
     }
 }
 
-/// Sends ephemeral replies. They are not retried, because they only explain why nothing happened or which other
-/// incidents are waiting.
+/// Sends ephemeral replies. Failed replies are not retried, because they are only informational: they explain why
+/// no action was taken, or list other unacknowledged incidents.
 pub(super) struct Replies {
     client: ProviderClient,
     sender: mpsc::Sender<Reply>,
@@ -149,7 +150,7 @@ pub(super) struct Replies {
 }
 
 impl Replies {
-    /// Fails if the system's certificates cannot be read.
+    /// Creates the reply queue and its HTTP client. Fails if the system's certificates cannot be read.
     pub(super) fn new(timeout: Duration, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
         let client = ProviderClient::new(timeout, proxy, Arc::clone(&clock))?;
         let (sender, queue) = mpsc::channel(QUEUE_MAX);
@@ -174,7 +175,7 @@ impl Replies {
     }
 }
 
-/// Never receives anything. Polling is only used to drain the reply queue.
+/// Polling only drains the reply queue. It never returns incoming messages.
 impl Polled for Replies {
     fn name(&self) -> Option<&'static str> {
         None
@@ -205,7 +206,7 @@ mod tests {
 
     /// Uses the example signature and timestamp from Slack's documentation.
     #[test]
-    fn request_requires_valid_recent_signature() {
+    fn request_is_rejected_unless_signature_is_valid_and_recent() {
         #[derive(Debug)]
         struct FixedClock(i64);
         impl Clock for FixedClock {
@@ -252,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn button_press_counts_only_in_direct_message() {
+    fn button_press_is_accepted_only_in_direct_message() {
         let payload = |kind: &str, action: &str| {
             json!({
                 "type": kind, "container": {"type": "message", "message_ts": "1503435956.000247", "channel_id": "D012AB3CD"},

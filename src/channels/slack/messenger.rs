@@ -65,7 +65,7 @@ impl Messenger {
         };
         let is_update =
             message.about().iter().any(|about| matches!(about.purpose, Purpose::StatusUpdate { .. }));
-        // A status update keeps its text, so its receipt uses a separator that `update` does not recognize.
+        // A status update must never be edited, so its receipt uses a separator that `update` does not recognize.
         let separator = if is_update { ' ' } else { SEPARATOR };
         Ok(format!("{conversation}{separator}{message_id}"))
     }
@@ -91,8 +91,8 @@ impl Messenger {
         }
     }
 
-    /// Returns the ID of the app's conversation with a member, opening one if necessary. A channel ID is already a
-    /// conversation ID.
+    /// Returns the ID of the app's conversation with a member, opening the conversation if necessary. A channel ID
+    /// is returned unchanged, because it is already a conversation ID.
     async fn conversation(&self, member: &str) -> Result<String, Outcome> {
         if super::is_channel(member) {
             return Ok(member.to_owned());
@@ -158,8 +158,8 @@ impl Transport for Messenger {
 struct RateLimiter(Mutex<BTreeMap<String, Duration>>);
 
 impl RateLimiter {
-    /// Reserves the member's next send time and returns how long to wait for it. If the wait is too long, returns
-    /// it as an error and reserves nothing.
+    /// Reserves the member's next send time and returns how long to wait for it. If the wait would be too long,
+    /// reserves nothing and returns the wait as an error.
     fn reserve(&self, member: &str, now: Duration) -> Result<Duration, Duration> {
         let mut next = self.0.lock();
         next.retain(|_, at| *at > now);
@@ -178,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn member_is_limited_to_one_message_per_second() {
+    fn messages_to_each_member_are_limited_to_one_per_second() {
         let limiter = RateLimiter::default();
         let second = Duration::from_secs;
         let reserve = |member: &str, now| limiter.reserve(member, second(now));

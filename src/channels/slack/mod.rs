@@ -30,8 +30,8 @@ use super::preview::Preview;
 use super::provider_client::read_secret;
 use super::providers::Provider;
 
-/// Default and maximum timeout for one request. A message may need three requests and may have to wait for the rate
-/// limit, and all of that must fit within the channel's timeout.
+/// Default and maximum timeout for one request. A message may need three requests plus a wait for the rate limit,
+/// and the total must fit within the channel's timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub(crate) const DRIVER: Driver = Driver {
@@ -77,7 +77,7 @@ impl Settings {
     }
 }
 
-/// Extracts a member ID from a bare ID or from what can be copied in Slack: a profile link or a mention.
+/// Extracts a member ID from a bare ID, or from a profile link or mention copied from Slack.
 fn check_address(text: &str) -> Result<String, AddressError> {
     const HINT: &str = "open the user's profile in Slack and choose ⋮, then `Copy member ID`";
     match id_in(text) {
@@ -101,7 +101,7 @@ fn is_channel(id: &str) -> bool {
     id.starts_with(['C', 'G'])
 }
 
-/// Extracts a Slack ID from `text`. For a link, this is the last segment that looks like an ID. An ID does not have
+/// Extracts a Slack ID from `text`. For a link, returns the last segment that looks like an ID. An ID does not have
 /// to contain a digit.
 fn id_in(text: &str) -> Option<&str> {
     let bare = text.trim().trim_matches(['<', '>', '@', '#', '/']).split(['|', '?', '#']).next()?;

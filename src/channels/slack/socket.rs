@@ -28,13 +28,14 @@ use crate::http_client::causes;
 use crate::poll_backoff::PollPause;
 use crate::replies::{Awaited, Poll, PollProblem, Polled, Received};
 
-/// Slack sends a ping more often than this, so a longer silence means that the connection is lost.
+/// Idle timeout for the connection. Slack pings more often than this, so a longer silence means that the connection
+/// is lost.
 const SILENCE_MAX: Duration = Duration::from_secs(55);
 const TEXT_BYTES_MAX: usize = 1024 * 1024;
 /// The minimum delay before reconnecting. It is short because buttons do not work without a connection.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
-/// How long a connection must last to count as working. Slack sends its greeting even on connections that it closes
-/// immediately.
+/// How long a connection must stay open to be considered stable. Receiving Slack's greeting is not enough, because
+/// Slack sends it even on connections that it closes immediately.
 const STABLE_AFTER: Duration = Duration::from_secs(10);
 /// Slack's error when the app has reached its connection limit.
 const TOO_MANY: &str = "too_many_websockets";
@@ -67,14 +68,14 @@ struct Connection {
     received: u64,
     /// The envelopes that have not been acknowledged yet, keyed by choice ID.
     envelopes: BTreeMap<String, Value>,
-    /// The monotonic time at which the socket will count as working, or `None` if it already does.
+    /// The monotonic time at which the socket will be considered stable, or `None` if it is already stable.
     stable_at: Option<Duration>,
-    /// Whether a connection has closed since one last counted as working.
+    /// Whether a connection has closed since the last time that a connection became stable.
     has_closed: bool,
 }
 
 impl Socket {
-    /// Fails if the system's certificates cannot be read.
+    /// Creates a Socket Mode client without connecting yet. Fails if the system's certificates cannot be read.
     pub(super) fn new(
         api: WebApi,
         timeout: Duration,
@@ -226,7 +227,7 @@ impl Polled for Socket {
             let Received::Choice { id, .. } = to else { return };
             let mut connection = self.connection.lock().await;
             let Some(envelope) = connection.envelopes.remove(id) else { return };
-            // Acknowledge only now that the choice is stored.
+            // The envelope is acknowledged only here, after the choice has been persisted.
             if let Some(socket) = &mut connection.socket
                 && let Err(error) = socket.send(acknowledgement(&envelope)).await
             {

@@ -15,7 +15,7 @@ use crate::provider_client::ProviderClient;
 pub(super) struct WebApi {
     client: ProviderClient,
     url: Url,
-    /// Never logged.
+    /// The bearer token for API calls. Never logged.
     token: String,
 }
 
@@ -40,8 +40,8 @@ impl WebApi {
         Ok(Self { client: ProviderClient::new(timeout, proxy, clock)?, url: url.clone(), token })
     }
 
-    /// Calls a method and returns the response if it succeeded. Slack returns 200 for failed calls as well, so
-    /// success is determined by `ok`.
+    /// Calls an API method and returns the response if the call succeeded. Slack returns 200 even for failed calls,
+    /// so success is determined by the `ok` field.
     pub(super) async fn call(&self, method: &str, body: &Value) -> Result<Value, CallError> {
         let url = format!("{}/{method}", self.url.as_str().trim_end_matches('/'));
         let request = self.client.http().post(url).bearer_auth(&self.token);
@@ -81,7 +81,7 @@ impl From<CallError> for Outcome {
     }
 }
 
-/// Whether Slack rejected the text or structure of a message, in which case it may accept a simpler one.
+/// Whether Slack rejected the text or structure of a message, in which case it may accept a simpler message.
 pub(super) fn is_about_content(error: &str) -> bool {
     matches!(
         error,
@@ -98,10 +98,10 @@ pub(super) fn is_about_content(error: &str) -> bool {
 fn error_outcome(error: &str, after: Option<Duration>) -> Outcome {
     let reason = format!("Slack returned {error}");
     let todo = match error {
-        // The address or the content is at fault.
+        // The problem is with the address or the content.
         "channel_not_found" | "user_not_found" | "users_not_found" | "user_not_visible" | "user_disabled"
         | "cannot_dm_bot" | "is_archived" => return Outcome::Permanent { reason },
-        // Only this conversation is affected, so it must not count against Slack.
+        // The error affects only this conversation, so it must not count as a provider failure.
         "not_in_channel" => {
             return Outcome::Permanent { reason: format!("{reason}: add the Slack app to the conversation") };
         }

@@ -5,11 +5,13 @@ use std::fmt;
 use pd_base::address::AddressError;
 use serde_json::{Value, json};
 
-/// The ID of a supergroup or channel is this value minus the number in its links.
+/// The base for converting a link to a chat ID. The ID of a supergroup or channel is this value minus the number in
+/// its links.
 const LINKED_CHAT_BASE: i64 = -1_000_000_000_000;
-/// Telegram rejects this topic ID, but posts to the topic if none is specified.
+/// The ID of the General topic. Telegram rejects this ID if it is sent explicitly, but posts to the General topic
+/// when no topic is specified.
 const GENERAL_TOPIC: i32 = 1;
-/// Chat and bot IDs are reduced modulo this number, which distinguishes them without revealing them.
+/// The modulus for fingerprints of chat and bot IDs. A fingerprint distinguishes IDs without revealing them.
 const FINGERPRINT_MODULUS: i64 = 99_991;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -49,7 +51,7 @@ pub(super) struct Address {
 }
 
 impl Address {
-    /// Parses `CHAT`, `CHAT/TOPIC`, or a link to a topic or to a message in one.
+    /// Parses `CHAT`, `CHAT/TOPIC`, a link to a topic, or a link to a message in a topic.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let text = text.trim();
         let (chat, topic) = if let Some(path) = text.trim_start_matches("https://").strip_prefix("t.me/c/") {
@@ -68,7 +70,7 @@ impl Address {
             }
         };
         let Some(topic) = topic else { return Some(Self { chat, topic: None }) };
-        // A private chat cannot have a topic, because replies from it identify only the chat.
+        // Reject topics in private chats, because replies from a private chat identify only the chat.
         let topic: i32 = topic.parse().ok().filter(|topic| *topic > 0 && !chat.is_private())?;
         Some(Self { chat, topic: (topic != GENERAL_TOPIC).then_some(topic) })
     }
@@ -84,8 +86,8 @@ impl fmt::Display for Address {
     }
 }
 
-/// Validates a user's address. Names are rejected, because users would enter their own username and a bot cannot
-/// message a person by name.
+/// Validates a user's address. `@name` addresses are rejected, because users would enter their own username, and a
+/// bot cannot message a person by username.
 pub(super) fn check_user_address(text: &str) -> Result<String, AddressError> {
     checked(text, Address::parse(text).filter(|address| matches!(address.chat, Chat::Id(_))))
 }
@@ -102,8 +104,8 @@ fn checked(text: &str, address: Option<Address>) -> Result<String, AddressError>
         .ok_or_else(|| AddressError::new(text, "a Telegram chat ID", WHY, HINT))
 }
 
-/// Identifies a sent message. The message number alone is not enough, because it is reused in other chats and by
-/// other bots.
+/// Identifies a sent message. The message number alone is not enough, because other chats and other bots reuse the
+/// same numbers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Receipt {
     pub(super) message: i64,

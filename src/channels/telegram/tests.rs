@@ -11,7 +11,7 @@ use pd_base::time::Timestamp;
 use pd_domain::incident::ResolveReason;
 use pd_pipeline::notify::fixture;
 
-/// Builds a message about `incidents` incidents, whose shared token is `token` characters long.
+/// Builds a message about `incidents` incidents, with a shared token that is `token` characters long.
 fn message(incidents: u64, token: usize) -> Message {
     let about = (1..=incidents).map(|number| fixture::about(number, "disk full")).collect();
     Message { token: Some("x".repeat(token)), ..fixture::message_about(about) }
@@ -29,7 +29,7 @@ fn labels(message: &Message) -> Vec<String> {
 }
 
 #[test]
-fn buttons_are_per_incident_if_shared_token_is_too_long() {
+fn per_incident_buttons_are_used_when_shared_token_is_too_long() {
     let all = ["Acknowledge", "Escalate", "Resolve", "Snooze 1h"];
     assert_eq!(labels(&message(1, 47)), all);
     assert_eq!(labels(&message(3, 55)), all);
@@ -45,7 +45,7 @@ fn test_message_has_confirm_button() {
 }
 
 #[test]
-fn buttons_without_effect_are_removed() {
+fn inapplicable_buttons_are_removed() {
     let with = |status| {
         let mut message = message(1, 47);
         Arc::make_mut(&mut message.about_mut()[0].incident).status = status;
@@ -73,7 +73,7 @@ fn long_text_is_truncated_to_limit() {
 }
 
 #[test]
-fn responses_map_to_outcomes() {
+fn api_response_determines_delivery_outcome() {
     for (status, body, expected) in [
         (200, json!({"ok": true, "result": {"message_id": 5}}), "sent"),
         (400, json!({"ok": false, "description": "Bad Request: chat not found"}), "refused"),

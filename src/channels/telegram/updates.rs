@@ -17,18 +17,18 @@ use crate::replies::{Awaited, Poll, PollProblem, Polled, Received};
 
 /// How long Telegram holds a long poll open while waiting for an update.
 pub(super) const POLL_TIME: Duration = Duration::from_secs(25);
-/// Maximum number of updates per request. Anyone can fill the queue, so even the largest possible response must be
-/// readable. An update is at most 512 KiB.
+/// Maximum number of updates per request. Anyone can fill the queue with updates of up to 512 KiB each, so this
+/// limit ensures that even the largest possible response can be read.
 const UPDATES_MAX: usize = 16;
 pub(super) const POLL_BYTES_MAX: usize = (UPDATES_MAX + 1) * 512 * 1024;
 /// How long Telegram keeps an update.
 const UPDATE_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 /// Maximum length of the notice shown after a button press, in UTF-16 code units.
 const NOTICE_UNITS_MAX: usize = 200;
-/// Maximum number of hints within [`HINTS_WINDOW`]. They are limited because they count against the bot's rate
+/// Maximum number of hints within [`HINTS_WINDOW`]. Hints are limited because they count against the bot's rate
 /// limit.
 const HINTS_MAX: usize = 30;
-/// Maximum number of those hints that go to any one user.
+/// Maximum number of hints sent to a single user within the same window.
 const HINTS_PER_USER_MAX: usize = 3;
 const HINTS_WINDOW: Duration = Duration::from_secs(600);
 /// The prefix of reply IDs.
@@ -36,10 +36,11 @@ const ID_PREFIX: &str = "telegram:";
 
 /// The position of the first update that has not been handled yet.
 ///
-/// Telegram deletes all updates before a request's offset, whether or not they were read. It numbers updates from a
-/// random starting point for each bot, and picks a new one after a week without updates. An offset is therefore
-/// only sent to the queue that it came from, and only while that queue may still hold the updates that it confirms.
-/// Without an offset, unconfirmed updates are delivered again, and the reply IDs identify them as duplicates.
+/// Telegram deletes all updates before a request's offset, whether or not they were read. It numbers each bot's
+/// updates from a random starting point, and picks a new starting point after a week without updates. A stale
+/// offset could therefore delete unread updates. To prevent this, an offset is only sent to the queue that it came
+/// from, and only while that queue may still hold the updates that the offset confirms. Without an offset, Telegram
+/// delivers unconfirmed updates again, and they are deduplicated by reply ID.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Position<'a> {
     queue: &'a str,
@@ -109,10 +110,11 @@ impl Update {
         }
         let seconds = message["date"].as_i64()?;
         let replied = message["reply_to_message"]["message_id"].as_i64();
-        // A reply to a message in another chat must not be applied to the latest message in this one.
+        // If the user replied to a message from another chat, the reply must not be applied to the latest message
+        // in this chat.
         let elsewhere = || message["external_reply"].is_object().then(|| "elsewhere".to_owned());
         Some(Self::Reply(Received::Text {
-            // Include the bot, because different bots use the same message numbers.
+            // Include the bot's ID, because different bots use the same message numbers.
             id: format!("{ID_PREFIX}{bot}:{id}:{}", message["message_id"].as_i64()?),
             channel: Channel::Telegram,
             from: id.to_string(),
@@ -147,7 +149,7 @@ impl HintLimiter {
 }
 
 impl Telegram {
-    /// Long-polls for updates, and confirms those before `offset`.
+    /// Long-polls for updates. This also confirms all updates before `offset`.
     async fn updates(&self, offset: Option<i64>) -> Result<Vec<Value>, Outcome> {
         let mut body = json!({
             "limit": UPDATES_MAX,
@@ -257,9 +259,9 @@ impl Polled for Telegram {
     }
 }
 
-/// Shortens a confirmation to fit in a notice. Titles are dropped first, because the message already shows them.
-/// Next, the text before the last line is truncated. The last line is kept because it lists the incidents that are
-/// still waiting.
+/// Shortens a confirmation to fit in a notice. Titles are dropped first, because the message already shows them. If
+/// that is not enough, the text before the last line is truncated. The last line is kept because it lists the
+/// incidents that are still unacknowledged.
 fn notice(confirmation: &str) -> String {
     let units = |text: &str| text.encode_utf16().count();
     if units(confirmation) <= NOTICE_UNITS_MAX {
@@ -334,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn text_reply_includes_bot_timestamp_and_original_message() {
+    fn parsed_text_reply_includes_bot_id_send_time_and_original_message() {
         for (field, reply_to) in
             [("quote", None), ("reply_to_message", Some("5/42/7")), ("external_reply", Some("elsewhere"))]
         {
@@ -353,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn start_command_yields_chat_address() {
+    fn start_command_is_answered_with_chat_address() {
         for (chat, text, is_topic, address) in [
             (42, "/start", false, "42"),
             (42, "/start", true, "42"),
@@ -378,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn offset_is_valid_only_for_same_queue_within_a_day() {
+    fn stored_offset_is_reused_only_for_same_queue_within_one_day() {
         let read_at = Timestamp::from_millis(1_767_225_600_000);
         let stored = Position { queue: "a", offset: 805, read_at }.text();
         for (stored, queue, hours, offset) in [

@@ -12,7 +12,7 @@ use super::voice::{ask, escape, key_url, response, say};
 use super::{NAME, signature};
 use crate::replies::{Callback, CallbackError, CallbackResponse, Callbacks, Received};
 
-/// Keywords that Twilio responds to itself when they make up the entire SMS.
+/// Opt-out keywords. Twilio itself responds to an SMS that consists of only one of these keywords.
 const STOP_WORDS: [&str; 8] = ["STOP", "STOPALL", "UNSUBSCRIBE", "CANCEL", "END", "QUIT", "REVOKE", "OPTOUT"];
 const START_WORDS: [&str; 2] = ["START", "UNSTOP"];
 const HELP_WORDS: [&str; 2] = ["HELP", "INFO"];
@@ -68,8 +68,8 @@ impl Callbacks for SignedCallbacks {
             ("", call) => Vec::from_iter(read_call(&fields, call)),
             (sid, _) => match fields.get("MessageStatus") {
                 "" | "receiving" | "received" => {
-                    // A messaging service can define custom keywords. `OptOutType` gives the standard keyword that
-                    // one stands for.
+                    // A messaging service can define custom keywords. `OptOutType` contains the standard keyword
+                    // that a custom keyword maps to.
                     let is_yes = fields.get("Body").trim().eq_ignore_ascii_case(YES);
                     let word = Some(fields.get("OptOutType")).filter(|word| !word.is_empty() && !is_yes);
                     incoming(sid, fields.get("From"), word.unwrap_or(fields.get("Body")), None)
@@ -137,7 +137,8 @@ fn read_call(fields: &Fields, sid: &str) -> Option<Received> {
 
 fn report(fields: &Fields, sid: &str, status: &str) -> Option<Received> {
     let failure = reported_failure(status, fields.get("AnsweredBy"), fields.get("ErrorCode").parse().ok())?;
-    // The confirmations that `pd` sends have no token, because losing one has no consequences.
+    // Ignore reports without a token. They are about the confirmations that `pd` sends, and losing a confirmation
+    // is harmless.
     let token = Some(fields.get("token")).filter(|token| !token.is_empty())?.to_owned();
     Some(Received::Undelivered { token, receipt: sid.to_owned(), failure })
 }
@@ -155,7 +156,7 @@ mod tests {
 
     const TOKEN: &str = "1234567890abcdef";
 
-    /// Makes a signed callback. Returns what was received, and the TwiML response for `confirmations`.
+    /// Makes a signed callback. Returns the items parsed from it, and the TwiML response for `confirmations`.
     fn call(query: &str, form: &[(&str, &str)], confirmations: &[&str]) -> (Vec<Received>, String) {
         let url = format!("https://pd.example.com/answers/twilio{query}");
         let mut sorted = form.to_vec();
@@ -175,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn incoming_sms_is_forwarded_and_confirmed() {
+    fn incoming_sms_is_parsed_and_answered_with_confirmation() {
         let text =
             |body| [("MessageSid", "SM1"), ("SmsStatus", "received"), ("From", "+49170"), ("Body", body)];
         let (received, response) = call("", &text("4"), &["#7 a<b: acknowledged by you"]);
@@ -222,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn valid_key_is_a_choice_and_others_repeat_menu() {
+    fn keypress_selects_choice_or_repeats_menu() {
         let call = |keys: &str, digits| {
             let form = [("CallSid", "CA1"), ("CallStatus", "in-progress"), ("Digits", digits)];
             let (mut received, response) = call(&format!("?token=t&keys={keys}"), &form, &["#7 disk full"]);
@@ -256,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn failure_reports_identify_undelivered_message() {
+    fn failed_delivery_callback_identifies_the_undelivered_message() {
         for (query, form, expected) in [
             ("?token=t", vec![("MessageSid", "S1"), ("MessageStatus", "delivered")], None),
             (
@@ -283,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn inbound_call_hears_that_calls_are_not_accepted() {
+    fn inbound_call_is_declined_with_spoken_message() {
         let form = [("CallSid", "CA2"), ("CallStatus", "ringing"), ("Direction", "inbound")];
         let (received, response) = call("", &form, &[]);
         assert_eq!(received, []);

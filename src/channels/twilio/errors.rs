@@ -1,4 +1,5 @@
-//! Interprets Twilio's responses and error codes: whether a message was accepted, and if not, who must fix what.
+//! Interprets Twilio's responses and error codes to determine whether a message was accepted and, if it was not,
+//! who is at fault and how to fix the problem.
 
 use std::time::Duration;
 
@@ -63,7 +64,8 @@ fn fault(code: u64) -> Option<Fault> {
     })
 }
 
-/// When Twilio rejects a request for an unknown reason, the next provider is worth trying.
+/// Returns who is at fault for a rejected request. An unknown error code is blamed on the provider, so that the
+/// next provider is tried.
 fn rejection_fault(code: Option<u64>) -> Fault {
     code.and_then(fault).unwrap_or(Fault::Provider { todo: Some(OTHER) })
 }
@@ -75,7 +77,7 @@ pub(super) fn reported_failure(
     code: Option<u64>,
 ) -> Option<DeliveryFailure> {
     let reason = failure(status, answered_by, code)?;
-    // Most reports are about one phone, so an unknown code does not count against Twilio.
+    // Most failure reports concern a single phone, so an unknown code is blamed on the recipient, not on Twilio.
     let fault = code.and_then(fault).unwrap_or(Fault::Recipient);
     Some(DeliveryFailure { provider: NAME.to_owned(), fault, reason })
 }
@@ -120,7 +122,7 @@ pub(super) fn outcome(response: &ProviderResponse) -> Outcome {
     }
 }
 
-/// Returns why a message or call did not reach its recipient, or `None` if it may have.
+/// Returns why a message or call did not reach its recipient, or `None` if it may have been delivered.
 fn failure(status: &str, answered_by: &str, code: Option<u64>) -> Option<String> {
     if answered_by.starts_with("machine") || answered_by == "fax" {
         return Some("the call went to voicemail".to_owned());
@@ -167,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn responses_map_to_outcomes() {
+    fn api_response_determines_delivery_outcome() {
         let after = Some(Duration::from_secs(7));
         for (status, code, expected) in [
             (400, 21211, "refused"),
@@ -225,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn error_code_determines_fault() {
+    fn error_code_determines_whether_provider_message_or_recipient_is_at_fault() {
         let account = |todo| Fault::Provider { todo: Some(todo) };
         for (code, expected) in [
             (Some(30034), account(REGISTER)),
@@ -250,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn message_created_as_failed_is_not_counted_as_sent() {
+    fn message_that_fails_immediately_is_not_counted_as_sent() {
         let created = |code: u32| {
             outcome(&response(201, &json!({"sid": "SM1", "status": "failed", "error_code": code})))
         };

@@ -19,7 +19,7 @@ pub struct Calls {
 }
 
 impl Calls {
-    /// Fails if the token cannot be read.
+    /// Creates the verifier for inbound calls. Fails if the auth token cannot be read.
     pub fn new(settings: &Settings) -> Result<Self, String> {
         Ok(Self { token: read_secret(&settings.token_file)? })
     }
@@ -41,8 +41,8 @@ pub enum Verb {
         text: String,
         then: String,
     },
-    /// Rings all numbers simultaneously. The instructions at `screen` are played to the person who picks up before
-    /// they are connected.
+    /// Rings all numbers simultaneously. The person who picks up hears the instructions at the `screen` URL before
+    /// being connected.
     Ring {
         from: String,
         numbers: Vec<String>,

@@ -14,7 +14,7 @@ use crate::replies::{Poll, Received};
 pub(super) const PAGE_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// Maximum number of pages read in one pass.
 const PAGES_MAX: usize = 100;
-/// After this many pages, reading stops as soon as it reaches messages that an earlier pass has covered.
+/// After this many pages, reading stops as soon as it reaches messages that an earlier pass has already read.
 const OVERLAP_PAGES_MAX: usize = 3;
 
 /// One pass through the list.
@@ -25,7 +25,7 @@ pub(super) struct List<'a> {
     unread_since: Timestamp,
     pages: usize,
     latest: Option<Timestamp>,
-    /// The interpretation of each inbound SMS, newest first.
+    /// The items parsed from each inbound SMS, newest first.
     texts: Vec<Vec<Received>>,
 }
 
@@ -45,7 +45,7 @@ impl<'a> List<'a> {
         format!("Messages.json?{}", query.finish())
     }
 
-    /// Processes a page. Returns the path of the next page if it is needed.
+    /// Processes a page. Returns the path of the next page if that page also needs to be read.
     pub(super) fn add(&mut self, page: &Value) -> Result<Option<String>, Outcome> {
         let unreadable = || Outcome::Unknown { reason: "cannot parse Twilio's message list".to_owned() };
         let messages = page["messages"].as_array().ok_or_else(unreadable)?;
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn paging_stops_at_previously_read_messages() {
+    fn pagination_stops_at_previously_read_messages() {
         let others = |minute, pages| vec![message(minute, "outbound-api", "MG1"); pages];
         let text = |minute, service| vec![message(minute, "inbound", service)];
         let [since, unread_since] = [10, 40].map(|minute| Timestamp::parse_rfc2822(&at(minute)).unwrap());
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn truncated_response_is_an_error_not_an_empty_list() {
+    fn truncated_response_is_an_error() {
         let sender = Sender::Number("+15550100100".to_owned());
         assert!(List::new(&sender, Timestamp::EPOCH, Timestamp::EPOCH).add(&Value::Null).is_err());
     }

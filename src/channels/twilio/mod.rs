@@ -40,7 +40,7 @@ pub(super) fn text_message(message: &Message) -> String {
     sms::text(message)
 }
 
-/// Returns the text that is read out in a call, without repetitions.
+/// Returns the text that is read out in a call. The call repeats the text, but this returns it only once.
 pub(super) fn spoken_text(message: &Message) -> String {
     let menu = keys::Keys::of(message).map(|keys| format!(" {}", keys.menu())).unwrap_or_default();
     Content::of(message).speech() + &menu
@@ -54,7 +54,7 @@ pub(super) struct Services {
     pub(super) polled: Arc<dyn Polled>,
 }
 
-/// Fails if a secret or the system's certificates cannot be read.
+/// Creates the services for a Twilio account. Fails if a secret or the system's certificates cannot be read.
 pub(super) fn connect(settings: &Settings, proxy: &Proxy, clock: &SharedClock) -> Result<Services, String> {
     let token = read_secret(&settings.token_file)?;
     let login = match &settings.key {
@@ -107,7 +107,7 @@ impl Twilio {
         }
     }
 
-    /// Fetches a resource. `path` is either relative to the account or a path that Twilio returned.
+    /// Fetches a resource. `path` is either a path relative to the account URL or a path that Twilio returned.
     async fn read(&self, path: &str) -> Result<Value, Outcome> {
         let url = self.account.join(path).ok().filter(|url| url.origin() == self.account.origin());
         // Never send the credentials to any other origin.
@@ -125,7 +125,7 @@ impl Twilio {
     }
 }
 
-/// Rejects a number without a country code, which would reach the wrong person or no one.
+/// Rejects a number without a country code, because such a number would reach the wrong person or no one.
 fn require_international(address: &str) -> Result<(), Outcome> {
     if address.starts_with('+') {
         return Ok(());

@@ -1,5 +1,7 @@
-//! Polls Twilio for replies and delivery reports. With callbacks, it polls only for reports, as a fallback: Twilio does not
-//! retry a status callback, so one that arrives during a restart or a proxy outage is lost.
+//! Polls Twilio for replies and delivery reports.
+//!
+//! If callbacks are enabled, only delivery reports are polled, as a fallback. Twilio does not retry a status
+//! callback, so a callback that is sent during a restart or a proxy outage is lost.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,14 +21,16 @@ use super::{NAME, Twilio};
 use crate::poll_backoff::PollPause;
 use crate::replies::{Awaited, AwaitedMessage, Poll, PollProblem, Polled, Received};
 
-/// The polling interval while replies are likely, because a message was sent recently.
+/// The polling interval after a message was sent recently, when replies are likely.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Number of polling intervals to wait when no message was sent recently.
 const IDLE_INTERVALS: u32 = 6;
 const RECENT: Duration = Duration::from_secs(15 * 60);
-/// How far before the position inbound SMS are read again, because Twilio may list a message after newer ones.
+/// How far before the stored position each poll starts reading inbound SMS. The overlap is needed because Twilio
+/// may list a message later than newer ones.
 const OVERLAP: Duration = Duration::from_secs(30 * 60);
-/// Messages up to this age are checked first, because their pages are the most likely to be waiting for a report.
+/// Messages up to this age are checked first, because they are the most likely to belong to a page that is still
+/// waiting for a delivery report.
 const FRESH: Duration = Duration::from_mins(5);
 
 /// How often the status of a message is checked.
@@ -39,14 +43,16 @@ struct Pace {
     requests_per_round: usize,
 }
 
-/// Rounds are kept short, because replies are delayed until a round ends.
+/// The pace when callbacks are disabled. Each round makes only a few requests, because replies are not processed
+/// until the round ends.
 const WITHOUT_CALLBACKS: Pace = Pace {
     first_check: Duration::from_secs(10),
     pause_min: POLL_INTERVAL,
     pause_max: Duration::MAX,
     requests_per_round: 3,
 };
-/// The callback usually arrives before the first check. A lost callback is still noticed within about a minute.
+/// The pace when callbacks are enabled. The callback usually arrives before the first check, and a lost callback is
+/// still noticed within about a minute.
 const WITH_CALLBACKS: Pace = Pace {
     first_check: Duration::from_secs(20),
     pause_min: Duration::from_secs(20),
@@ -56,11 +62,11 @@ const WITH_CALLBACKS: Pace = Pace {
 
 pub(super) struct Poller {
     twilio: Arc<Twilio>,
-    /// `None` if replies are not polled.
+    /// The SMS sender whose replies are polled, or `None` if replies are not polled.
     sms: Option<Arc<Sms>>,
     pace: Pace,
-    /// When to check each awaited message next, keyed by SID, or `None` if it was delivered. This only serves to
-    /// avoid unnecessary requests.
+    /// When to check each awaited message next, keyed by SID, or `None` if the message was delivered. This schedule
+    /// is only an optimization that avoids unnecessary requests.
     checks: Mutex<BTreeMap<Arc<str>, Option<Timestamp>>>,
     /// Whether this process has polled yet. The first poll skips the idle wait, because replies may have arrived
     /// before the process started.
@@ -107,7 +113,7 @@ impl Poller {
         };
         *checks = awaited.iter().map(|(_, message)| (Arc::clone(&message.receipt), check(message))).collect();
         awaited.retain(|(_, message)| checks[&message.receipt].is_some_and(|at| at <= now));
-        // After a restart, every message of the last hour is due.
+        // Check fresh messages first, because after a restart every message from the last hour is due at once.
         awaited.sort_by_key(|(_, message)| (now.since(message.sent_at) > FRESH, checks[&message.receipt]));
         awaited.truncate(self.pace.requests_per_round);
         awaited
@@ -164,13 +170,13 @@ impl Poller {
 
 impl Polled for Poller {
     fn name(&self) -> Option<&'static str> {
-        // Reports have no position and are idempotent, so every server checks them. That way no owner needs to be
-        // stored, or replaced after a crash.
+        // With callbacks, only delivery reports are polled. They need no stored position and are idempotent, so
+        // every server polls for them. This avoids having to store an owner and replace it after a crash.
         (!self.twilio.callbacks).then_some(NAME)
     }
 
     fn problem(&self) -> Option<PollProblem> {
-        // With callbacks, replies still arrive, so a failure of the fallback is only logged.
+        // With callbacks, polling is only a fallback and replies still arrive, so a polling failure is only logged.
         self.pause.problem().filter(|_| !self.twilio.callbacks)
     }
 
@@ -178,7 +184,8 @@ impl Polled for Poller {
         Box::pin(async move {
             let due = self.due(self.wait(awaited).await);
             if due.is_empty() && self.twilio.callbacks {
-                // No request is made, so an earlier failure must not be logged as recovered.
+                // Return early, because a round without requests must not be logged as a recovery from an earlier
+                // failure.
                 return Poll::default();
             }
             let (poll, failure) = match self.texts(awaited.position).await {
@@ -190,7 +197,7 @@ impl Polled for Poller {
             };
             match failure {
                 None => self.pause.succeeded(),
-                // Do not delay what was received by backing off.
+                // Skip the backoff, because it would delay the items that were already received.
                 Some(_) if !poll.received.is_empty() => {}
                 Some(Outcome::Retry { reason, todo, .. }) => self.pause.after_failure(&reason, todo).await,
                 Some(other) => self.pause.after_failure(&other.into_text(), None).await,

@@ -27,8 +27,8 @@ pub struct Settings {
     pub voice_from: Option<String>,
     pub url: Url,
     pub timeout: Duration,
-    /// Whether Twilio can send callbacks to this installation. If not, `pd` polls for replies. It polls for
-    /// delivery reports in both cases.
+    /// Whether Twilio can send callbacks to this installation. If not, `pd` polls for replies. Delivery reports are
+    /// polled either way.
     pub callbacks: bool,
 }
 
@@ -37,7 +37,8 @@ pub struct Settings {
 pub enum Sender {
     /// A phone number with a country code, or a short code.
     Number(String),
-    /// The SID of a messaging service (`MG` followed by 32 hex digits), which chooses one of its numbers.
+    /// The SID of a messaging service (`MG` followed by 32 hex digits). The service chooses which of its numbers to
+    /// send from.
     Service(String),
 }
 
@@ -161,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_normalized_and_voice_from_defaults_to_from() {
+    fn sms_sender_and_caller_id_are_parsed() {
         let number = |text: &str| Some(Sender::Number(text.to_owned()));
         let service = "MG0000000000000000000000000000000a";
         for (keys, from, voice_from) in [
@@ -193,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn callbacks_default_to_on_only_for_public_urls() {
+    fn callbacks_are_enabled_by_default_only_for_public_urls() {
         for (url, expected) in [
             (Some("https://pd.example.com"), true),
             (Some("https://203.0.113.7/pd"), true),

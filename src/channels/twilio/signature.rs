@@ -37,7 +37,7 @@ mod tests {
 
     /// Uses the example from Twilio's documentation.
     #[test]
-    fn the_documented_signature_is_valid() {
+    fn documented_example_signature_is_valid() {
         let form = [
             ("To", "+18005551212"),
             ("From", "+12349013030"),
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn a_port_is_added_or_removed() {
+    fn alternate_url_adds_default_port_or_drops_explicit_port() {
         for (url, other) in [
             ("https://a.example/x:1", "https://a.example:443/x:1"),
             ("http://a.example?x", "http://a.example:80?x"),

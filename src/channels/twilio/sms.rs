@@ -17,9 +17,11 @@ const ALPHABET: &str = "@£$¥èéùìòÇ\nØø\rÅåΔ_ΦΓΛΩΠΨΣΘΞÆæ�
 const EXTENSION: &str = "^{}\\[~]|€";
 /// Maximum length of a GSM-encoded text: two segments.
 const GSM_MAX: usize = 2 * 153;
-/// Maximum length of a text with any non-GSM character: three segments, which then hold only 67 characters each.
+/// Maximum length of a text that contains any non-GSM character: three segments. With this encoding, a segment
+/// holds only 67 characters.
 const UNICODE_MAX: usize = 3 * 67;
-/// Seconds after which Twilio stops trying to deliver a message, because it would arrive too late.
+/// The number of seconds after which Twilio stops trying to deliver a message, because it would arrive too late to
+/// be useful.
 const VALIDITY_SECONDS: &str = "3600";
 
 /// Sends SMS messages.
@@ -63,7 +65,7 @@ impl Sms {
 pub(super) fn text(message: &Message) -> String {
     let content = Content::of(message);
     let hint = Keys::of(message).map(|keys| format!("\n{}", keys.hint())).unwrap_or_default();
-    // Text that a colleague wrote is allowed twice as many segments.
+    // Allow twice as many segments if the message includes text that a person wrote.
     let scale = if content.incidents.first().is_some_and(|first| first.is_personal) { 2 } else { 1 };
     fit_to_segments(scale, |chars| format!("{}{hint}", content.short(chars)))
 }
@@ -73,8 +75,8 @@ pub(super) fn reply(confirmation: &str) -> String {
     fit_to_segments(1, |chars| shortened(confirmation, chars))
 }
 
-/// Shortens a confirmation by cutting the middle out of its longest lines, because each line starts with an
-/// incident number and ends with its status.
+/// Shortens a confirmation by cutting the middle out of its longest lines. Both ends are kept, because each line
+/// starts with an incident number and ends with the incident's status.
 pub(super) fn shortened(confirmation: &str, chars_max: usize) -> String {
     const GAP: &str = "...";
     let lines: Vec<Vec<char>> = confirmation.lines().map(|line| line.chars().collect()).collect();
@@ -107,7 +109,7 @@ fn fit_to_segments(scale: usize, compose: impl Fn(usize) -> String) -> String {
         if excess == 0 || chars == 0 {
             return text;
         }
-        // A character takes up to two units.
+        // A character can count as two units, so remove only half of the excess in each iteration.
         chars = chars.min(text.chars().count()).saturating_sub(excess.div_ceil(2));
     }
 }

@@ -12,7 +12,7 @@ use crate::content::Content;
 
 /// Twilio's limit on the size of TwiML in a request.
 const TWIML_CHARS_MAX: usize = 4_000;
-/// About half a minute of speech.
+/// Maximum length of the spoken text, which is about half a minute of speech.
 const SPEECH_CHARS_MAX: usize = 500;
 /// How long to ring, in seconds. Most voicemail systems pick up sooner.
 const RING_SECONDS: &str = "45";
@@ -39,7 +39,7 @@ impl Transport for Voice {
                 ("Twiml", script.as_str()),
                 ("Timeout", RING_SECONDS),
                 ("TimeLimit", CALL_SECONDS_MAX),
-                // Detect voicemail asynchronously, so that a person who picks up does not wait for the first word.
+                // Detect voicemail asynchronously, so that a person who picks up hears the message without delay.
                 ("MachineDetection", "Enable"),
                 ("AsyncAmd", "true"),
             ];
@@ -55,8 +55,8 @@ impl Transport for Voice {
     }
 }
 
-/// Builds the TwiML for a call. The message is read twice, because a person who was asleep misses the first words
-/// and voicemail records only the end.
+/// Builds the TwiML for a call. The message is read twice, because a person who has just woken up misses the first
+/// words, and voicemail records only the end of the call.
 fn script(message: &Message, report_url: Option<&str>) -> String {
     let speech = Content::of(message).speech();
     let mut chars = SPEECH_CHARS_MAX;
@@ -133,7 +133,7 @@ mod tests {
     const URL: &str = "https://pd.example.com/answers/twilio?token=t";
 
     #[test]
-    fn call_reads_message_twice_and_gathers_key() {
+    fn call_reads_message_twice_and_prompts_for_keypress() {
         let script = script(&fixture::message(), Some(URL));
         assert_eq!(script.matches("disk full on").count(), 2, "{script}");
         assert_eq!(script.matches("Press 4 to acknowledge").count(), 2, "{script}");
@@ -149,13 +149,13 @@ mod tests {
     }
 
     #[test]
-    fn call_without_callback_url_offers_no_keys() {
+    fn call_without_callback_url_has_no_keypad_menu() {
         let script = script(&fixture::message(), None);
         assert!(!script.contains("Gather") && script.contains("respond in P D"), "{script}");
     }
 
     #[test]
-    fn a_script_is_short_enough_for_twilio() {
+    fn script_fits_twiml_size_limit() {
         let message = Message { text: Some("&".repeat(2_000).into()), ..fixture::message() };
         let script = script(&message, Some(&format!("{URL}{}", "a".repeat(300))));
         assert!((1_000..=TWIML_CHARS_MAX).contains(&script.chars().count()), "{}", script.len());

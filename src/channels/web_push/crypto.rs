@@ -47,8 +47,8 @@ fn derive<const LENGTH: usize>(salt: &[u8], secret: &[u8], info: &[u8]) -> [u8; 
     std::array::from_fn(|index| block.as_ref()[index])
 }
 
-/// Derives the public key that browsers subscribe with from the installation's private key. Both are URL-safe
-/// base64.
+/// Derives the public key from the installation's private key. Browsers use the public key to subscribe. Both keys
+/// are encoded as URL-safe base64.
 pub fn public_key(private: &str) -> Option<String> {
     let private = PrivateKey::from_private_key(&ECDH_P256, &URL_SAFE_NO_PAD.decode(private).ok()?).ok()?;
     Some(URL_SAFE_NO_PAD.encode(private.compute_public_key().ok()?))
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_example_of_rfc_8291_is_reproduced() {
+    fn encryption_matches_rfc_8291_example() {
         fn bytes<const LENGTH: usize>(text: &str) -> [u8; LENGTH] {
             URL_SAFE_NO_PAD.decode(text).unwrap().try_into().unwrap()
         }

@@ -2,7 +2,7 @@
 //!
 //! An address is the subscription's endpoint, with its two keys as the fragment: `URL#P256DH.AUTH`. The addressee's
 //! `secret` holds the installation's private VAPID key. Push services do not deduplicate, but the app's service
-//! worker shows a duplicate silently.
+//! worker recognizes a duplicate and shows it without a sound.
 
 mod crypto;
 mod payload;
@@ -36,9 +36,10 @@ pub(crate) use self::payload::Payload;
 /// How long a push service keeps a message for an offline device. A user who comes back online later can check the
 /// app.
 const MESSAGE_TTL: Duration = Duration::from_hours(4);
-/// Lifetime of a VAPID token. Push services accept up to a day, and the rest is a margin for clock skew.
+/// Lifetime of a VAPID token. Push services accept up to 24 hours; the shorter lifetime leaves a margin for clock
+/// skew.
 const TOKEN_LIFETIME: Duration = Duration::from_hours(12);
-/// Apple asks senders not to create a new VAPID token more than once an hour.
+/// How long a VAPID token is reused. Apple asks senders not to create a new token more than once an hour.
 const TOKEN_REUSE_PERIOD: Duration = Duration::from_hours(6);
 /// Maximum number of cached tokens. Users choose their push services, so the cache must be bounded.
 const CACHED_TOKENS_MAX: usize = 256;
@@ -111,8 +112,8 @@ struct WebPush {
 }
 
 impl WebPush {
-    /// Returns the contact URI at which the push service can reach the sender. Apple rejects host names that are
-    /// not public.
+    /// Returns the contact URI at which the push service can reach the sender. Falls back to the email address if
+    /// the host name is not public, because Apple rejects such names.
     fn contact(&self, public_url: &str) -> String {
         let is_public = |host: &str| {
             host.contains('.')
@@ -197,7 +198,8 @@ fn may_retry(endpoint: &Url, status: StatusCode) -> bool {
     match status {
         // Edge's push service uses this status for rate limiting.
         StatusCode::NOT_ACCEPTABLE => true,
-        // The message may have been delivered. Safari shows pushes without the service worker, so it would ring twice.
+        // The message may have been delivered. Do not retry with Apple's push service: Safari shows pushes without
+        // the service worker, which detects duplicates, so the device would ring twice.
         StatusCode::INTERNAL_SERVER_ERROR | StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT => {
             !endpoint.domain().is_some_and(|domain| domain.ends_with(".push.apple.com"))
         }
@@ -210,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn server_errors_are_retried_unless_the_device_could_ring_twice() -> Result<(), url::ParseError> {
+    fn http_5xx_is_retried_unless_push_service_is_apple() -> Result<(), url::ParseError> {
         let google = Url::parse("https://fcm.googleapis.com/wp/a")?;
         let apple = Url::parse("https://web.push.apple.com/a")?;
         for status in

@@ -1,4 +1,4 @@
-//! The payload that a browser receives: a declarative notification that Safari displays on its own, plus the fields
+//! The payload that a browser receives: a declarative notification that Safari displays natively, plus the fields
 //! that the app's service worker needs to add buttons.
 
 use base64::Engine as _;
@@ -40,7 +40,7 @@ pub(super) struct Notification {
     pub(super) body: String,
     /// The URL that is opened by tapping the notification.
     navigate: String,
-    /// Identifies the incident, so that a later notification about it replaces this one.
+    /// Identifies the incident, so that a later notification about the same incident replaces the earlier one.
     tag: String,
 }
 
@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn oversized_link_falls_back_to_app_home() {
+    fn oversized_link_is_replaced_with_app_home_url() {
         let payload = Payload::new(&Message { token: Some("a".repeat(1_500)), ..fixture::message() });
         assert!(payload.to_bytes().len() <= BYTES_MAX);
         assert_eq!((payload.answer, &*payload.notification.navigate), (None, "https://pd.example.com/app/"));

@@ -45,7 +45,7 @@ fn id(message: &Message, about: &AboutIncident) -> String {
 
 /// Builds the body for a message that is not about an incident, such as a test.
 pub(super) fn ping(message: &Message) -> webhook::Body {
-    // Receivers ignore pings, so an outage page has its own event type.
+    // An outage page has its own event type, because receivers ignore pings.
     let (event_type, text) = match &message.kind {
         MessageKind::OutagePage(page) => {
             ("pd.outage_page", format!("{}\n{}", page.headline, page.lines.join("\n")))
@@ -102,7 +102,7 @@ fn with_details(message: &Message, about: &AboutIncident) -> webhook::Body {
     }
 }
 
-/// Returns the client that sent the most informative event, under the name that it reported.
+/// Returns the client name that is reported in the incident's most informative event.
 fn client(about: &AboutIncident) -> Option<webhook::Client> {
     let event: Enqueue<'_> = serde_json::from_str(&about.events.first()?.body).ok()?;
     let name = one_line(event.client?.as_str());
@@ -121,8 +121,8 @@ fn incident_body(about: &AboutIncident) -> Option<webhook::IncidentBody> {
     (!details.is_empty()).then(|| webhook::IncidentBody { kind: "incident_body".to_owned(), details })
 }
 
-/// Returns PagerDuty's event type for the purpose. PagerDuty has no type for reminders, so they use the incident's
-/// status.
+/// Returns the PagerDuty event type for the notification's purpose. PagerDuty has no type for reminders, so a
+/// reminder's type is derived from the incident's status.
 fn event_type(about: &AboutIncident) -> String {
     let what: &str = match about.purpose {
         Purpose::Event(event) => event.what.into(),
@@ -254,7 +254,7 @@ fn entry_data(about: &AboutIncident) -> Option<webhook::Data> {
     })
 }
 
-/// Returns the incident's status right after the event, even if it has changed since.
+/// Returns the status that the incident had right after the event, even if the status has changed since.
 fn status(about: &AboutIncident) -> &'static str {
     let current = about.incident.status.as_str();
     let Purpose::Event(event) = about.purpose else { return current };
@@ -386,7 +386,7 @@ mod tests {
     use pd_pipeline::notify::fixture;
 
     #[test]
-    fn event_has_v3_format() {
+    fn event_matches_pagerduty_v3_webhook_format() {
         let message = fixture::message();
         insta::assert_json_snapshot!(with_details(&message, &message.about()[0]), @r##"
         {

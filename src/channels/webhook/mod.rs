@@ -1,7 +1,7 @@
 //! The webhook channel: a signed POST in PagerDuty's V3 format to a user-supplied URL.
 //!
-//! Receivers can deduplicate by `X-Webhook-Id`, so the outcome is never `Unknown` here. A message that got no
-//! response can safely be sent again.
+//! Receivers can deduplicate by `X-Webhook-Id`, so a message that got no response can safely be sent again. This
+//! channel therefore never reports an `Unknown` outcome.
 
 mod event;
 mod signature;
@@ -50,7 +50,7 @@ fn body(message: &Message) -> Value {
 pub struct Webhook(Receivers);
 
 impl Webhook {
-    /// Fails if the system's certificates cannot be read.
+    /// Creates the webhook transport. Fails if the system's certificates cannot be read.
     pub fn new(settings: Settings, proxy: &Proxy, clock: SharedClock) -> Result<Self, reqwest::Error> {
         Receivers::new(Channel::Webhook, settings, proxy, clock).map(Self)
     }

@@ -1,4 +1,4 @@
-//! PagerDuty's webhook signature, which proves that the body came from us and was not modified.
+//! Signs webhooks in PagerDuty's format. The signature proves that the body came from `pd` and was not modified.
 
 use data_encoding::HEXLOWER;
 use hmac::{Hmac, KeyInit, Mac};

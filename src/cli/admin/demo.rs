@@ -98,7 +98,7 @@ async fn run_story(session: &mut Session, args: &Args, server: &mut Server) -> a
     let use_tui = !args.no_tui && std::io::stdout().is_terminal() && std::io::stdin().is_terminal();
     if std::io::stdout().is_terminal() && !args.no_browser && !args.exit {
         let url = sign_in_link(actors.owner(), "/app/").await?;
-        // Use a thread, because some browsers block until they are closed.
+        // Open the browser on a separate thread, because some browser commands block until the browser is closed.
         std::thread::spawn(move || open_browser(&url));
     }
     let result = tokio::select! {
@@ -150,7 +150,7 @@ fn print_line(session: &mut Session, at: u64, narration: &str) -> anyhow::Result
     Ok(session.out.text(&text)?)
 }
 
-/// Runs each step at its scheduled time, and reports its text once the step has completed.
+/// Runs each step at its scheduled time, and passes the step's text to `on_step` once the step has completed.
 async fn run_steps(
     clock: &dyn Clock,
     actors: &Actors,

@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn report_lists_findings_with_fixes_and_a_summary() {
+    fn doctor_output_includes_findings_fixes_and_summary() {
         let findings =
             [Finding::ok("spool", "nothing waits"), Finding::fail("server", "cannot be reached", "start it")];
         let output = anstream::adapter::strip_str(&describe(&findings)).to_string();

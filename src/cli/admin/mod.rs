@@ -15,8 +15,8 @@ pub(crate) mod store;
 use pd_commands::error::Exit;
 use pd_server::offline;
 
-/// Returns the exit code and hint for a server error. This lives here because the client commands do not depend on
-/// the server's error types.
+/// Returns the exit code and hint for a server error. This function is in this crate because the client commands do
+/// not depend on the server's error types.
 pub(crate) fn classify_error(error: &anyhow::Error) -> Option<(Exit, Option<String>)> {
     if let Some(error) = error.downcast_ref::<pd_server::Error>() {
         return Some((if error.is_config_error() { Exit::Usage } else { Exit::Failed }, error.hint()));

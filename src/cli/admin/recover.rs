@@ -1,4 +1,4 @@
-//! `pd recover`: resumes stages that stopped because a journal does not match their cursors.
+//! `pd recover`: resumes stages that stopped because their cursors do not match a journal.
 
 use pd_commands::error::Exit;
 use pd_commands::output::{Cell, Column, column, shrinking};

@@ -91,7 +91,8 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// Reports how the restore affects tokens. Returns whether to revoke the tokens that it would make valid again.
+/// Reports how the restore affects tokens. Returns whether to revoke the tokens that the restore would make valid
+/// again.
 fn confirm_revocation(session: &mut Session, tokens: &TokenChanges, args: &Args) -> anyhow::Result<bool> {
     let out = &mut session.out;
     if !tokens.removed.is_empty() {

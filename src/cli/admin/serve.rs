@@ -96,7 +96,8 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if let Some(key_file) = &args.key_file {
         match offline::install_key(&installation, key_file) {
             Ok(()) => {}
-            // A misconfigured deployment secret must not stop a server that already has a key and can page.
+            // Only warn if a key is already installed. A misconfigured deployment secret must not stop a server
+            // that is able to send pages.
             Err(error) if data.join("key").exists() => {
                 session.out.warn(&format!("ignoring --key-file: {error}"))
             }

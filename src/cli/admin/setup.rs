@@ -35,8 +35,8 @@ use crate::admin::serve::InstallationArgs;
 
 const WARNINGS_RULE: &str = "page on warnings";
 
-/// Longer than Alertmanager's and Grafana's group interval of 5 minutes, after which they send a group's next
-/// alerts.
+/// The time window for grouping alerts. It must be longer than the 5-minute group interval of Alertmanager and
+/// Grafana, which is how long they wait before sending further alerts for a group.
 const GROUPING_WINDOW: Duration = Duration::from_mins(10);
 
 /// How long to wait for the first certificate.
@@ -156,8 +156,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     Ok(test_exit)
 }
 
-/// Shows the plan without contacting a server. Reading the server's configuration requires a token, and a dry run
-/// must not create one.
+/// Shows the plan without contacting a server. This is used for a dry run, because reading the server's
+/// configuration requires a token, and a dry run must not create one.
 fn plan_without_server(session: &mut Session) -> anyhow::Result<Exit> {
     let Answers { plan, .. } = ask_questions(session, &Configuration::default())?;
     apply::print_configuration(session, &plan)?;
@@ -216,7 +216,8 @@ async fn create_team(
     Ok(())
 }
 
-/// Saves the service's routing key in the current context if it has none, so that `pd trigger` works.
+/// Saves the service's routing key in the current context, so that `pd trigger` works. Does nothing if the context
+/// already has a routing key.
 async fn remember_routing_key(session: &mut Session, client: &Client, service: &str) -> anyhow::Result<()> {
     if client.target().routing_key.is_some() {
         return Ok(());
@@ -254,7 +255,7 @@ async fn configure_server(
     }
 }
 
-/// Waits for the first TLS certificate. Paging works without one, so a failure is only a warning.
+/// Waits for the first TLS certificate. Paging works without a certificate, so a failure is only a warning.
 async fn wait_for_certificate(session: &mut Session, domain: &str) -> anyhow::Result<()> {
     let client = session.client().await?;
     let started_at = session.clock().monotonic();
@@ -387,8 +388,8 @@ fn ask_questions(session: &mut Session, existing: &Configuration) -> anyhow::Res
                 kind: Some(source_kind.name().to_owned()),
                 ..Integration::default()
             }]),
-            // Severity-based urgency would make warnings low urgency. This rule makes them page until the team opts
-            // out.
+            // With severity-based urgency, warnings would be low urgency. This rule raises their severity so that
+            // they page, until the team removes the rule.
             event_rules: Some(vec![Rule {
                 name: WARNINGS_RULE.to_owned(),
                 when: Some("severity == 'warning'".to_owned()),
@@ -446,8 +447,9 @@ fn parse_seconds(answer: &str) -> anyhow::Result<u64> {
         .as_secs())
 }
 
-/// Returns the alert grouping for an alert source. Alertmanager and Grafana send one alert per host, with the
-/// alerting rule's name as its class. For other sources, the class could mean anything.
+/// Returns the alert grouping for an alert source. Alertmanager and Grafana send one alert per host and use the
+/// alerting rule's name as the class, so their alerts are grouped by class. Other sources get no grouping, because
+/// their class could mean anything.
 fn grouping(kind: IntegrationKind) -> Option<Grouping> {
     matches!(kind, IntegrationKind::Alertmanager | IntegrationKind::Grafana).then(|| Grouping {
         fields: Some(vec!["class".to_owned()]),

@@ -1,4 +1,5 @@
-//! Caches names from the server for use when it does not respond. There is one small file per context and kind.
+//! Caches the names that the server returns, for use when the server does not respond. There is one small file per
+//! context and kind of name.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -15,7 +16,7 @@ use super::names::{Name, NameKind};
 
 /// Maximum age of cached names. Older ones are ignored.
 const AGE_MAX: Duration = Duration::from_secs(24 * 3600);
-/// Maximum number of bytes read from a cache file. `pd` never writes a larger one.
+/// Maximum number of bytes read from a cache file. `pd` never writes a larger file.
 const SIZE_MAX: u64 = 128 << 10;
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 /// Maximum number of names that are fetched and offered.
 const NAMES_MAX: usize = 100;
-/// Maximum length of the description beside a name.
+/// Maximum length of the description that is shown next to a name.
 const HELP_MAX: usize = 72;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -52,10 +52,10 @@ impl NameKind {
     }
 }
 
-/// An object to complete: the words that identify it, and a description.
+/// A completion candidate: the words that identify an object, and a description.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Name {
-    /// The words in order of preference. Only the first is offered if nothing has been typed yet.
+    /// The words in order of preference. If nothing has been typed yet, only the first word is offered.
     pub(super) words: Vec<String>,
     #[serde(default)]
     pub(super) help: String,
@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn arguments_map_to_the_expected_name_kind() {
+    fn each_argument_maps_to_its_completion_kind() {
         for (command, id, value, expected) in [
             (&["ack"][..], "incidents", "INCIDENT", Some(NameKind::OpenIncident)),
             (&["show"], "incident", "INCIDENT", Some(NameKind::Incident)),
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn incident_completes_to_number_unless_id_or_key_is_typed() {
+    fn incident_completion_prefers_number_over_id_and_key() {
         let incident = json!({"incident_number": 12, "id": "Q1A2B3C4D5E6F7", "incident_key": "disk-db-1",
             "title": "disk\u{1b}[2J full", "status": "triggered", "service": {"summary": "database"}});
         let name = Name::from_incident(&tolerant::read(&incident).unwrap());

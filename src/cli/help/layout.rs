@@ -1,6 +1,7 @@
-//! Lays out a command's help and manual page, with examples before options and a pointer to the global options.
+//! Lays out a command's help and manual page, with examples before the options and a reference to the global
+//! options.
 //!
-//! Commands declare their examples as `after_long_help`. Parsing, completion and suggestions use the command
+//! Commands declare their examples in `after_long_help`. Parsing, completion and suggestions use the command
 //! definitions as declared, without this layout.
 
 use clap::Command;
@@ -75,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn each_command_shows_examples_first_and_points_to_the_global_options() {
+    fn command_help_shows_examples_before_options() {
         fn check(command: &mut Command) {
             for help in [command.render_help().to_string(), command.render_long_help().to_string()] {
                 let position = |text| help.find(text).unwrap_or(usize::MAX);

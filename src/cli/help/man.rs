@@ -110,7 +110,8 @@ fn render(command: clap::Command, name: &str) -> std::io::Result<String> {
     String::from_utf8(page).map_err(std::io::Error::other)
 }
 
-/// Renders a section without the preamble that defines the apostrophe, which is only needed at the start of a page.
+/// Renders a section without roff's preamble. The preamble defines the apostrophe character, and is only needed at
+/// the start of a page.
 fn section(roff: &Roff) -> String {
     roff.render().lines().skip_while(|line| !line.starts_with(".SH")).collect::<Vec<_>>().join("\n")
 }
@@ -144,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn configuration_page_documents_every_key() {
+    fn configuration_man_page_documents_every_setting() {
         let page = TOPIC_PAGES[0].2.replace("\\-", "-");
         let section = |title: &str| {
             let title = title.to_uppercase();
@@ -152,7 +153,10 @@ mod tests {
             parts.next().unwrap_or_else(|| panic!("no section {title}")).to_owned()
         };
         let keys = documented_keys();
-        assert!(keys.len() > 40, "the table of docs/reference/configuration.md was not found: {keys:?}");
+        assert!(
+            keys.len() > 40,
+            "expected more than 40 keys in the table in docs/reference/configuration.md: {keys:?}"
+        );
         for (table, key) in keys {
             let title = if table.is_empty() { "SERVER: TOP LEVEL" } else { &table };
             assert!(section(title).contains(&format!("\\fB{key}\\fR \\fI=")), "{table} {key}");
@@ -165,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn command_page_puts_examples_first_and_omits_global_options() {
+    fn subcommand_man_page_has_examples_but_does_not_repeat_global_options() {
         let mut root = crate::Cli::command();
         root.build();
         let ack = page(root.find_subcommand("ack").unwrap(), "pd-ack").unwrap();
@@ -179,13 +183,16 @@ mod tests {
     }
 
     #[test]
-    fn topic_pages_mention_only_existing_commands() {
+    fn topic_man_pages_mention_only_existing_commands() {
         let command = crate::Cli::command();
         for (name, _, text) in TOPIC_PAGES {
             let text = text.replace("\\-", "-");
             for mention in text.split("\\fBpd ").skip(1) {
                 let word = mention.split([' ', '\\']).next().unwrap();
-                assert!(command.find_subcommand(word).is_some(), "{name} names `pd {word}`");
+                assert!(
+                    command.find_subcommand(word).is_some(),
+                    "{name} mentions the nonexistent command `pd {word}`"
+                );
             }
         }
     }

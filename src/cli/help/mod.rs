@@ -218,7 +218,7 @@ mod tests {
     use super::TOPICS;
 
     #[test]
-    fn every_topic_has_text_within_the_line_limit() {
+    fn every_topic_fits_line_width_limit() {
         for (name, text) in TOPICS {
             let text = anstream::adapter::strip_str(&text()).to_string();
             assert!(text.lines().count() > 3, "{name}");

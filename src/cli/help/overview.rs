@@ -4,8 +4,10 @@ use clap::Command;
 
 use crate::help;
 
-/// Each group's heading and its everyday commands, which get their own line in `pd --help`. In definition order, a
-/// group starts at its first everyday command and includes all commands up to the start of the next group.
+/// Each group's heading and its most commonly used commands, which get their own lines in `pd --help`.
+///
+/// Group membership follows the order in which the commands are defined: a group starts at the first command listed
+/// here and includes every command up to the start of the next group.
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Get started", &["demo", "setup", "login", "import"]),
     (INCIDENTS, &["trigger", "list", "show", "ack", "resolve", "snooze", "note", "page", "me", "tui"]),
@@ -119,7 +121,7 @@ mod tests {
     use crate::definition;
 
     #[test]
-    fn each_command_is_in_one_group() {
+    fn every_command_belongs_to_exactly_one_group() {
         let root = definition();
         let groups = groups(&root);
         let daily: Vec<_> = groups.iter().map(|group| (group.heading, names(&group.daily))).collect();

@@ -12,8 +12,8 @@ use pd_import::terraform::terraform;
 use pd_wire::configuration::Configuration;
 use serde_json::json;
 
-/// Creates the directory if needed and checks that it is empty, because existing files may have been edited by
-/// hand. Call this before the slow step of reading the source.
+/// Creates the directory if needed and checks that it is empty. Existing files must not be overwritten, because
+/// they may have been edited by hand. Call this before reading the source, which is slow.
 pub(super) fn check_empty(folder: &Path) -> anyhow::Result<()> {
     std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
     if std::fs::read_dir(folder)?
@@ -48,7 +48,8 @@ pub(super) fn write(folder: &Path, mut configuration: Configuration) -> anyhow::
     Ok(commands)
 }
 
-/// Writes the file with mode 0600, even if it already exists, because it contains contact details and routing keys.
+/// Writes a file and sets its mode to 0600, even if the file already exists. The files contain contact details and
+/// routing keys.
 pub(super) fn save_private(path: &Path, text: &str) -> std::io::Result<()> {
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
     if file.metadata()?.is_file() {

@@ -195,8 +195,9 @@ fn merge(
     Ok(Configuration { users: Some(users), teams, ..Configuration::default() })
 }
 
-/// Checks whether a new user has the same name as an existing one, which often means that the email address has a
-/// typo. `namesakes` maps each user's lowercase name to their address.
+/// Checks whether a new user has the same name as an existing user, which often indicates a typo in the email
+/// address. Fails if the two addresses are similar, and adds a note otherwise. `namesakes` maps each user's
+/// lowercase name to their address.
 fn check_namesake(
     person: &Person,
     namesakes: &BTreeMap<String, String>,
@@ -223,7 +224,7 @@ fn check_namesake(
     Ok(())
 }
 
-/// Returns the team role that grants no more permissions than the given account role.
+/// Returns a team role that grants no more permissions than the given account role.
 fn team_role(role: Option<&str>) -> &'static str {
     match role {
         None | Some("owner" | "admin" | "user") => "manager",
@@ -272,8 +273,8 @@ fn add_phone(user: &mut User, phone: &str, notes: &mut Vec<String>) {
     }
 }
 
-/// Replaces numbers that differ from `phone` only in their country code, because keeping them would page a
-/// stranger. Returns whether any number was replaced.
+/// Replaces any of the user's numbers that differ from `phone` only in the country code. Such a number is assumed
+/// to be wrong, and keeping it would page a stranger. Returns whether any number was replaced.
 fn correct_country_code(user: &mut User, phone: &str) -> bool {
     let national = |text: &str, country_code| {
         address::phone(text, country_code).ok().map(|parsed| parsed.number.trim_start_matches('0').to_owned())

@@ -20,7 +20,7 @@ use pd_wire::{endpoints, param};
 
 use super::spreadsheet::{Source, confirm, print_notes};
 
-/// Maximum number of characters of a row that the plan shows.
+/// Maximum number of characters of a source row that are shown in the plan.
 const EXAMPLE_CHARS_MAX: usize = 120;
 
 const EXAMPLES: &str = "\

@@ -23,7 +23,7 @@ pub(super) struct Source {
 }
 
 impl Source {
-    /// Reads the file, up to one byte more than the limit, so that an oversized file can be rejected without
+    /// Reads the file, stopping one byte past the size limit. This is enough to detect an oversized file without
     /// reading all of it.
     pub(super) fn bytes(&self) -> anyhow::Result<Vec<u8>> {
         let mut bytes = Vec::new();

@@ -1,5 +1,5 @@
-//! Compares the result of an import with its source, and prints differences in who is on call and where alerts are
-//! routed.
+//! Compares the result of an import with its source, and prints any differences in on-call shifts and alert
+//! routing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,7 +68,7 @@ pub(super) async fn shifts_on_server(
     Ok(print_shifts(session, account, &found))
 }
 
-/// Prints the differences in `found`, which has one list for each of the account's schedules. Returns whether all
+/// Prints the differences in `found`, which contains one list per schedule in the account. Returns whether all
 /// schedules match.
 pub(super) fn print_shifts(
     session: &mut Session,

@@ -1,5 +1,5 @@
 //! Translates the syntax of PagerDuty's community CLI (npm `pagerduty-cli`, whose binary is also called `pd`) into
-//! ours.
+//! our native syntax.
 //!
 //! The translation is a pure function from arguments to arguments, and is only used if our own parser rejects a
 //! command line. It is driven by the table in [`mod@rules`].
@@ -49,7 +49,7 @@ pub(super) fn translate(args: &[String]) -> Translation {
             Err(error) => Translation::Unsupported(error),
         },
         Err(ParseError::Rejected(error)) => Translation::Unsupported(error),
-        // Our own parser's error is more precise.
+        // `pd` has a native command with this name, and our own parser's error is more precise.
         Err(ParseError::Unknown(_)) if rule.is_also_native() => Translation::NotApplicable,
         Err(ParseError::Unknown(arg)) => Translation::Unsupported(CliError::usage(
             format!("`{arg}` is not supported by `pd {}`", rule.theirs),
@@ -89,7 +89,7 @@ fn suggest_replacement(words: &[&str]) -> Translation {
     }
 }
 
-/// Reports a missing subcommand, if `noun` is a command that only the community CLI has.
+/// Reports a missing subcommand if `noun` is a command that exists only in the community CLI.
 fn missing_verb(noun: &str) -> Translation {
     let ours = ["service", "user", "schedule", "team"];
     let verbs: Vec<&str> =

@@ -1,4 +1,4 @@
-//! Parses the community CLI's options in the same way as its own parser.
+//! Parses command-line options in the same way as the community CLI's own parser.
 
 use pd_commands::error::CliError;
 

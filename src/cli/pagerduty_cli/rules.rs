@@ -17,7 +17,7 @@ pub(super) struct Rule {
     pub(super) aliases: &'static [&'static str],
     /// The equivalent `pd` command.
     pub(super) ours: &'static str,
-    /// Text to show in the help if `ours` alone would be unclear. Empty otherwise.
+    /// Text to show in the help instead of `ours`, if `ours` alone would be unclear. Empty otherwise.
     pub(super) shown: &'static str,
     pub(super) flags: &'static [Flag],
     /// A custom translator, for commands that `flags` alone cannot translate.
@@ -50,7 +50,7 @@ pub(super) enum Takes {
 /// How an option is translated.
 #[derive(Clone, Copy)]
 pub(super) enum OptionMeaning {
-    /// The values become positional arguments, which are ordered by this number.
+    /// The values become positional arguments. The number is a sort key that determines their position.
     Positional(u8),
     /// Becomes this `pd` option, repeated for each value.
     Option(&'static str),
@@ -68,7 +68,7 @@ pub(super) enum OptionMeaning {
     Become(&'static str, &'static str),
     Token,
     From,
-    /// Ignored, because it requests the default behavior.
+    /// The option is ignored, because it requests behavior that is already the default.
     Nothing,
     /// Not supported. Holds a hint about what to do instead.
     Reject(&'static str),

@@ -116,7 +116,7 @@ fn non_incident_commands_are_translated() {
 }
 
 #[test]
-fn event_and_rest_commands_are_translated() {
+fn event_and_rest_api_commands_are_translated() {
     check(
         "event alert -r KEY --summary 'disk full' --source db-1 --severity critical -k a -v b -L https://w -T book",
         "trigger --routing-key KEY --source db-1 --severity critical -d a=b --link 'https://w book' 'disk full'",
@@ -137,7 +137,7 @@ fn event_and_rest_commands_are_translated() {
 }
 
 #[test]
-fn token_and_from_are_returned_separately_from_args() {
+fn token_and_from_flags_are_extracted_from_args() {
     let result = translated("incident ack -i Q1 --token abc -F ann@example.org -b prod").unwrap();
     assert_eq!(result.token.as_deref(), Some("abc"));
     assert_eq!(result.from.as_deref(), Some("ann@example.org"));
@@ -145,7 +145,7 @@ fn token_and_from_are_returned_separately_from_args() {
 }
 
 #[test]
-fn unsupported_commands_suggest_an_alternative() {
+fn error_for_unsupported_command_suggests_an_alternative() {
     assert_unsupported("incident create -t x", "pd trigger SUMMARY");
     assert_unsupported("incident list -k foo", "--columns");
     assert_unsupported("incident ack --nope", "the equivalent command is `pd ack`");
@@ -183,7 +183,7 @@ fn no_native_command_is_listed_as_unsupported() {
 }
 
 #[test]
-fn no_rule_has_duplicate_options() {
+fn no_translation_rule_has_duplicate_flags() {
     for rule in rules() {
         for (n, flag) in rule.flags.iter().enumerate() {
             let is_duplicate = rule.flags[n + 1..]

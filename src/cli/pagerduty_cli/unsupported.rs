@@ -1,7 +1,7 @@
 //! Community CLI commands that are not supported, and what to use instead.
 
-/// Command prefixes and their hints. A prefix must not match a `pd` command, because it would hide that command's
-/// own errors.
+/// Prefixes of unsupported commands, each with a hint. A prefix must not match a native `pd` command, because the
+/// hint would hide that command's own errors.
 pub(super) const UNSUPPORTED: &[(&str, &str)] = &[
     ("incident create", "use `pd trigger SUMMARY` (Events API) or `pd api POST /incidents` (REST API)"),
     ("incident responder list", "use `pd show INCIDENT` to see requested responders"),

@@ -54,7 +54,7 @@ impl Model {
         Self { title, picker: Picker::new(rows), marked: many.then(BTreeSet::new) }
     }
 
-    /// Handles a key; returns the outcome if it ends the prompt.
+    /// Handles a keypress. Returns the outcome if the key ends the prompt.
     pub(super) fn press(&mut self, key: &KeyEvent) -> Option<Outcome> {
         let control = key.modifiers.contains(KeyModifiers::CONTROL);
         match key.code {
@@ -94,8 +94,8 @@ impl Model {
         }
     }
 
-    /// Returns the marked rows, or the row at the cursor if none are marked. Returns `None` if there is no such row
-    /// either.
+    /// Returns the marked rows, or the row at the cursor if no rows are marked. Returns `None` if nothing is marked
+    /// and there is no row at the cursor.
     fn picked(&self) -> Option<Outcome> {
         let marked = self.marked.iter().flatten().filter_map(|row| self.picker.choices.get(*row));
         let mut rows: Vec<_> = marked.collect();
@@ -141,7 +141,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn enter_picks_marked_rows_or_the_current_row() {
+    fn pressing_enter_selects_marked_rows_or_else_the_current_row() {
         for (many, keys, expected) in [
             (true, "<enter>", picked(&["Q14"])),
             (true, "<down><enter>", picked(&["Q13"])),
@@ -160,23 +160,27 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn search_matches_any_field_and_preserves_marks() {
+    fn search_query_matches_any_incident_field() {
         let shown = |keys: &str| {
             let picker = after_keys(false, keys).0.picker;
             picker.shown.iter().map(|row| picker.choices[*row].1.number).collect::<Vec<_>>()
         };
         assert_eq!(shown("payments"), [13]);
-        assert_eq!(shown("dbdisk"), [14], "letters in this order are enough");
+        assert_eq!(
+            shown("dbdisk"),
+            [14],
+            "the filter should match letters in order even if they are not adjacent"
+        );
         assert_eq!(shown("key-12"), [12]);
         assert_eq!(shown("trig"), [14, 12]);
-        assert_eq!(shown("disk checkout"), [0; 0], "every word has to fit");
+        assert_eq!(shown("disk checkout"), [0; 0], "every word in the filter should have to match");
         assert_eq!(after_keys(true, "<tab>index<tab><enter>").1, picked(&["Q14", "Q12"]));
         assert_eq!(after_keys(false, "disk full<ctrl-w><backspace>").0.picker.input.value(), "disk");
     }
 
     proptest! {
         #[test]
-        fn arbitrary_keys_keep_cursor_and_selection_valid(many: bool, keys in prop::collection::vec((0..12_usize, any::<char>(), any::<bool>()), 0..60)) {
+        fn arbitrary_keystrokes_leave_cursor_and_selection_valid(many: bool, keys in prop::collection::vec((0..12_usize, any::<char>(), any::<bool>()), 0..60)) {
             use KeyCode::{Backspace, Char, Delete, Down, End, Enter, Home, PageDown, PageUp, Tab, Up};
             let mut model = Model::new(String::new(), rows(), many);
             for (key, c, control) in keys {

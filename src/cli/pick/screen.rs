@@ -1,5 +1,5 @@
-//! Runs the incident picker on the terminal. It draws a few lines on standard error and erases them when it is
-//! done.
+//! Runs the incident picker in the terminal. The picker draws a few lines on standard error and erases them when it
+//! exits.
 
 use std::io::{self, Write};
 
@@ -58,7 +58,7 @@ pub(super) fn run(mut model: Model, color: bool) -> io::Result<Outcome> {
 fn draw(out: &mut impl Write, model: &Model, color: bool, reserved_lines: u16) -> io::Result<u16> {
     let (width, height) = match size() {
         Ok((width, height)) if width > 0 && height > 0 => (width, height),
-        // The terminal does not report its size.
+        // Fall back to a default if the terminal does not report its size.
         _ => (80, 24),
     };
     let lines = view::height(model, height);

@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn multiple_selection_shows_checkboxes() {
+    fn multi_select_picker_has_checkboxes() {
         assert_eq!(
             drawn(&after_keys(true, "<tab>").0, 70, 5),
             [
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn single_selection_shows_search_text_and_no_checkboxes() {
+    fn single_select_picker_displays_search_text_and_no_checkboxes() {
         assert_eq!(
             drawn(&after_keys(false, "pay").0, 60, 5),
             [

@@ -32,7 +32,7 @@ fn is_repeatable(argument: &Arg) -> bool {
 }
 
 #[test]
-fn verbs_have_their_synonyms() {
+fn subcommands_accept_standard_synonyms() {
     for_each_command(|path, command| {
         let name = |verb| command.find_subcommand(verb).map(Command::get_name);
         assert_eq!(name("create"), name("add"), "{path}");
@@ -41,7 +41,7 @@ fn verbs_have_their_synonyms() {
 }
 
 #[test]
-fn options_have_their_synonyms() {
+fn options_accept_standard_synonyms() {
     // In these commands, `--from` is not a time.
     const EXCEPTIONS: [&str; 5] = [
         "pd import pagerduty",
@@ -60,7 +60,7 @@ fn options_have_their_synonyms() {
 }
 
 #[test]
-fn list_implies_show_and_enable_implies_disable() {
+fn list_is_paired_with_show_and_enable_with_disable() {
     for_each_command(|path, command| {
         assert!(
             command.find_subcommand("list").is_none() || command.find_subcommand("show").is_some(),
@@ -104,7 +104,7 @@ fn repeatable_options_take_comma_separated_lists() {
             command.get_arguments().filter(|option| !option.is_positional() && is_repeatable(option))
         {
             let placeholder = placeholder(option);
-            // `lookup::find_all` splits names.
+            // Lists of names are split by `lookup::find_all` instead of by clap.
             let is_name = Kind::ALL.iter().any(|kind| kind.names().placeholder == placeholder);
             let is_split = is_name || option.get_value_delimiter() == Some(',');
             assert!(
@@ -128,7 +128,7 @@ fn free_text_arguments_accept_unquoted_words() {
 }
 
 #[test]
-fn every_account_role_option_accepts_responder() {
+fn every_role_option_accepts_responder_as_alias_for_limited_user() {
     for line in ["user create a@example.org", "user invite a@example.org", "user set ann", "key create ci"] {
         let matches = Cli::command().get_matches_from(format!("pd {line} --role responder").split(' '));
         let (_, verb) = matches.subcommand().unwrap().1.subcommand().unwrap();

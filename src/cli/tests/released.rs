@@ -1,9 +1,10 @@
 //! Checks that the command line stays backward compatible with every release. This covers commands, options, option
 //! values, examples and exit codes.
 //!
-//! `tests/golden/COMMIT.cli` lists what a release accepted, one item per line, generated from that release's parser
-//! and examples. Lines are never removed. New options may be added, as long as they do not make a valid command
-//! line incomplete. To generate the file for a release, run this test with `PD_RELEASED_COMMIT` set to its commit.
+//! `tests/golden/COMMIT.cli` lists everything that a release accepted, one item per line. It is generated from that
+//! release's parser and examples, and lines are never removed. New options may be added to an existing command as
+//! long as they are not required. To generate the file for a release, run this test with `PD_RELEASED_COMMIT` set
+//! to the release's commit.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeSet;
@@ -25,7 +26,7 @@ fn argument(path: &str, arg: &Arg, into: &mut BTreeSet<String>) {
     let many = arg.get_num_args().is_some_and(|range| range.max_values() > 1)
         || (takes && matches!(arg.get_action(), ArgAction::Append));
     let value = match (takes, arg.get_value_names()) {
-        // The name of a positional argument may change.
+        // Use a fixed placeholder, because positional arguments may be renamed without breaking compatibility.
         _ if arg.is_positional() => "VALUE".to_owned(),
         (true, Some(names)) => names.join(" "),
         (true, None) => arg.get_id().as_str().to_uppercase(),
@@ -108,16 +109,16 @@ fn check(released: &str, current: &BTreeSet<String>, required: &BTreeSet<String>
         rest.iter().partition(|line| line.contains(" needs "));
     assert!(examples.len() > 100 && items.len() > 400, "{} and {}", examples.len(), items.len());
     let lost: Vec<_> = items.iter().filter(|item| !current.contains(**item)).collect();
-    assert!(lost.is_empty(), "released, and not there any more: {lost:#?}");
+    assert!(lost.is_empty(), "released commands or options were removed: {lost:#?}");
 
     let is_new = |requirement: &&String| {
         let (path, _) = requirement.split_once(" needs ").unwrap();
         released.contains(path) && !released_required.contains(&requirement.as_str())
     };
     let added: Vec<_> = required.iter().filter(is_new).collect();
-    assert!(added.is_empty(), "command lines that were complete now lack something: {added:#?}");
+    assert!(added.is_empty(), "released commands have new required arguments: {added:#?}");
 
-    // Building the parser takes much longer than parsing.
+    // Build the parser only once, because building it takes much longer than parsing.
     let mut parser = Cli::command();
     for example in examples {
         let matches = parser.try_get_matches_from_mut(shell_words(&example[2..]));

@@ -17,7 +17,7 @@ fn context(name: &str, url: &str) -> Context {
 }
 
 #[test]
-fn added_contexts_persist_and_comments_are_preserved() {
+fn adding_contexts_persists_them_and_preserves_comments() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("pd/config.toml");
     let mut contexts = Contexts::load(&path).unwrap();
@@ -40,7 +40,7 @@ fn added_contexts_persist_and_comments_are_preserved() {
 }
 
 #[test]
-fn rename_and_remove_preserve_rest_of_file() {
+fn renaming_or_removing_a_context_preserves_rest_of_file() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("config.toml");
     let text = "# mine\ncurrent = \"a\"\n\n[contexts.a]\n# the old one\nurl = \"http://a\"\n\n[contexts.b]\nurl = \"http://b\"\n";
@@ -55,12 +55,12 @@ fn rename_and_remove_preserve_rest_of_file() {
     assert!(kept.starts_with("# mine\n") && kept.contains("# the old one"), "{kept}");
     contexts.remove("c").unwrap();
     assert_eq!(Contexts::load(&path).unwrap(), contexts);
-    assert_eq!(contexts.current(), Some("b"), "the only one that is left");
+    assert_eq!(contexts.current(), Some("b"), "the only remaining context should become the current one");
     assert!(matches!(contexts.remove("c"), Err(Error::Unknown { .. })));
 }
 
 #[test]
-fn inline_token_readable_by_others_is_flagged() {
+fn world_readable_config_file_containing_a_token_is_flagged() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("config.toml");
     Contexts::load(&path).unwrap().add(context("a", "http://a"), false).unwrap();
@@ -87,7 +87,7 @@ fn tokens_are_read_from_files_and_commands() {
 }
 
 #[test]
-fn invalid_file_errors_include_location_and_hint() {
+fn error_for_invalid_config_file_includes_location_and_hint() {
     for (text, expected) in [
         ("current = \"a\"", "f:1:1: context `a` not found\n  contexts: "),
         (

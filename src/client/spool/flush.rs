@@ -24,7 +24,7 @@ pub struct FlushResult {
 }
 
 impl FlushResult {
-    /// Whether a new event can be sent without overtaking a spooled one.
+    /// Whether a new event can be sent directly without overtaking a spooled event.
     pub fn can_send(&self) -> bool {
         self.error.is_none() && !self.busy
     }
@@ -86,10 +86,12 @@ async fn send(
             spool.remove(id)?;
             result.sent += 1;
         }
-        // These errors are not the event's fault: a retry may help, or the wrong server responded.
+        // These errors are not caused by the event, so keep it queued. Either a retry may succeed, or the wrong
+        // server responded.
         Err(error @ (crate::Error::InvalidResponse { .. } | crate::Error::Setup(_))) => stop(result, error),
         Err(error) if error.is_unavailable() => stop(result, error),
-        // Looking up the event's service requires a token, so leave it for a later command that has one.
+        // Looking up the event's service requires a valid token, so leave the event queued for a later command that
+        // has one.
         Err(crate::Error::Auth { .. }) if entry.event.get(events::SERVICE_FIELD).is_some() => {
             result.remaining += 1
         }

@@ -21,14 +21,14 @@ pub struct Lock {
 }
 
 impl Drop for Lock {
-    /// Unlocks explicitly. Closing the file is not enough, because a child process being spawned by another thread
-    /// briefly shares the file, and with it the lock.
+    /// Unlocks the file explicitly. Closing it is not enough: if another thread is spawning a child process, the
+    /// child briefly inherits the file descriptor and keeps the lock held.
     fn drop(&mut self) {
         let _ = flock(&self.file, FlockOperation::Unlock);
     }
 }
 
-/// Maximum length of the text that a holder writes, in bytes.
+/// Maximum length of the text that the lock's holder writes to the file, in bytes.
 const TEXT_MAX: u64 = 64 << 10;
 
 impl Lock {
@@ -55,7 +55,7 @@ impl Lock {
         }
     }
 
-    /// Replaces the text in the file, which other processes can read.
+    /// Replaces the text in the lock file, so that other processes can read it.
     pub(super) fn write(&self, text: &[u8]) -> io::Result<()> {
         self.file.set_len(0)?;
         self.file.write_all_at(text, 0)

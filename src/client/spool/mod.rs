@@ -1,8 +1,9 @@
 //! An on-disk queue of events that the server could not accept yet.
 //!
 //! Each event is a file, and the file names sort in arrival order. A file is written under a temporary name, synced
-//! and then renamed, so that no event is ever partially written. It is deleted only after the server has responded
-//! with 202, or when the user drops it. Rejected events are moved to a separate directory, along with the reason.
+//! and then renamed, so that no event is ever partially written. An event is deleted only after the server has
+//! responded with 202, or when the user drops it. Rejected events are moved to a separate directory, along with the
+//! reason for the rejection.
 
 mod flush;
 mod lock;
@@ -27,7 +28,8 @@ use super::private_file;
 
 /// Maximum number of events in the spool, including rejected ones.
 pub(crate) const EVENTS_MAX: usize = 10_000;
-/// Events older than this are sent only on request, because paging about yesterday's problem may do harm.
+/// Events older than this are sent only when the user asks for it, because paging someone about yesterday's problem
+/// may do harm.
 pub(crate) const STALE_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -48,7 +50,7 @@ pub struct Entry {
     pub format: u32,
     /// The context that the event was sent with, if any.
     pub context: Option<String>,
-    /// The endpoints of the event's server.
+    /// The endpoints of the server that the event is for.
     pub urls: Vec<String>,
     pub spooled_at: Timestamp,
     /// The event as it will be sent, in Events API v2 format, with its dedup key and original timestamp.
@@ -91,8 +93,8 @@ impl Spool {
         Self { dir }
     }
 
-    /// Appends an event durably and returns its file's ID. `event_id` becomes part of the file's ID, and
-    /// accompanies every attempt to send the event.
+    /// Appends an event durably and returns the ID of its file. `event_id` becomes part of that ID, and is sent as
+    /// the idempotency key with every delivery attempt.
     ///
     /// # Errors
     /// Returns an [`Error`] if the spool is full, locked or unwritable, in which case the event is not stored.
@@ -152,8 +154,9 @@ impl Spool {
         }
     }
 
-    /// Moves an event to the rejected directory. It is written there first, with the reason, and then deleted from
-    /// the queue. A crash in between leaves it in both places, and the next flush completes the move.
+    /// Moves an event to the rejected directory. The event is first written there with the reason, and then deleted
+    /// from the queue. A crash between the two steps leaves the event in both places, and the next flush completes
+    /// the move.
     fn reject(&self, id: &str, entry: Option<&Entry>, reason: &str) -> Result<(), Error> {
         let dir = self.rejected_dir();
         create_private_dir(&dir)?;
@@ -194,7 +197,7 @@ impl Spool {
     fn write(&self, dir: &Path, id: &str, entry: &Entry) -> Result<(), Error> {
         let path = dir.join(format!("{id}.json"));
         let write = || -> io::Result<()> {
-            // Using a fixed temporary name overwrites any file left behind by a crash.
+            // The temporary name is fixed, so that any temporary file left behind by a crash is overwritten.
             private_file::replace(&path, "new.tmp", &serde_json::to_vec(entry)?)
         };
         write().map_err(|reason| Error::Disk { path: path.clone(), reason })
@@ -281,7 +284,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn rejected_event_is_moved_aside_with_reason() {
+    async fn rejected_event_is_set_aside_with_its_rejection_reason() {
         let dir = tempfile::tempdir().unwrap();
         let spool = Spool::at(dir.path().to_path_buf());
         let id = spool.add(&entry(1), "a", &SystemClock::new()).await.unwrap();
@@ -305,7 +308,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn concurrent_writers_lose_nothing() {
+    async fn concurrent_writers_lose_no_events() {
         let dir = tempfile::tempdir().unwrap();
         let spool = Spool::at(dir.path().to_path_buf());
         let clock = std::sync::Arc::new(SystemClock::new());

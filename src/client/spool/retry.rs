@@ -1,5 +1,5 @@
-//! Coordinates the spool's background sender. Only one process runs it at a time, and reports its progress in a
-//! lock file.
+//! Coordinates the spool's background sender. Only one process runs the sender at a time, and that process reports
+//! its progress in a lock file.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -36,7 +36,7 @@ pub struct BackgroundLock {
 }
 
 impl BackgroundLock {
-    /// Stores the progress for [`Spool::progress`].
+    /// Stores the progress in the lock file, where [`Spool::progress`] can read it.
     pub fn write_progress(&self, progress: &Progress) -> Result<(), Error> {
         let text = serde_json::to_vec(progress).unwrap_or_default();
         self.lock.write(&text).map_err(|reason| Error::Disk { path: self.path.clone(), reason })
@@ -67,14 +67,14 @@ impl Spool {
         }
     }
 
-    /// Returns the background sender's progress. Returns `None` if no sender is running, or `Some(None)` if it has
-    /// not reported any progress yet.
+    /// Returns the background sender's progress. Returns `None` if no sender is running, or `Some(None)` if the
+    /// sender has not reported any progress yet.
     pub fn progress(&self) -> Option<Option<Progress>> {
         let text = Lock::read_held(&self.dir.join(LOCK_FILE))?;
         Some(serde_json::from_slice(&text).ok())
     }
 
-    /// Returns the events to send automatically, which are those that are readable and not stale.
+    /// Returns the events that should be sent automatically: all queued events that are readable and not stale.
     pub fn due(&self, now: Timestamp) -> Result<Vec<SpooledEvent>, Error> {
         let mut waiting = self.list()?;
         waiting.retain(|file| file.entry.as_ref().is_ok_and(|entry| !entry.is_stale(now)));
@@ -89,7 +89,7 @@ mod tests {
     use pd_base::clock::SystemClock;
 
     #[tokio::test]
-    async fn background_lock_is_exclusive_and_publishes_progress() {
+    async fn only_one_process_holds_retry_lock_and_its_progress_is_visible() {
         let dir = tempfile::tempdir().unwrap();
         let spool = Spool::at(dir.path().join("spool"));
         let clock = SystemClock::new();

@@ -23,9 +23,9 @@ pub enum Change {
     IncidentGone(Gone),
     /// A new timeline entry. These include pages, messages and their outcomes.
     LogEntry(Box<Typed<LogEntry>>),
-    /// The full list of who is on call, sent whenever it changes.
+    /// The full list of on-call users, sent whenever it changes.
     Oncalls(Vec<Oncall>),
-    /// The full list of services, sent whenever one changes.
+    /// The full list of services, sent whenever a service changes.
     Services(Vec<Service>),
     /// The server's status, sent at most every five seconds.
     Status(Box<Status>),
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_each_event_kind_and_rejects_incomplete_hello() {
+    fn every_event_kind_is_parsed() {
         let object = json!({"a": 1});
         let data = json!({
             "incident": object, "log_entry": object, "oncalls": [object], "services": [object], "status": object,

@@ -34,7 +34,7 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    /// Decodes the next bytes, and appends the events that they complete to `events`.
+    /// Decodes the next chunk of bytes, and appends any completed events to `events`.
     ///
     /// # Errors
     /// Returns an error if an event is too long. The rest of the stream cannot be decoded after that.
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn decodes_server_sent_event_syntax() {
+    fn decoder_follows_sse_specification() {
         for (input, expected) in [
             ("data: a\n\n", "message|a|-"),
             ("event: b\ndata: a\nid: 7\n\n", "b|a|7"),
@@ -193,7 +193,7 @@ mod tests {
         }
 
         #[test]
-        fn encoded_events_decode_to_same_values(events in prop::collection::vec(("[a-z_]{1,8}", "[^\r\n]{0,20}", prop::option::of("[^\r\n\0]{0,9}")), 0..8)) {
+        fn decoded_events_match_encoded_events(events in prop::collection::vec(("[a-z_]{1,8}", "[^\r\n]{0,20}", prop::option::of("[^\r\n\0]{0,9}")), 0..8)) {
             let mut text = String::new();
             for (name, data, id) in &events {
                 text += &format!("event: {name}\ndata: {data}\n");

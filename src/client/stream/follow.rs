@@ -16,9 +16,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Debug)]
 pub enum StreamUpdate {
-    /// A stream event. The first one after [`StreamUpdate::Disconnected`] is a `hello`.
+    /// A stream event. The first event after [`StreamUpdate::Disconnected`] is a `hello`.
     Event(Event),
-    /// The stream is disconnected, and will be retried.
+    /// The stream is disconnected, and the follower will try to reconnect.
     Disconnected {
         since: Timestamp,
         /// Why the latest attempt failed.
@@ -98,10 +98,10 @@ impl StreamFollower {
         self.received_any = true;
         self.disconnected_since = None;
         match &event.change {
-            // The old ID is no longer valid.
+            // The server did not resume the stream, so the old event ID is no longer valid.
             Change::Hello(hello) if !hello.resumed => self.resume = None,
-            // Reset only once synced, so that a server that accepts connections and then drops them is not retried
-            // in a tight loop.
+            // Reset the backoff only after a full sync, so that a server that accepts connections and then drops
+            // them is not retried in a tight loop.
             Change::Synced => self.backoff.reset(),
             Change::Hello(_)
             | Change::Incident(_)

@@ -1,4 +1,4 @@
-//! `pd api`: sends any API request.
+//! `pd api`: sends a raw API request.
 
 use std::path::PathBuf;
 
@@ -113,8 +113,8 @@ async fn paginate(session: &mut Session, client: &Client, request: &Request) -> 
     Ok(Exit::Ok)
 }
 
-/// Prints a response. If the `Format` argument and the output format are both [`Format::Jsonl`], an array is
-/// printed one item per line.
+/// Prints a response. If `list_format` and the output format are both [`Format::Jsonl`], an array is printed with
+/// one item per line.
 fn print(session: &mut Session, value: &Value, list_format: Format) -> anyhow::Result<()> {
     let now = session.now();
     let plain = session.out.is_unchanged();
@@ -126,7 +126,7 @@ fn print(session: &mut Session, value: &Value, list_format: Format) -> anyhow::R
             let hint = "use -o json, jsonl or yaml, --columns with field names, --jq or --template";
             Err(CliError::usage("API responses cannot be printed with -o csv or -o name", hint).into())
         }
-        // Responses have no columns.
+        // A raw response has no table columns, so print it as an object.
         _ => session.out.object("answer", value, |_| pretty(value), now),
     }
 }

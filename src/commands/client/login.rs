@@ -145,7 +145,7 @@ async fn wait_for_token(
     let mut is_shown = false;
     while session.clock().monotonic().saturating_sub(started_at) < WAIT_MAX {
         let response = match single_attempt.call(&request).await {
-            // Waiting does not fix a TLS problem.
+            // Do not retry a TLS error, because it will not resolve on its own.
             Err(error) if error.is_unavailable() && !matches!(error, pd_client::Error::Untrusted { .. }) => {
                 client.call(&request).await
             }
@@ -171,7 +171,7 @@ async fn wait_for_token(
                     && session.out.can_prompt()
                     && (url.starts_with("https://") || url.starts_with("http://"))
                 {
-                    // Use a thread, because some browsers block until they are closed.
+                    // Open the browser on a separate thread, because some browsers block until they are closed.
                     std::thread::spawn(move || open_browser(&url));
                 }
             }
@@ -184,7 +184,8 @@ async fn wait_for_token(
 
 pub async fn logout(session: &mut Session, args: Logout) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    // With `--url` and no token, a saved login may still be valid, so the rejection says nothing about it.
+    // With `--url` and no token, the request carries no credentials. A rejection then does not prove that the saved
+    // login has expired.
     let has_credentials = client.target().context.is_some() || client.target().token.is_some();
     let current_session = match client.all(&endpoints::LIST_SESSIONS.call()).await {
         // The session has already expired or been revoked.
@@ -203,7 +204,7 @@ pub async fn logout(session: &mut Session, args: Logout) -> anyhow::Result<Exit>
     if let Some(current_session) = current_session {
         client.call(&endpoints::DELETE_SESSION.call_at(&current_session.id)).await?;
     }
-    // Keep the context's token if the revoked one came from an option or the environment.
+    // Clear the context's token, unless the revoked token came from an option or the environment.
     if let Some(name) =
         client.target().context.as_ref().filter(|_| session.token().is_ok_and(|token| token.is_none()))
     {

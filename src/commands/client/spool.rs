@@ -1,4 +1,4 @@
-//! `pd spool`: events that are queued on this machine.
+//! `pd spool`: manages the events that are queued on this machine.
 
 pub mod retry;
 
@@ -91,7 +91,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
 }
 
-/// The descriptive fields of a sent or spooled event or ping.
+/// The fields that describe an event or ping, whether it was sent or spooled.
 #[derive(Default, Deserialize)]
 pub(crate) struct EventHead {
     event_action: String,

@@ -22,7 +22,8 @@ use crate::session::Session;
 pub use files::Files;
 pub use plan::{describe as describe_plan, effect as describe_move, summary as summarize_plan};
 
-/// Generous, because the server needs time to validate and store a large configuration.
+/// The timeout for an apply request. It is generous, because the server needs time to validate and store a large
+/// configuration.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// One of the apply endpoints. They differ in which objects they accept, and therefore in the permissions they
@@ -99,7 +100,7 @@ pub struct ApplyOptions {
     pub yes: bool,
 }
 
-/// Shows the plan, asks for confirmation if it removes anything, and applies it.
+/// Shows the plan and applies it. Asks for confirmation first if the plan removes anything.
 pub async fn plan_and_apply(
     session: &mut Session,
     client: &Client,
@@ -224,8 +225,7 @@ fn confirm(session: &mut Session, removed: usize) -> anyhow::Result<()> {
     }
 }
 
-/// Submits the configuration in `files` and returns the plan. The last argument supplies the request's other
-/// fields.
+/// Submits the configuration in `files` and returns the plan. `options` supplies the request's other fields.
 pub async fn submit(
     client: &Client,
     endpoint: ApplyEndpoint,

@@ -108,7 +108,7 @@ pub fn toml_of(configuration: &Configuration) -> anyhow::Result<String> {
     Ok(document.to_string())
 }
 
-/// Escapes control characters in strings with JSON escapes, which TOML parses back to the same text.
+/// Replaces control characters in strings with JSON escape sequences, which are also valid in TOML.
 struct ControlEscaper;
 
 impl VisitMut for ControlEscaper {
@@ -181,7 +181,7 @@ mod tests {
     use pd_wire::configuration::Team;
 
     #[test]
-    fn export_escapes_control_characters_and_parses_back() {
+    fn exported_control_characters_are_escaped_and_survive_reimport() {
         let written = "a\u{202e}b\u{9b}\u{1b} 'c' \"d\"\\\nmی\u{200c}خ";
         let team = Team { name: written.to_owned(), ..Team::default() };
         let all = Configuration { teams: Some(vec![team]), ..Configuration::default() };

@@ -88,7 +88,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if !dry.is_set() && !found.is_empty() {
         confirmation.ask(session, &format!("revoke {}", count_of(found.len(), "session")))?;
     }
-    // Revoke the current session last, because it authorizes the other requests.
+    // Revoke the current session last, because its token is needed to revoke the others.
     found.sort_by_key(|listed| listed.current);
     for listed in found.iter().filter(|_| !dry.is_set()) {
         client.execute(endpoints::DELETE_SESSION.call_at(&listed.id)).await?;

@@ -14,8 +14,9 @@ use crate::error::{CliError, Exit};
 use crate::on_call::effect::Consent;
 use crate::session::{Session, env};
 
-/// Opens the configuration in the user's editor and applies the result. The callback validates the edited
-/// configuration and returns the apply options. If the edits cannot be applied, the file is kept.
+/// Opens the configuration in the user's editor and applies the result. `build_request` validates the edited
+/// configuration and returns the apply options. If the edits cannot be applied, the temporary file is kept so that
+/// they are not lost.
 pub(crate) async fn edit_configuration(
     session: &mut Session,
     client: &Client,
@@ -44,7 +45,8 @@ pub(crate) async fn edit_configuration(
     }
 }
 
-/// Runs the editor through a shell, as Git does, because the variable may include arguments.
+/// Opens `path` in the user's editor. Like Git, this goes through a shell, because `VISUAL` or `EDITOR` may include
+/// arguments.
 fn run_editor(path: &Path) -> anyhow::Result<()> {
     let editor = env("VISUAL").or_else(|| env("EDITOR")).unwrap_or_else(|| "vi".to_owned());
     let status = Command::new("sh").args(["-c", &format!("{editor} \"$1\""), "sh"]).arg(path).status();

@@ -240,7 +240,7 @@ fn set<T>(field: &mut T, input: Option<T>) {
     }
 }
 
-/// Sets an optional text field. Blank text clears it.
+/// Sets an optional text field if its option was given. Blank text clears the field.
 fn set_text(field: &mut Option<String>, input: Option<String>) {
     set(field, input.map(|text| Some(text).filter(|text| !text.trim().is_empty())));
 }

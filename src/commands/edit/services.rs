@@ -163,7 +163,8 @@ impl Fields for Window {
         set(&mut window.services, names(client, Kind::Service, &self.service).await?);
         let has_times = self.from.is_some() || self.until.is_some();
         if let Some(weekly) = &mut window.weekly {
-            // Each occurrence is computed from the recurrence, so the server would ignore a start or an end.
+            // The times of a weekly window come from its recurrence, so the server would ignore an explicit start
+            // or end.
             if has_times {
                 return Err(CliError::usage(
                     "--from and --until apply only to one-time windows, and this window repeats weekly",

@@ -1,4 +1,5 @@
-//! Bulk options for `pd ack`, `pd resolve` and `pd snooze`, which select all open incidents or only a service's.
+//! Bulk options for `pd ack`, `pd resolve` and `pd snooze`. They select all open incidents, or only those of a
+//! service.
 
 use std::time::Duration;
 
@@ -112,8 +113,8 @@ fn confirm(
     session.out.confirm(&format!("{} {more}{count} incidents{p1}?", target.verb()))
 }
 
-/// Returns a suffix such as `, including P1 #4`, so that no one accidentally silences a major incident along with
-/// an alert storm.
+/// Returns a suffix that lists the P1 incidents, such as `, including P1 #4`. It keeps the user from accidentally
+/// silencing a major incident along with an alert storm.
 fn p1_incidents(incidents: &[Typed<Incident>]) -> String {
     let p1 = incidents.iter().filter(|incident| incident.priority_level() == Some(1));
     including_p1(&p1.map(|incident| incident.incident_number).collect::<Vec<_>>())

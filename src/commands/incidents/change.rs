@@ -138,7 +138,8 @@ pub struct Priority {
 
 pub async fn priority(session: &mut Session, mut args: Priority) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    // Clearing a priority must work in a PagerDuty account that cannot list them.
+    // Skip fetching the priorities for `none`, so that clearing a priority also works in a PagerDuty account that
+    // cannot list priorities.
     let known =
         if args.priority == "none" { Vec::new() } else { lookup::fetch_all(&client, Kind::Priority).await? };
     let is_priority = |word: &str| word == "none" || matches!(names::find(&known, word), NameMatch::Exact(_));
@@ -150,7 +151,8 @@ pub async fn priority(session: &mut Session, mut args: Priority) -> anyhow::Resu
     change(session, args.of, |_| fields.clone(), Change::Priority).await
 }
 
-/// Extracts the value of a command that accepts it either before or after the incidents, as in `P1 12` or `12 P1`.
+/// Separates the new value from the incident arguments. The value may come either first or last, as in `P1 12` or
+/// `12 P1`.
 fn take_value(first: String, incidents: &mut Vec<String>, is_value: impl Fn(&str) -> bool) -> String {
     if !is_value(&first)
         && let Some(last) = incidents.pop_if(|last| is_value(last))

@@ -44,8 +44,8 @@ impl TargetStatus {
         }
     }
 
-    /// Sets this status on the given incidents. With `if_open`, the server skips resolved incidents. Without it, a
-    /// single resolved incident fails the whole request.
+    /// Sets this status on the given incidents. If `if_open` is set, the server skips resolved incidents.
+    /// Otherwise, a single resolved incident fails the whole request.
     pub async fn submit(
         self,
         client: &Client,
@@ -158,8 +158,8 @@ impl BulkResult {
     /// change is retried individually.
     ///
     /// # Errors
-    /// Returns an error, and records nothing, if the request fails for any reason other than the rejection of a
-    /// multi-incident batch.
+    /// Returns an error, and records nothing, if the request fails. The exception is a rejected batch of several
+    /// incidents, which is retried as described above.
     pub(crate) async fn change<T>(
         &mut self,
         session: &mut Session,
@@ -282,8 +282,8 @@ pub(crate) async fn change_all(
     still_paging::after_ending_holds(session, &open, &result.done);
 }
 
-/// Whether acknowledging would accept the current user's pending responder request. It does so even if someone else
-/// has already acknowledged the incident.
+/// Whether acknowledging the incident would accept the current user's pending responder request. This applies even
+/// if someone else has already acknowledged the incident.
 async fn joins_by_acknowledging(client: &Client, target: TargetStatus, incident: &Incident) -> bool {
     let pending = || incident.incidents_responders.iter().filter(|responder| responder.state == "pending");
     if !matches!(target, TargetStatus::Acknowledged) || pending().next().is_none() {
@@ -352,7 +352,7 @@ mod tests {
     use super::contains_word;
 
     #[test]
-    fn contains_word_matches_whole_words_but_not_ports() {
+    fn word_search_ignores_partial_words_and_port_numbers() {
         for (text, name, expected) in [
             ("cannot reach http://127.0.0.1:41123: connection refused", "11", false),
             ("cannot reach http://127.0.0.1:11: connection refused", "11", false),

@@ -1,4 +1,4 @@
-//! Follows changes on the server through its event stream, or by polling if it has none.
+//! Follows changes on the server through its event stream, or by polling if the server has no stream.
 
 mod poll;
 mod seen;
@@ -31,8 +31,9 @@ pub(crate) struct UpdateFilter {
 
 #[derive(Debug)]
 pub(crate) enum Update {
-    /// Starts a full sync: the current state of every open incident follows, up to [`Update::Synced`]. Sent at the
-    /// start, and whenever missed changes cannot be replayed individually.
+    /// Marks the start of a full sync. The current state of every open incident follows, and then
+    /// [`Update::Synced`]. A reset is sent at the start, and whenever missed changes cannot be replayed
+    /// individually.
     Reset,
     /// The initial sync is complete.
     Synced,
@@ -104,7 +105,7 @@ pub(crate) struct Updates {
     /// Whether the server last reported events in its outage buffer.
     is_buffering: bool,
     ready: VecDeque<Update>,
-    /// When the updates started, according to the server's clock.
+    /// When the client started following updates, according to the server's clock.
     started_at: Option<Timestamp>,
 }
 
@@ -123,7 +124,7 @@ impl Updates {
         }
     }
 
-    /// Returns when the updates started, using the server's clock if possible.
+    /// Returns when the client started following updates, using the server's clock if possible.
     pub(crate) fn started_at(&self) -> Timestamp {
         self.started_at.unwrap_or_else(|| self.client.clock().now())
     }

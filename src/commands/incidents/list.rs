@@ -96,7 +96,8 @@ pub struct Args {
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let result = list(session, args).await;
-    // A server that was restarted during a database outage has no incidents to list, but it has buffered alerts.
+    // A server that was restarted during a database outage cannot list incidents and responds with 503, but it may
+    // still have buffered alerts to warn about.
     let is_loading = result.as_ref().is_err_and(|error| {
         matches!(error.downcast_ref(), Some(pd_client::Error::Unavailable { status: 503, .. }))
     });
@@ -187,7 +188,7 @@ async fn list(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
         return live::run(session, &client, &request, live).await;
     }
     let mut listed = client.list::<Incident>(&request, args.limit as usize).await?;
-    // PagerDuty and older servers neither filter by priority nor order by importance.
+    // Filter by priority and sort by importance here, because PagerDuty and older servers do neither.
     listed.items.retain(|incident| live.has_priority(incident));
     if session.out.is_table() {
         listed.items.sort_by_key(|incident| incident.rank());

@@ -1,7 +1,7 @@
 //! Reports who is notified after a change to an incident.
 //!
-//! The change has already succeeded by then, so a failed lookup only makes the report shorter. PagerDuty does not
-//! provide the incident summaries that the reports use.
+//! These lookups run after the change has succeeded, so a failed lookup only makes the report shorter. The reports
+//! rely on incident summaries, which PagerDuty does not provide.
 
 use pd_client::Client;
 use pd_client::names::shorten;
@@ -17,8 +17,8 @@ use crate::session::Session;
 
 /// Maximum number of names in a message.
 pub(super) const NAMES_MAX: usize = 10;
-/// Maximum number of incidents for which a command reports notifications. Each report costs a request, so larger
-/// batches get none.
+/// Maximum number of incidents for which a command reports notifications. Each report costs a request, so reports
+/// are skipped entirely for larger batches.
 pub(super) const REPORTS_MAX: usize = 20;
 
 pub(super) async fn summary(client: &Client, incident: &Incident) -> Option<IncidentSummary> {
@@ -56,7 +56,8 @@ pub(super) async fn resolution(session: &mut Session, client: &Client, incident:
     let Some(IncidentSummary { mut audience, .. }) = summary(client, incident).await else {
         return String::new();
     };
-    // Subscribers of a service or team are notified only if they got a status update.
+    // Subscribers of a service or team are notified of the resolution only if they received a status update
+    // earlier.
     if incident.latest_status_update.is_none() && !audience.users.is_empty() {
         let direct_subscribers = subscribers(client, incident).await.unwrap_or_default();
         audience =

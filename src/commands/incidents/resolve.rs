@@ -83,7 +83,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if args.event {
         let mut exit = Exit::Ok;
         let mut services = args.bulk.service;
-        // Contact the server only to expand a comma-separated list, because it may be unreachable.
+        // The server may be unreachable, so contact it only if a comma-separated list needs to be expanded.
         if services.iter().any(|name| name.contains(','))
             && let Some(ids) = resolve_service_ids(&events, &services).await?
         {
@@ -103,7 +103,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
     let (keys, others): (Vec<_>, Vec<_>) =
         names.into_iter().partition(|name| matches!(IncidentName::guess(name), IncidentName::DedupKey(_)));
-    // An event cannot carry the note.
+    // A resolve event cannot carry a note, so events are not an option if a note was given.
     let can_send = args.delivery.routing_key(&events).is_some() && args.message.is_none();
     if others.is_empty() && can_send && events.target().token.is_none() {
         return send_events(session, &events, &keys, None, &args.delivery).await;
@@ -116,7 +116,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         let is_key = matches!(IncidentName::guess(&name), IncidentName::DedupKey(_));
         match lookup {
             Err(error) if error.is_unavailable() && is_key && can_send => unavailable_keys.push(name),
-            // The remaining words of an unquoted note would be mistaken for dedup keys.
+            // The unknown dedup key is probably a word from a note that was not quoted.
             Err(error @ pd_client::Error::NotFound { .. }) if is_key && args.message.is_some() => {
                 let hint =
                     "nothing was resolved; if that is part of the note, quote it: -m 'rolled back 2.4.1'";

@@ -141,7 +141,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let request =
         client.one_at::<ResponderRequest>(&call.with_key(client.fresh_key()), "responder_request").await?;
 
-    // The response is the incident's latest request, which is an earlier one if this call changed nothing.
+    // The response holds the incident's latest responder request. If this call changed nothing, that request is
+    // from an earlier call.
     let mut text = describe_request(&incident, &request);
     if session.out.is_prose()
         && !client.target().is_pagerduty()

@@ -9,8 +9,8 @@ use pd_wire::rest::incident::{Incident, IncidentStatus};
 use super::change_status::find_all;
 use crate::session::Session;
 
-/// Maximum number of incidents that one argument can expand to. This matches the number that one request can
-/// change.
+/// Maximum number of incidents that one argument can expand to. This matches the maximum number of incidents that
+/// one request can change.
 const RANGE_MAX: u64 = 250;
 
 /// A name, and the result of looking it up.
@@ -91,7 +91,8 @@ async fn expand(
     for ((number, name), result) in numbers.into_iter().zip(names).zip(found) {
         let is_endpoint = ranges.iter().any(|range| number == *range.start() || number == *range.end());
         match result {
-            // A missing endpoint suggests a typo, or a dedup key with no incident, rather than a range.
+            // If the first or last number of the range does not exist, the argument is more likely a typo, or a
+            // dedup key that has no incident.
             Err(Error::NotFound { .. }) if is_endpoint => {
                 return Err(not_found(format!("there is no incident {name}")));
             }
@@ -99,7 +100,8 @@ async fn expand(
             result => lookups.push((name, result)),
         }
     }
-    // During a storm, some incidents in a range will have resolved themselves, which is not an error.
+    // During an alert storm, some incidents in a range will already have auto-resolved. Skip them instead of
+    // reporting an error.
     let is_resolved = |(_, result): &Lookup| {
         result.as_ref().is_ok_and(|incident| incident.status == IncidentStatus::Resolved)
     };
@@ -140,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_plain_numbers_form_ranges() {
+    fn incident_range_parser_rejects_anything_but_plain_number_ranges() {
         assert_eq!(parse_ranges("4-15"), Some(vec![4..=15]));
         assert_eq!(parse_ranges("#4,7-9"), Some(vec![4..=4, 7..=9]));
         for key in ["4", "2027-01", "1-2-3", "db-1", "4-", "-4", "4,", "+4-5", "1-99999999999999999999"] {

@@ -26,7 +26,7 @@ Examples:
 
 /// Maximum number of log entries, and of alerts, to fetch without `--all`. `pd log` shows more.
 const PARTS_MAX: usize = 200;
-/// The limit with `--all`. No incident has more alerts or log entries than this.
+/// Maximum number of log entries, and of alerts, to fetch with `--all`. No incident has more than this.
 const ALL_PARTS_MAX: usize = 1_000;
 /// Without `--all`, alerts are grouped if there are more than this many.
 const UNGROUPED_MAX: u64 = 3;
@@ -92,7 +92,8 @@ async fn fetch_summary(client: &Client, incident: &str) -> Result<IncidentSummar
     }
 }
 
-/// Fetches the first and latest raw event of each alert. Only `pd` stores them, so the list is empty for PagerDuty.
+/// Fetches the first and latest raw event of each alert. PagerDuty does not store raw events, so the list is empty
+/// there.
 async fn fetch_events(client: &Client, incident: &str) -> Result<Vec<Typed<StoredEvent>>, pd_client::Error> {
     match client.page(&endpoints::LIST_INCIDENT_EVENTS.call_at(incident)).await {
         Err(pd_client::Error::NotFound { .. } | pd_client::Error::PdOnly { .. }) => Ok(Vec::new()),
@@ -124,7 +125,7 @@ fn describe(
             &Vec::from_iter(details.alerts.iter().map(|alert| alert_line(alert, time_format))),
         );
     }
-    // When alerts are grouped, show events only for the first one, which is the most likely cause.
+    // When alerts are grouped, show only the events of the first alert, which is the most likely cause.
     let first_alert = details.events.first().map(|event| &event.alert.id);
     text += &events(
         events_to_show(&details.events).filter(|event| !is_grouped || Some(&event.alert.id) == first_alert),
@@ -177,8 +178,8 @@ fn timeline(details: &IncidentDetails, show_all: bool, time_format: &TimeFormat)
     let entries: Vec<_> = entries.collect();
     let width = entries.iter().map(|(when, ..)| when.chars().count()).max().unwrap_or(0);
     let mut lines = Vec::new();
-    // Collapse repeats, because each page logs its canceled notifications separately and the entries are often
-    // identical.
+    // Collapse repeated entries. Canceled notifications are logged separately for each page that was sent, which
+    // often produces identical entries.
     for run in entries.chunk_by(|first, second| first == second && first.2) {
         let (mut when, mut text, _) = run[0].clone();
         if run.len() > 1 {
@@ -234,7 +235,7 @@ fn alert_line(alert: &Alert, time_format: &TimeFormat) -> String {
     )
 }
 
-/// Skips the latest event of an alert if it is also the first.
+/// Returns the events to display, omitting an alert's latest event if it is the same as its first.
 fn events_to_show(events: &[Typed<StoredEvent>]) -> impl Iterator<Item = &Typed<StoredEvent>> {
     events.iter().filter(|event| {
         event.which == Which::First

@@ -69,7 +69,7 @@ pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> 
             return Err(CliError::usage(message, "use a future time, such as `tomorrow 9:00`").into());
         }
     };
-    // Round up, as the server counts whole seconds.
+    // Round up, because the server accepts only whole seconds.
     let seconds = duration.as_millis().div_ceil(1000);
     let target = TargetStatus::Snoozed(u64::try_from(seconds).unwrap_or(u64::MAX), until);
     if args.bulk.all {
@@ -133,7 +133,7 @@ fn trailing_end(clock: &WallClock, words: &[String]) -> Option<(usize, End)> {
 }
 
 async fn is_unknown(session: &mut Session, word: &str) -> anyhow::Result<bool> {
-    // These are checked later, together with the other incidents.
+    // `-`, ranges and lists are checked later, together with the other incident arguments.
     if word == "-" || (word.contains(['-', ',']) && selection::is_numeric(word)) {
         return Ok(false);
     }

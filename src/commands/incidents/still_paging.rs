@@ -1,5 +1,5 @@
-//! Warns about incidents that can still page after a command that silences something. The warnings are only hints,
-//! so a failed lookup prints nothing.
+//! Warnings for commands that silence pages, about the incidents that can still page afterward. The warnings are
+//! only hints, so a failed lookup prints nothing.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,8 @@ const SERVICES_PER_REQUEST: usize = 50;
 const WINDOWS_READ: usize = 1000;
 const WINDOWS_CHECKED: usize = 10;
 
-/// Points out that a snooze ends when its incident resolves, unless the service reopens incidents.
+/// Notes that a snooze ends when its incident resolves, so an alert that fires again will page as a new incident.
+/// The note is skipped for services that reopen incidents.
 pub(super) async fn after_snooze(session: &mut Session, client: &Client, snoozed: &[Typed<Incident>]) {
     if !session.out.is_prose() || client.target().is_pagerduty() {
         return;
@@ -47,8 +48,8 @@ pub(super) async fn after_snooze(session: &mut Session, client: &Client, snoozed
     }
 }
 
-/// Warns about acknowledged incidents that can page sooner because `pd snooze --all` skips them. `acknowledged` is
-/// the request that lists them.
+/// Warns about incidents that `pd snooze --all` skipped because they were already acknowledged, and that can page
+/// again before the snooze ends. `acknowledged` is the request that lists the acknowledged incidents.
 pub(super) async fn after_snoozing_all(
     session: &mut Session,
     client: &Client,
@@ -69,8 +70,7 @@ pub(super) async fn after_snoozing_all(
     ));
 }
 
-/// Warns if an incident will page sooner than it would have, because an acknowledgment or snooze replaced a longer
-/// hold.
+/// Warns if an acknowledgment or snooze replaced a longer hold, so that the incident will now page sooner.
 pub(super) fn after_ending_holds(
     session: &mut Session,
     before: &[Typed<Incident>],
@@ -96,7 +96,8 @@ fn pages_again_at(incident: &Incident) -> Option<Timestamp> {
     Timestamp::parse(&action.at)
 }
 
-/// Warns about open incidents, because a maintenance window holds only incidents that open while it is active.
+/// Warns that already open incidents can still page, because a maintenance window holds only the incidents that
+/// open while it is active.
 pub(crate) async fn after_window(session: &mut Session, client: &Client, window: &MaintenanceWindow) {
     let name = if window.description.is_empty() { &window.head.id } else { &window.description };
     let name = format!("the window \"{name}\"");
@@ -135,8 +136,8 @@ pub(crate) async fn open_windows(client: &Client) -> Option<Vec<MaintenanceWindo
     Some(found.items.iter().map(|window| MaintenanceWindow::clone(window)).collect())
 }
 
-/// Warns about the windows that are new or have changed since `before`. A plan cannot identify them, because it has
-/// only their descriptions, which need not be unique.
+/// Prints the warnings for each window that is new or has changed since `before`. The plan cannot be used to find
+/// these windows, because it lists only their descriptions, which need not be unique.
 pub(crate) async fn after_windows(session: &mut Session, client: &Client, before: &[MaintenanceWindow]) {
     let windows = open_windows(client).await.unwrap_or_default();
     for window in windows.iter().filter(|window| !before.contains(window)).take(WINDOWS_CHECKED) {
@@ -144,10 +145,11 @@ pub(crate) async fn after_windows(session: &mut Session, client: &Client, before
     }
 }
 
-/// Warns that a disabled service's open incidents keep escalating, even though it opens no new ones.
+/// Warns that a disabled service's open incidents keep escalating, even though the service opens no new incidents.
 pub(crate) async fn after_disabling(session: &mut Session, client: &Client, services: &[&str]) {
     let request = open_incidents_request(services).with(param::HELD, "all");
-    // A hold with no end time waits for an event, which a disabled service never receives.
+    // A hold with no end time is released only by an event. A disabled service receives no events, so such an
+    // incident cannot page.
     let can_page = |incident: &Incident| incident.hold.as_ref().is_none_or(|hold| hold.until.is_some());
     let Some(open) = OpenIncidents::find(client, &request, can_page).await else { return };
     let has_held = open.incidents.iter().any(|incident| incident.hold.is_some());
@@ -162,7 +164,7 @@ pub(crate) async fn after_disabling(session: &mut Session, client: &Client, serv
     ));
 }
 
-/// Like [`after_disabling`], but takes service names, which are all that a plan provides.
+/// Like [`after_disabling`], but takes service names, because a plan does not include IDs.
 pub(crate) async fn after_disabling_by_name(session: &mut Session, client: &Client, names: &[String]) {
     for names in names.chunks(SERVICES_PER_REQUEST) {
         let Ok(ids) = lookup::ids(client, Kind::Service, names).await else { return };

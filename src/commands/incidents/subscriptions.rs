@@ -13,7 +13,8 @@ use crate::lookup;
 use crate::output::escape;
 use crate::session::Session;
 
-// clap uses this type's name as a group ID, which `update::Subscribe` refers to as a string.
+// clap uses this type's name as an argument group ID, and `update::Subscribe` refers to that ID by a string
+// literal.
 #[derive(Debug, clap::Args)]
 pub(super) struct Standing {
     /// Subscribe to all of this service's incidents

@@ -98,7 +98,7 @@ impl DeliveryArgs {
     }
 }
 
-/// Sets the event's destination: the named service, or else the routing key.
+/// Sets the event's destination to the named service, or to the routing key if no service is named.
 ///
 /// The service is not looked up until the event is sent, so that an unreachable server does not prevent the alert
 /// from being spooled.
@@ -156,8 +156,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     Ok(exit)
 }
 
-/// Sends an event after any that are already spooled for the same server. If it cannot be sent, it is spooled
-/// behind them.
+/// Sends an event, after first sending any events that are spooled for the same server. If the new event cannot be
+/// sent, it is added to the end of the spool.
 pub(crate) async fn send_or_spool(
     session: &mut Session,
     client: &Client,

@@ -92,8 +92,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
 }
 
-/// Builds the client and the settings. If `name` is given, uses that context and ignores any token that was
-/// supplied for the original one.
+/// Builds the client and the settings. If `name` is given, uses the context with that name, and ignores any token
+/// that was supplied for the original context.
 fn prepare(session: &mut Session, args: &Args, name: Option<&str>) -> anyhow::Result<(Client, Settings)> {
     let settings = settings(session, args, name)?;
     let target = match name {
@@ -105,7 +105,7 @@ fn prepare(session: &mut Session, args: &Args, name: Option<&str>) -> anyhow::Re
     Ok((session.client_with(target, timeouts)?, settings))
 }
 
-/// Options override the contexts file, which overrides the defaults.
+/// Builds the TUI settings. Command-line options override the contexts file, which overrides the defaults.
 fn settings(session: &mut Session, args: &Args, name: Option<&str>) -> anyhow::Result<Settings> {
     let file = File::load(&session.contexts_file()?)?;
     let (server, read_only, accent) = server_info(session, name)?;
@@ -117,7 +117,7 @@ fn settings(session: &mut Session, args: &Args, name: Option<&str>) -> anyhow::R
         (None, true) => ThemeName::Mono,
         (None, false) => file.theme.unwrap_or_default(),
     };
-    // These 16 digits are half of each idempotency key. The action's sequence number is the other half.
+    // These 16 digits form one half of each idempotency key, and the action's sequence number forms the other half.
     let seed: String = session.fresh_key().chars().rev().take(16).collect();
     let links = !plain && supports_hyperlinks::on(supports_hyperlinks::Stream::Stdout);
     let contexts = session.contexts()?.all().map(|context| context.name.clone()).collect();

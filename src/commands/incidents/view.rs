@@ -10,7 +10,7 @@ use crate::output::{Cell, Column, Fit, TimeFormat, Tone, column, escape, shrinki
 use crate::session::Session;
 use crate::time_args;
 
-/// Scripts rely on the positions of these columns, so new ones go at the end.
+/// The columns of an incident table. Scripts rely on their positions, so add new columns at the end.
 pub(crate) const INCIDENT_COLUMNS: [Column<Incident>; 13] = [
     column("NUMBER", |incident, _| Cell::new(number(incident))),
     column("STATUS", status_cell),
@@ -64,7 +64,7 @@ pub(crate) fn already_resolved(incident: &Incident) -> String {
     }
 }
 
-/// Warns that text added to a merged incident will not appear on the incident it was merged into.
+/// Warns that text added to a merged incident will not appear on the target of the merge.
 pub(crate) fn warn_if_merged(session: &mut Session, incident: &Incident) {
     if merged_into(incident).is_some() {
         session.out.warn(&format!("{}, which will not show this", already_resolved(incident)));
@@ -118,7 +118,8 @@ pub(crate) fn status_text(incident: &Incident, time_format: &TimeFormat) -> Stri
         (None, Some(until)) if time_format.local => {
             format!("snoozed until {}", time_format.short_clock(until))
         }
-        // Keep the plain status in piped output, which scripts parse. They can get the flag from JSON.
+        // Keep the plain status in piped output, which scripts parse. Scripts can read the `unreached` flag from
+        // the JSON output.
         (None, _) if incident.unreached && time_format.local => "triggered, unreached".to_owned(),
         (None, _) => incident.status.as_str().to_owned(),
     }

@@ -16,7 +16,7 @@ use crate::error::{CliError, Exit};
 use crate::session::{Session, find_incident};
 use crate::time_args::length;
 
-/// Timeout for each request, since `--timeout` limits the whole wait in this command.
+/// The timeout for each request. In this command, `--timeout` limits the whole wait instead.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 const ENTRIES_MAX: usize = 1_000;
@@ -67,7 +67,7 @@ pub(super) enum EarlierEntries {
     Skipped,
 }
 
-/// Must match the ID of the global option that this one replaces.
+/// The argument ID of `--timeout`. It must match the ID of the global option that it replaces.
 const TIMEOUT: &str = "timeout";
 
 impl clap::Args for WaitTimeout {
@@ -84,7 +84,7 @@ impl clap::Args for WaitTimeout {
 
 impl clap::FromArgMatches for WaitTimeout {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        // Ignore the default and PD_TIMEOUT, which are per-request timeouts.
+        // Ignore the global default and PD_TIMEOUT, because both are meant as per-request timeouts.
         let is_explicit = matches.value_source(TIMEOUT) == Some(ValueSource::CommandLine);
         Ok(Self(matches.get_one(TIMEOUT).copied().filter(|_| is_explicit)))
     }
@@ -173,8 +173,8 @@ async fn wait(
                 print_entry(session, &mut seen, &entry)?;
                 false
             }
-            // Refetch the incident, because the stream does not replay incidents that were resolved while
-            // disconnected.
+            // Refetch the incident, because the stream does not replay incidents that were resolved while the
+            // client was disconnected.
             Update::Synced => {
                 print_missed(session, client, &id, &mut seen).await?;
                 *known = client.find_incident(&id).await?;

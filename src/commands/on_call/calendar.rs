@@ -40,8 +40,8 @@ pub struct Args {
     command: Command,
 }
 
-/// Maximum number of lines that an import summary shows for each of: per-user time off, periods in which all users
-/// of a layer are absent, and warnings.
+/// Maximum number of lines in each of these parts of an import summary: per-user time off, periods in which all
+/// users of a layer are absent, and warnings.
 const ABSENT_SHOWN: usize = 10;
 /// Maximum number of ignored events, and of unmatched names, that an import summary lists.
 const IGNORED_SHOWN: usize = 20;
@@ -191,8 +191,8 @@ async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
     CALENDARS.print(session, &imported, |_| describe_import(&imported, now))
 }
 
-/// Returns all calendars with this name. There can be several, because an import creates one per time zone of its
-/// users.
+/// Returns all calendars with this name. There can be several, because an import creates a separate calendar for
+/// each time zone that its users are in.
 async fn calendars_named(client: &Client, name: &str) -> anyhow::Result<Vec<Calendar>> {
     let all = client.all(&endpoints::LIST_CALENDARS.call()).await?;
     Ok(all
@@ -217,8 +217,8 @@ fn warn_about_dropped_users(session: &mut Session, same_name: &[Calendar], reque
     }
 }
 
-/// Deletes the calendars that an earlier import with the same name created for users who are not part of this
-/// import.
+/// Deletes the calendars that are left over from an earlier import with the same name, because their users are not
+/// part of the current import.
 async fn delete_replaced(session: &mut Session, client: &Client, imported: &Calendar) -> anyhow::Result<()> {
     let others = imported.import.iter().flat_map(|import| &import.others);
     let current: Vec<&str> = others.chain([imported]).map(|calendar| calendar.head.id.as_str()).collect();
@@ -258,7 +258,7 @@ fn event_count(calendar: &Calendar) -> usize {
     calendar.absences.len() + calendar.user_absences.iter().map(|entry| entry.absences.len()).sum::<usize>()
 }
 
-/// Formats the filter as the command-line options that would set it.
+/// Formats the calendar's filter as the equivalent command-line options.
 fn describe_filter(calendar: &Calendar) -> Option<String> {
     let filter = calendar.filter.as_ref()?;
     let mut options = Vec::new();

@@ -72,7 +72,7 @@ fn describe(check: &Check, args: &Args) -> String {
         let tone = if is_problem(first) { Tone::Bad } else { Tone::Warning };
         lines.push(format!("{}: {}", tone.paint(&escape(&first.severity)), escape(&summary(&row))));
         lines.extend(spans(first));
-        // The totals count rows, so that they match what is printed.
+        // Subtract the merged findings, so that the totals match the number of printed rows.
         for finding in merged {
             let total = if is_problem(finding) { &mut problems } else { &mut warnings };
             *total = total.saturating_sub(1);
@@ -105,7 +105,7 @@ fn is_problem(finding: &Finding) -> bool {
     finding.severity == "problem"
 }
 
-/// Returns the user whose setup a finding is about. Findings about the last resort are excluded, because it is an
+/// Returns the user whose setup a finding is about. Returns `None` for findings about the last resort, which is an
 /// account setting and gets a separate row.
 fn user_of(finding: &Finding) -> Option<&Reference> {
     let user =
@@ -114,7 +114,7 @@ fn user_of(finding: &Finding) -> Option<&Reference> {
 }
 
 /// Groups findings into output rows. All findings about the same user share a row, and every other finding gets its
-/// own.
+/// own row.
 fn rows(findings: &[Finding]) -> Vec<Vec<&Finding>> {
     let mut rows: Vec<Vec<&Finding>> = Vec::new();
     let mut row_of_user = BTreeMap::new();

@@ -193,7 +193,8 @@ async fn ask(session: &mut Session, client: &pd_client::Client, args: Ask) -> an
         within = Some(time_args::parse_range(session, &clock, &input)?);
     }
     let schedule = shifts::find_schedule(client, args.schedule.as_deref(), &user.head.id, within).await?;
-    // Whole days, such as `thursday`, always refer to the user's time zone. Only a time of day can be ambiguous.
+    // Whole days, such as `thursday`, are always interpreted in the user's time zone. The zone can be ambiguous
+    // only if the input has a time of day.
     let has_time_of_day = within.is_some_and(|(start, end)| !clock.formatter().is_whole_days(start, end));
     let may_be_ambiguous = has_time_of_day && clock.parse_days(&input).is_ok();
     let mut zones =

@@ -48,7 +48,8 @@ impl EmailRelays {
         !self.0.is_empty() && self.problems().len() == self.0.len()
     }
 
-    /// Adds findings to the result of `GET /check`: a problem if all relays fail, otherwise a warning.
+    /// Adds a finding for each failing relay to the result of `GET /check`. The findings are problems if all relays
+    /// fail, and warnings otherwise.
     pub(crate) fn add_to(&self, check: &mut Check) {
         let problems = self.problems();
         let (severity, count, index) = if self.all_fail() {
@@ -77,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn failing_relay_is_a_warning_unless_all_relays_fail() {
+    fn relay_failure_is_only_a_warning_unless_all_relays_fail() {
         let relay =
             |problem: Option<&str>| MailRelay { problem: problem.map(str::to_owned), ..MailRelay::default() };
         let findings = vec![Finding { severity: "warning".to_owned(), ..Finding::default() }];

@@ -1,4 +1,4 @@
-//! `pd feed`: manages the secret URLs that serve shifts to calendar apps and wallboards to displays.
+//! `pd feed`: manages the secret URLs for calendar subscriptions and wallboard displays.
 
 use pd_base::kind::Kind;
 use pd_wire::endpoints;

@@ -1,5 +1,4 @@
-//! The chart in `pd schedule show`. The characters carry all of the information, and color only makes it easier to
-//! read.
+//! The chart in `pd schedule show`. It is complete without color, which only makes it easier to read.
 
 use jiff::tz::TimeZone;
 use pd_base::time::Timestamp;
@@ -159,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn draws_at_any_width_and_time_range() {
+    fn chart_keeps_its_line_count_at_any_width_and_time_range() {
         let row = Row {
             label: "a long label \u{1b}[31m that is cut".to_owned(),
             shifts: vec![

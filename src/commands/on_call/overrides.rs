@@ -221,8 +221,8 @@ async fn preview_overrides(
     schedule: &str,
     new: OverridesCreate,
 ) -> Effect {
-    // PagerDuty and older servers do not support previews. Errors can be ignored, because the real request reports
-    // why a change is invalid.
+    // Ignore errors. PagerDuty and older servers do not support previews, and if the change is invalid, the real
+    // request will report why.
     let Ok(effect) = client.one(&endpoints::PREVIEW_OVERRIDES.send_to(schedule, new)).await else {
         return Effect::default();
     };
@@ -303,8 +303,8 @@ async fn delete(session: &mut Session, args: Delete) -> anyhow::Result<Exit> {
     let deleted = json!({"id": args.id, "type": "override"});
     let found = match find(&client, &schedule, &args.id, now).await {
         Ok(None) if args.dry.is_set() => return Err(not_found(&args.id).into()),
-        // The lookup only adds detail to the messages. The server can also delete overrides that lie beyond the
-        // search range.
+        // A failed lookup is not an error, because the lookup only adds detail to the messages. The override may
+        // lie beyond the search range, and the server can still delete it.
         found => found.ok().flatten(),
     };
     let details = found.map_or_else(String::new, |entry| {

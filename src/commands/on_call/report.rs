@@ -24,7 +24,7 @@ use crate::output::{Cell, Column, column, escape, shrinking};
 use crate::session::{Session, find_incident};
 use crate::time_args::{self, Direction, ZoneArgs};
 
-/// Reports get a long timeout, because the server reads every incident in the period.
+/// The timeouts for a report request. They are long, because the server reads every incident in the period.
 const TIMEOUTS: Timeouts = Timeouts { attempt: Duration::from_secs(120), total: Duration::ZERO };
 
 const PEOPLE_EXAMPLES: &str = "\

@@ -153,8 +153,8 @@ async fn show(session: &mut Session, args: Show) -> anyhow::Result<Exit> {
     SCHEDULES.print(session, &response, chart)
 }
 
-/// Removes the part of today before the schedule started, which is not a gap in coverage, and returns the start
-/// time. Returns `None` if there is nothing to remove.
+/// If the schedule started earlier today, removes the time before its start so that this time does not count as a
+/// coverage gap. Returns the schedule's start time, or `None` if there is nothing to remove.
 fn skip_time_before_start(schedule: &mut Schedule, now: Timestamp, until: Timestamp) -> Option<Timestamp> {
     let layers = schedule.schedule_layers.iter().flatten().map(|layer| &layer.start);
     let overrides = entries(schedule.overrides_subschedule.as_ref()).iter().map(|entry| &entry.start);

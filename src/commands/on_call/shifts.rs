@@ -216,7 +216,7 @@ fn name(reference: Option<&Reference>) -> &str {
 }
 
 /// Returns the named schedule. If no name is given, returns the schedule in which the user has a shift during
-/// `range`, or their current or next shift if `range` is `None`.
+/// `range`. If `range` is also `None`, returns the schedule of the user's current or next shift.
 pub(super) async fn find_schedule(
     client: &Client,
     name: Option<&str>,

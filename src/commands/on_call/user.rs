@@ -142,7 +142,8 @@ fn describe(user: &User, times: &TimeFormat) -> String {
     output
 }
 
-/// Returns a description of when each of the user's notification rules applies, along with its contact method.
+/// Returns the user's notification rules, each as a description of when it applies and the contact method that it
+/// uses.
 fn rules(user: &User) -> Vec<(String, &Linked<ContactMethod>)> {
     let pages = user.notification_rules.iter().filter_map(Linked::object);
     let pages = pages.map(|rule| {
@@ -181,7 +182,7 @@ const NO_SIGN_IN_CODES: &str =
     "receives pages but not sign-in codes; to enable codes, sign in again and verify it";
 
 /// Describes a contact method's health, such as `sent successfully 2 min ago; last failed 3 h ago: no balance`.
-/// Successes are recorded only once an hour, so there may have been more recent ones.
+/// Successes are recorded only once an hour, so the last success may be more recent than shown.
 pub(crate) fn describe_health(health: &ContactHealth, times: &TimeFormat) -> String {
     let sent = health.last_sent_at.as_ref().map(|at| format!("sent successfully {}", times.show(at)));
     let why = health.last_failure.as_ref().map(|why| format!(": {}", escape(why))).unwrap_or_default();

@@ -83,7 +83,8 @@ pub(super) fn sorted(
     Ok(keyed.into_iter().map(|(_, row)| row).collect())
 }
 
-/// Returns the `rows` in which each filtered column contains its text, ignoring case.
+/// Returns the `rows` that match every filter. A filter matches if its column contains the filter's text, ignoring
+/// case.
 ///
 /// # Errors
 /// Returns an error in the same cases as [`choose`].
@@ -169,7 +170,8 @@ enum Key {
 }
 
 impl ColumnType {
-    /// Infers a column's type. It holds times or numbers only if all of its non-empty values parse as such.
+    /// Infers a column's type. A column is treated as times or numbers only if all of its non-empty values parse as
+    /// that type.
     fn infer(texts: &[String]) -> Self {
         let non_empty = || texts.iter().filter(|text| !text.is_empty());
         if non_empty().all(|text| Timestamp::parse(text).is_some()) {
@@ -209,7 +211,7 @@ impl Key {
             (Self::Time(a), Self::Time(b)) => a.cmp(b),
             (Self::Number(a), Self::Number(b)) => a.total_cmp(b),
             (Self::Text(a), Self::Text(b)) => a.cmp(b),
-            // All keys of a column have the same type.
+            // This cannot happen, because all keys of a column have the same type.
             (Self::Time(_) | Self::Number(_) | Self::Text(_), _) => Ordering::Equal,
         };
         if descending { order.reverse() } else { order }
@@ -244,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn sorts_numbers_times_and_text_by_type() {
+    fn sort_order_depends_on_column_type() {
         for (values, ascending, descending) in [
             (["#9", "", "#12", "#10"], ["#9", "#10", "#12", ""], ["#12", "#10", "#9", ""]),
             (["b", "A", "", "10"], ["10", "A", "b", ""], ["b", "A", "10", ""]),
@@ -260,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn column_names_ignore_case_and_separators() {
+    fn column_lookup_ignores_case_and_separators() {
         let names = |input: &[&str]| -> Result<Vec<String>, String> {
             let input: Vec<_> = input.iter().map(|&name| name.to_owned()).collect();
             let columns = fill(&COLUMNS, &[] as &[String]);

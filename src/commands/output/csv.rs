@@ -1,5 +1,5 @@
-//! CSV output. Formulas are neutralized by default, because most CSV ends up in a spreadsheet. Exact output is
-//! available on request.
+//! CSV output. By default, cells that look like formulas are neutralized to prevent CSV injection, because most CSV
+//! ends up in a spreadsheet. The user can request exact output instead.
 
 use std::borrow::Cow;
 use std::io;
@@ -48,7 +48,7 @@ pub fn spreadsheet_csv<R: IntoIterator<Item = String>>(rows: Vec<R>) -> io::Resu
     Audience::Spreadsheet.lines(rows)
 }
 
-/// Whether a spreadsheet would evaluate `text`. Numbers are harmless.
+/// Whether a spreadsheet would evaluate `text` as a formula. Signed numbers are harmless and do not count.
 fn is_formula(text: &str) -> bool {
     // Some keyboards produce the full-width forms of these characters, and some spreadsheets accept them.
     let has_formula_prefix = text
@@ -125,7 +125,7 @@ mod tests {
     proptest! {
         /// Exact output parses back to the original cells, and spreadsheet output contains no formulas.
         #[test]
-        fn cells_round_trip_and_spreadsheets_get_no_formulas(rows in prop::collection::vec(prop::collection::vec("[\\PC=+@,\"'\r\n\t\u{1b}\u{202e}-]{0,8}", 3), 1..4)) {
+        fn cells_round_trip_unchanged_in_machine_readable_csv(rows in prop::collection::vec(prop::collection::vec("[\\PC=+@,\"'\r\n\t\u{1b}\u{202e}-]{0,8}", 3), 1..4)) {
             let exact = Audience::Program.lines(rows.clone()).unwrap();
             prop_assert_eq!(read(&exact), rows.clone());
             for row in read(&Audience::Spreadsheet.lines(rows).unwrap()) {

@@ -13,8 +13,8 @@ pub fn escape(text: &str) -> String {
     escape_with(text, |_| false)
 }
 
-/// Like `escape`, but keeps newlines and tabs. JSON input still parses to the same value, because the control
-/// characters that JSON serializers leave unescaped are written as JSON escapes.
+/// Like `escape`, but keeps newlines and tabs. If `text` is JSON, it still parses to the same value, because any
+/// control characters that a JSON serializer left unescaped are written as JSON escape sequences.
 pub fn escape_lines(text: &str) -> String {
     escape_with(text, |c| matches!(c, '\n' | '\t'))
 }

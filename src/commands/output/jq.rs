@@ -60,8 +60,8 @@ impl Filter {
         self.run_with_timeout(input, terminal, TIMEOUT)
     }
 
-    /// Runs the filter on a separate thread, because a filter that never terminates cannot be stopped, only
-    /// abandoned.
+    /// Runs the filter with a timeout. The filter runs on a separate thread, because it cannot be interrupted: on a
+    /// timeout, the thread is simply abandoned.
     fn run_with_timeout(&self, input: &Value, terminal: bool, timeout: Duration) -> Result<String, String> {
         let text = self.0.clone();
         let input = input.to_string();
@@ -238,7 +238,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(12))]
         /// The output of each jq format parses back to its input, and JSON stays valid when escaped for a terminal.
         #[test]
-        fn jq_formats_round_trip(value in values(), texts in prop::collection::vec("[\\PC\"',\\\\\t\n\r\u{1b}\u{202e}]{1,9}", 1..4)) {
+        fn output_of_jq_format_filters_survives_round_trip(value in values(), texts in prop::collection::vec("[\\PC\"',\\\\\t\n\r\u{1b}\u{202e}]{1,9}", 1..4)) {
             for (terminal, filter) in [(false, "@json"), (true, "@json"), (true, "tojson"), (false, "."), (true, ".")] {
                 // Wrap the value in an array, because a top-level string is printed without quotes.
                 let text = Filter::parse(&format!("[.] | {filter}")).unwrap().run(&value, terminal).unwrap();
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_report_their_position() {
+    fn syntax_error_includes_its_position() {
         for (filter, expected) in [
             (".[", "column 3: expected closing bracket"),
             (".a |", "column 5: expected term"),

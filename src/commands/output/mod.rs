@@ -1,7 +1,7 @@
 //! All CLI output. Data goes to standard output, and messages go to standard error.
 //!
-//! On a terminal, output has relative times, columns fitted to the width, a header and color. When piped, it has
-//! tab-separated columns, exact times, no header and no truncation. Machine-readable formats preserve values
+//! On a terminal, output has relative times, columns fitted to the terminal width, a header and color. When piped,
+//! it has tab-separated columns, exact times, no header and no truncation. Machine-readable formats preserve values
 //! exactly. Control characters are escaped on a terminal and in tables.
 
 mod columns;
@@ -104,7 +104,7 @@ pub struct Output {
     data: AutoStream<io::Stdout>,
     messages: AutoStream<io::Stderr>,
     terminal: bool,
-    /// Whether the header of live output was written.
+    /// Whether the header for live output has already been written.
     is_header_written: bool,
     /// Whether the next text that is written may be shown in a pager.
     may_page: bool,
@@ -150,7 +150,7 @@ impl Output {
         !self.options.quiet && (whole || self.options.transformation.is_some())
     }
 
-    /// Whether a list is shown as a table, and not passed to `--jq` or a template.
+    /// Whether lists are shown as tables, rather than passed to `--jq` or a template.
     pub(super) fn is_table(&self) -> bool {
         self.is_text() && self.options.transformation.is_none()
     }
@@ -164,7 +164,8 @@ impl Output {
         self.options.sort.is_some() || !self.options.filter.is_empty()
     }
 
-    /// Whether output is the API's data, unchanged and in the API's order.
+    /// Whether the API's data is printed as is, without being transformed, filtered, sorted or reduced to selected
+    /// columns.
     pub(super) fn is_unchanged(&self) -> bool {
         self.options.transformation.is_none() && self.options.columns.is_empty() && !self.sorts_or_filters()
     }
@@ -379,7 +380,7 @@ impl Output {
         Ok(answer.trim().to_owned())
     }
 
-    /// Prints a message.
+    /// Prints an informational message to standard error.
     pub fn note(&mut self, text: &str) {
         // Do not fail just because standard error is closed.
         let _ = writeln!(self.messages, "{text}");

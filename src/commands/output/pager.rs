@@ -54,9 +54,9 @@ mod tests {
     }
 
     #[test]
-    fn missing_pager_or_early_exit_is_not_an_error() {
+    fn pager_that_is_missing_or_exits_early_causes_no_error() {
         let long = "a line\n".repeat(100_000);
         assert!(!show("/nowhere/pager 2>/dev/null", &long).unwrap());
-        assert!(show("true", &long).unwrap(), "it has quit early");
+        assert!(show("true", &long).unwrap(), "a pager that exits early should count as success");
     }
 }

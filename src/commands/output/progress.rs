@@ -15,7 +15,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub struct Bar(ProgressBar);
 
 impl Bar {
-    /// Creates a bar that draws on standard error if that is a terminal and `enabled` is set.
+    /// Creates a bar that is drawn on standard error, provided that `enabled` is set and standard error is a
+    /// terminal.
     pub(super) fn new(enabled: bool) -> Self {
         let bar = if enabled { ProgressBar::new(0) } else { ProgressBar::hidden() };
         let style =
@@ -68,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn template_is_valid_and_bar_tracks_progress() {
+    fn progress_update_sets_bar_position_length_and_message() {
         assert!(ProgressStyle::with_template(BAR_TEMPLATE).is_ok());
         let bar = Bar::new(false);
         bar.show("copying", 3, 10);
@@ -76,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn poll_updates_bar_while_work_runs() {
+    fn progress_bar_is_updated_while_task_is_running() {
         let bar = Bar::new(false);
         let result = bar.poll(
             "copying",

@@ -30,8 +30,8 @@ const HELPER_ARGUMENT: &str = "__shape";
 const DONE: u8 = b'+';
 const FAILED: u8 = b'-';
 
-/// A task for the helper process. The input value is sent separately on the next line, because embedding it here
-/// would add a level of nesting.
+/// A task for the helper process. The input value is sent separately on the next line, because embedding it in this
+/// struct would nest its JSON one level deeper.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct Work {
     shape: Transformation,
@@ -85,7 +85,7 @@ fn run_in_helper(work: &Work, value: &Value) -> io::Result<Result<String, String
     let (sender, receiver) = mpsc::sync_channel(1);
     thread::spawn(move || {
         let mut output = Vec::new();
-        // If the helper exits early, its output shows why.
+        // Ignore I/O errors. If the helper exits early, its output explains why.
         let _ = stdin.map(|mut stdin| stdin.write_all(input.as_bytes()));
         let _ = stdout.map(|mut stdout| stdout.read_to_end(&mut output));
         // The receiver is gone if the helper timed out.
@@ -110,7 +110,7 @@ fn run_in_helper(work: &Work, value: &Value) -> io::Result<Result<String, String
     }
 }
 
-/// Runs the helper and returns its exit code if this process was started as one. Otherwise, returns `None`.
+/// If this process was started as the helper, runs the helper and returns its exit code. Otherwise, returns `None`.
 pub fn run_if_helper(args: &[std::ffi::OsString]) -> Option<ExitCode> {
     let [_, argument] = args else { return None };
     (argument == HELPER_ARGUMENT).then(|| match serve_task() {

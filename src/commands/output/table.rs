@@ -11,7 +11,7 @@ use super::time::TimeFormat;
 /// A name column is never truncated to less than the terminal width divided by this number.
 const NAME_SHARE: u16 = 8;
 
-/// The meaning of a color. Color only reinforces what the text already says.
+/// The semantic color of a piece of text. Color only reinforces the text, and never carries information on its own.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Tone {
     #[default]
@@ -51,7 +51,7 @@ pub struct Cell {
 }
 
 impl Cell {
-    /// Control characters in `text` are escaped when it is shown.
+    /// Creates a plain cell. Control characters in `text` are escaped when the cell is shown.
     pub fn new(text: impl AsRef<str>) -> Self {
         Self { text: text.as_ref().to_owned(), tone: Tone::Plain }
     }
@@ -160,7 +160,8 @@ pub(super) fn fill<'a, T>(columns: &'a [Column<T>], items: &'a [impl Item<T>]) -
     columns.iter().map(fill_one).collect()
 }
 
-/// A column's heading on a terminal. Titles cannot be reworded, because scripts use them in CSV and `--columns`.
+/// Returns the heading to show for a column on a terminal. The titles themselves cannot be reworded, because
+/// scripts rely on them in CSV output and in `--columns`.
 pub(super) fn heading(title: &str) -> &str {
     match title {
         "AGAIN" => "RE-FIRED",
@@ -218,8 +219,8 @@ pub(super) fn fitted(
         .collect()
 }
 
-/// Returns the content width of each column, with name columns narrowed by as much as the table exceeds the
-/// available width.
+/// Returns the content width of each column. If the table is wider than the available space, name columns are
+/// narrowed to absorb the excess.
 fn truncated_widths(table: &Table, columns: &[&FilledColumn<'_>]) -> Vec<u16> {
     let mut widths = table.column_max_content_widths();
     let Some(room) = table.width() else { return widths };
@@ -229,7 +230,8 @@ fn truncated_widths(table: &Table, columns: &[&FilledColumn<'_>]) -> Vec<u16> {
     for (width, column) in
         widths.iter_mut().zip(columns).filter(|(_, column)| column.fit == Fit::ShrinksFirst)
     {
-        // Keep the heading on one line. If it wrapped, it would use up the lines meant for the last rows.
+        // Keep the column wide enough for its heading. A wrapped heading would take up lines that are meant for the
+        // last rows.
         let width_min = (room / NAME_SHARE).max(u16::try_from(column.title.len()).unwrap_or(u16::MAX));
         let cut = excess.min(width.saturating_sub(width_min));
         *width -= cut;
@@ -238,7 +240,7 @@ fn truncated_widths(table: &Table, columns: &[&FilledColumn<'_>]) -> Vec<u16> {
     widths
 }
 
-/// Returns the tone of each line, which is taken from its first cell that is not plain.
+/// Returns the tone of each line, which is the tone of its first non-plain cell.
 fn line_tones(rows: Vec<Vec<Tone>>, header: bool) -> impl Iterator<Item = Tone> {
     let lines = rows.into_iter().map(|row| {
         let is_colored = |tone: &Tone| matches!(tone, Tone::Bad | Tone::Warning | Tone::Good | Tone::Faint);
@@ -255,7 +257,8 @@ pub(super) fn tabbed(rows: &[usize], columns: &[&FilledColumn<'_>], times: &Time
     rows.iter().map(line).collect()
 }
 
-/// Renders one row for a terminal, without truncation, in the tone of its first cell that is not plain.
+/// Renders one row for a terminal, without truncation. The row is colored with the tone of its first non-plain
+/// cell.
 pub(super) fn spaced(row: usize, columns: &[&FilledColumn<'_>], times: &TimeFormat) -> String {
     let cells: Vec<_> = columns.iter().map(|column| (column.cell)(row, times)).collect();
     let tone = line_tones(vec![cells.iter().map(|cell| cell.tone).collect()], false).next();
@@ -293,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn long_names_are_truncated_before_titles() {
+    fn narrow_table_truncates_name_columns_before_title_column() {
         use pd_wire::rest::incident::Incident;
 
         use crate::incidents::view::INCIDENT_COLUMNS;

@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn json_filter_output_is_valid_for_every_audience() {
+    fn json_filter_emits_valid_json_on_terminal_and_in_pipe() {
         let input = json!({"x": "a\u{202e}b\u{9b}\u{7f}\u{1b}\n\"می\u{200c}خواهم"});
         for audience in [COLOR_TERMINAL, Audience { terminal: false, color: false }] {
             let template = Template::parse("{{ x | json }}").unwrap();
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_report_line_number() {
+    fn template_error_includes_line_number() {
         for (template, expected) in [
             ("{{ a", "line 1: unexpected end of input, expected end of variable block"),
             ("\n{{ a | nope }}", "line 2: filter nope is unknown"),

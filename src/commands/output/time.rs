@@ -1,4 +1,4 @@
-//! Formats times, relative for human readers and exact for scripts.
+//! Formats times, as relative times for human readers and as exact timestamps for scripts.
 
 use jiff::tz::TimeZone;
 use pd_base::time::Timestamp;
@@ -44,8 +44,8 @@ impl TimeFormat {
         }
     }
 
-    /// Formats the start or end of a period, for which `in 3d` is too vague. On a terminal, shows the local date
-    /// and time.
+    /// Formats the start or end of a period. On a terminal, shows the local date and time, because a relative time
+    /// such as `in 3d` would be too vague.
     pub(crate) fn date(&self, iso: &str) -> String {
         self.on_terminal(iso, Zone::format_dated)
     }

@@ -255,8 +255,8 @@ async fn print_dry_run(
     Ok(args.dry.report(session, "drill", new_drill, &description)?.unwrap_or(Exit::Ok))
 }
 
-/// Returns how long the failure should last. The default is shorter on a single node, whose stages may only be
-/// stopped briefly because no other node can take over.
+/// Returns how long the injected failure should last. The default is shorter for a single-node installation: no
+/// other node can take over, so its stages may be stopped only briefly.
 async fn failure_duration(client: &Client, args: &Run) -> anyhow::Result<Duration> {
     if let Some(duration) = args.lasts {
         return Ok(duration);
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn percentiles_are_rounded_or_shown_as_dash() {
+    fn percentiles_are_formatted_with_two_decimals() {
         assert_eq!(
             percentiles(Some(Percentiles { median: 0.0123, p99: 1.5, max: 60.0 })),
             "0.01, p99 1.50, max 60.00"

@@ -60,7 +60,8 @@ fn format_seconds(seconds: f64) -> String {
     }
 }
 
-/// Exits with code 1 if the server is not ready, so that scripts can use it as a health check.
+/// Prints the server's status. Exits with code 1 if the server is not ready, so that scripts can use the command as
+/// a health check.
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let status = client.one(&endpoints::GET_STATUS.call()).await?;
@@ -93,7 +94,8 @@ fn describe(status: &Status, urls: &str, times: &TimeFormat) -> String {
     for store in &process.stores {
         let state = match &store.error {
             None => "ok".to_owned(),
-            // A database outage affects every store, and its cause is already on the second line.
+            // A database outage affects every store. Do not repeat its cause, which is already shown on the second
+            // line of the output.
             Some(error) if process.shares_store() && process.health.why_not.contains(error) => {
                 Tone::Bad.paint("unavailable")
             }
@@ -154,8 +156,8 @@ pub fn display_name(name: &str) -> &str {
     }
 }
 
-/// Whether an earlier store in the same database has the same risk. Such a risk is reported only for the first
-/// store.
+/// Whether an earlier store in the same database has the same risk. This is used to report a shared risk only once,
+/// for the first store.
 pub fn repeats_risk(store: &Store, all: &[Store]) -> bool {
     let first =
         all.iter().find(|other| other.error.is_none() && other.url == store.url && other.risk == store.risk);
@@ -175,8 +177,8 @@ fn provider_line(provider: &Provider) -> String {
     format!("provider {} ({}): {state}", escape(&provider.name), escape(&provider.channel))
 }
 
-/// Describes the storage format and any remaining upgrade steps. Returns an empty string for the first release,
-/// which does not report its format.
+/// Describes the storage format and any remaining upgrade steps. Returns an empty string if the server runs the
+/// first release, which does not report its format.
 fn storage_format_line(status: &Status) -> String {
     match (status.format, upgrade_advice(status)) {
         (0, _) => String::new(),

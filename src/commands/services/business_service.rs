@@ -82,7 +82,7 @@ fn describe(business: &BusinessService) -> String {
     head(&business.head.id, &business.name, None, about)
 }
 
-/// Renders the sections that list what service `id` depends on and what depends on it.
+/// Renders the sections that list the dependencies and the dependents of service `id`.
 pub(super) fn describe_dependencies(id: &str, relationships: &[Typed<ServiceDependency>]) -> String {
     let mut supporting = Vec::new();
     let mut dependents = Vec::new();
@@ -110,7 +110,7 @@ pub(super) fn dependents(id: &str, relationships: &[Typed<ServiceDependency>]) -
 }
 
 fn line(service: &Reference) -> String {
-    // PagerDuty returns only the ID.
+    // Fall back to the ID, because PagerDuty does not return the name.
     let name = escape(service.summary.as_deref().unwrap_or(&service.id));
     let kind = if service.kind.starts_with("business") { " (business service)" } else { "" };
     format!("  {name}{kind}\n")

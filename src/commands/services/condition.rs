@@ -6,16 +6,16 @@ use crate::error::CliError;
 use crate::output::escape;
 use crate::session::Session;
 
-/// Warns if the condition probably contains a typo. `owner` names what the condition belongs to, such as
-/// `the rule backups`.
+/// Warns if the condition probably contains a typo. `owner` names the rule or window that has the condition, such
+/// as `the rule backups`.
 pub(crate) fn warn(session: &mut Session, owner: &str, source: Option<&str>) {
     if let Some(warning) = compile(source).and_then(|condition| condition.warning()) {
         session.out.warn(&escape(&format!("check the condition of {owner}: {warning}")));
     }
 }
 
-/// Rejects a condition that the server would reject. This is needed because a dry run does not send it to the
-/// server.
+/// Validates a condition locally, as the server would. This is needed because a dry run does not send the condition
+/// to the server.
 pub(super) fn validate(owner: &str, source: Option<&str>) -> Result<(), CliError> {
     let Some(error) = compile(source).and_then(|condition| condition.error().cloned()) else { return Ok(()) };
     let message = format!("invalid condition of {owner}: {} at character {}", error.reason, error.at);

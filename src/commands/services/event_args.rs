@@ -67,7 +67,8 @@ fn owned(text: &str) -> Text<'static> {
     Text(text.to_owned().into())
 }
 
-/// Accepts text in any encoding, because one invalid character must not prevent an alert from being sent.
+/// A parser that accepts text in any encoding, because one invalid character must not prevent an alert from being
+/// sent.
 pub(crate) fn any_text() -> impl TypedValueParser<Value = String> {
     OsStringValueParser::new().map(|text| decode_text(&text))
 }
@@ -101,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn details_parse_as_key_value_pairs_or_json_objects() {
+    fn details_are_parsed_as_key_value_pair_or_json_object() {
         let check = |text: &str, expected: Option<&str>| {
             assert_eq!(
                 parse_details(text).ok().map(|map| Value::Object(map).to_string()).as_deref(),

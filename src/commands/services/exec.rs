@@ -66,7 +66,8 @@ fn parse_key(text: &str) -> Result<String, String> {
     }
 }
 
-/// Runs the command on a separate runtime, so that Ctrl-C is handled by the command rather than by `pd`.
+/// Runs the child command. This uses its own runtime instead of the session's, so that Ctrl-C is handled by the
+/// child rather than by `pd`.
 pub fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

@@ -42,8 +42,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let Command::Mail(email) = args.command;
     let Err(error) = send(session, email).await else { return Ok(Exit::Ok) };
     session.report_error(&error);
-    // Only a 400 response is permanent. Other errors, such as a wrong token or URL, can be fixed while the email
-    // waits in the mail server's queue.
+    // Only a 400 response is a permanent failure. Other errors, such as a wrong token or URL, can be fixed while
+    // the email waits in the mail server's queue.
     let is_permanent = matches!(error.downcast_ref(), Some(pd_client::Error::Rejected { status: 400, .. }));
     Ok(if is_permanent { Exit::EmailRejected } else { Exit::EmailDeferred })
 }

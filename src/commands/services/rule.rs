@@ -334,8 +334,8 @@ async fn set_enabled(
     replace_rules(session, client, &of, rules, dry).await
 }
 
-/// Notes that the service has an active orchestration. Orchestrations also change events, so listing only the rules
-/// would be misleading.
+/// Prints a note if the service has an active orchestration. Orchestrations also modify events, so listing only the
+/// rules would be misleading.
 async fn mention_orchestration(
     session: &mut Session,
     client: &Client,

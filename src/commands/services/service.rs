@@ -180,8 +180,8 @@ async fn show(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
     })
 }
 
-/// Returns `None` instead of an error if the server lacks the feature, as is the case for earlier releases and some
-/// PagerDuty plans.
+/// Converts the error from a server that lacks a feature into `None`. Earlier releases and some PagerDuty plans
+/// lack certain features.
 fn optional<T>(response: Result<T, pd_client::Error>) -> Result<Option<T>, pd_client::Error> {
     use pd_client::Error::{Auth, NotFound, PdOnly, Rejected};
     match response {
@@ -198,7 +198,7 @@ pub(super) struct Orchestration {
 }
 
 impl Orchestration {
-    /// Fetches a service's orchestration. Returns `None` if it has none or it is empty.
+    /// Fetches a service's orchestration. Returns `None` if the orchestration is missing or empty.
     pub(super) async fn fetch(client: &Client, service: &str) -> anyhow::Result<Option<Self>> {
         let Some(path) = optional(client.one(&endpoints::GET_ORCHESTRATION.call_at(service)).await)? else {
             return Ok(None);
@@ -311,8 +311,8 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     if session.out.is_text() {
         let id = escape(&created.head.id);
         session.out.note(&format!("created the service {name} ({id}); send events to this routing key"));
-        // Point out that the default urgency follows PagerDuty, and so differs from the service that `pd setup`
-        // creates.
+        // Point out the default urgency. It matches PagerDuty's default, and differs from that of the service that
+        // `pd setup` creates.
         if urgency.is_none() && created.incident_urgency_rule.urgency == Some(RuleUrgency::High) {
             session.out.note(&format!(
                 "it pages at high urgency for every severity, including info; to make warning and info low \
@@ -400,7 +400,7 @@ async fn delete(session: &mut Session, mut args: Deletion) -> anyhow::Result<Exi
             ));
         }
     }
-    // Pass the ID, so that the second lookup finds the same service.
+    // Replace the name with the ID, so that the lookup in `SERVICES.delete` finds the same service.
     id.clone_into(&mut args.name);
     SERVICES.delete(session, &args).await
 }

@@ -8,7 +8,7 @@ use crate::error::CliError;
 use crate::output::escape;
 use crate::session::Session;
 
-/// Parses a time range. If it ends before it starts, offers to reverse it.
+/// Parses a time range. If the end is before the start, offers to swap them.
 pub(crate) fn parse_range(
     session: &mut Session,
     clock: &WallClock,
@@ -30,8 +30,8 @@ pub(crate) fn parse_range(
     parsed
 }
 
-/// The time zone in which a command's times are interpreted, plus the other zone that the user might mean: their
-/// own or the schedule's.
+/// The time zone in which a command's times are interpreted, together with the alternative zone that the user might
+/// have meant. The alternative is either the user's local zone or the schedule's zone.
 pub(crate) struct ZoneChoice {
     pub(crate) clock: WallClock,
     other: WallClock,
@@ -52,7 +52,8 @@ impl ZoneChoice {
         Self { clock, other, is_explicit }
     }
 
-    /// Runs `parse` in the time zone that the user intends, prompting if it is ambiguous, and remembers that zone.
+    /// Runs `parse`. If the local and schedule time zones give different results, asks the user which to use and
+    /// remembers the choice.
     pub(crate) fn parse<const N: usize>(
         &mut self,
         session: &mut Session,

@@ -1,4 +1,4 @@
-//! Who did something: a user, an integration or the server.
+//! Identifies who performed an action: a user, an integration or the server.
 
 use serde::{Deserialize, Serialize};
 

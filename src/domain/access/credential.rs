@@ -1,8 +1,8 @@
 //! How one credential derives from another. Tokens, sessions, sign-in codes, invitations and feeds record their
 //! [`Origin`], and never have more permissions or a longer lifetime than the credential that created them.
 //!
-//! [`destinations`] decides where sign-in codes may be sent, and [`revocation`] what is revoked when a device is lost
-//! or a user leaves.
+//! [`destinations`] decides where sign-in codes may be sent. [`revocation`] decides which credentials are revoked
+//! when a device is lost or a user leaves.
 
 use std::time::Duration;
 
@@ -14,8 +14,8 @@ use crate::access::token::Token;
 use crate::id::{TokenId, UserId};
 use crate::user::Role;
 
-/// How long after sign-in a session may create long-lived access. This keeps an unattended device from being enough
-/// to gain such access.
+/// How long after sign-in a session may create long-lived credentials. The limit prevents someone who finds an
+/// unattended device from gaining persistent access.
 pub const RECENT_SIGN_IN: Duration = Duration::from_mins(10);
 
 /// The token or session that created a credential, and the limits that the credential inherits from it. Stored
@@ -30,8 +30,8 @@ pub struct Origin {
     pub role: Option<Role>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<Timestamp>,
-    /// When the user last authenticated. This is inherited, so that a session cannot refresh itself by creating
-    /// another. `None` for an API token, which is already long-lived.
+    /// When the user last authenticated. The time is inherited, so that a session cannot make its sign-in look
+    /// recent by creating another session. `None` for an API token, which is already long-lived.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signed_in_at: Option<Timestamp>,
 }
@@ -57,9 +57,10 @@ impl Origin {
         self.signed_in_at.is_some_and(|at| now.since(at) >= RECENT_SIGN_IN)
     }
 
-    /// Whether this origin may give `user` a new sign-in method, such as a phone number or an SSO account. The
-    /// check is strict because sign-in methods carry no limits and never expire. Administrators may manage other
-    /// users from a session of any age.
+    /// Whether this origin may give `user` a new sign-in method, such as a phone number or an SSO account. Sign-in
+    /// methods have no role limit and never expire, so the origin must be unrestricted. Users who add a method to
+    /// their own account must also have signed in recently, but administrators may manage other users from a
+    /// session of any age.
     pub fn may_add_sign_in_method(&self, user: UserId, now: Timestamp) -> bool {
         let needs_sign_in = self.user == Some(user) && self.is_stale(now);
         !self.is_restricted() && !needs_sign_in

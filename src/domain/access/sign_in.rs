@@ -16,11 +16,11 @@ use crate::id::{ContactMethodId, TokenId};
 
 pub const CODE_LIFETIME: Duration = Duration::from_secs(10 * 60);
 pub const INVITATION_LIFETIME: Duration = Duration::from_hours(7 * 24);
-/// Number of failed attempts after which a code can no longer be typed in. Its link still works, so guessing cannot
-/// lock a user out.
+/// Number of failed attempts after which a code can no longer be typed in. The code's link still works, so an
+/// attacker cannot lock a user out by guessing.
 pub const FAILED_ATTEMPTS_MAX: u8 = 5;
-/// Maximum number of valid codes that a user may have per channel before no more are sent. The limit exists because
-/// anyone can request a code.
+/// Maximum number of valid codes that a user may have per channel before no more are sent. The limit prevents
+/// flooding, because anyone can request a code.
 const SENT_MAX: usize = 2;
 
 /// The sign-in state of one user.
@@ -35,7 +35,7 @@ pub struct SignIns {
     pub identity: Option<Identity>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub invited_at: Option<Timestamp>,
-    /// When codes were sent to the user's phone. Covers the past day, and is cleared on sign-in.
+    /// The times at which codes were sent to the user's phone during the past day. Cleared on sign-in.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[serde(rename = "sent_to_telephone")]
     pub sent_to_phone: Vec<Timestamp>,
@@ -132,6 +132,8 @@ impl Code {
         self.origin.filter(|_| self.kind != CodeKind::Invitation(Some(CodeChannel::Email)))
     }
 
+    /// Checks that this code can be redeemed with `proof`.
+    ///
     /// # Errors
     /// Returns an error if the code has been used, has expired, or cannot be redeemed with this kind of proof.
     pub fn check(&self, proof: Proof, now: Timestamp) -> Result<(), CodeRejection> {
@@ -152,6 +154,8 @@ impl Code {
 }
 
 impl SignIns {
+    /// Returns the code with this nonce, if it can be redeemed with `proof`.
+    ///
     /// # Errors
     /// Returns an error if no code has this nonce, or if [`Code::check`] fails.
     pub fn check(&self, nonce: u64, proof: Proof, now: Timestamp) -> Result<&Code, CodeRejection> {
@@ -164,7 +168,8 @@ impl SignIns {
         self.codes.iter().filter(move |code| code.check(Proof::Typed, now).is_ok())
     }
 
-    /// Whether another code may be sent on this channel. If not, a code that was already sent there is still valid.
+    /// Whether another code may be sent on this channel. If not, the user still has a valid code that was sent on
+    /// the channel earlier.
     pub fn may_send(&self, channel: CodeChannel, now: Timestamp) -> bool {
         let is_valid =
             |code: &&Code| code.kind == CodeKind::Sent(channel) && code.check(Proof::Link, now).is_ok();
@@ -197,8 +202,8 @@ pub struct NewSession {
     pub sha256: Arc<str>,
     /// Describes the browser, or the machine that the terminal runs on.
     pub label: Arc<str>,
-    /// This browser's previous session, which is revoked. If the user is the same, its Web Push subscription moves
-    /// to the new session.
+    /// This browser's previous session, which is revoked. If both sessions belong to the same user, the previous
+    /// session's Web Push subscription moves to the new session.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<TokenId>,
 }

@@ -1,4 +1,4 @@
-//! API tokens and what they allow.
+//! API tokens and their permissions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,8 +24,8 @@ pub struct Token {
     /// The user that the token acts as, or `None` for an account token.
     pub user: Option<UserId>,
     pub scope: Scope,
-    /// Caps the user's role. `None` if the token was issued before tokens had roles, in which case only `scope`
-    /// limits it.
+    /// The highest role that the token can act with. `None` if the token was issued before tokens had roles, in
+    /// which case it is limited only by `scope`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<Role>,
     pub label: Arc<str>,
@@ -35,8 +35,8 @@ pub struct Token {
     /// The kind of session, if the user obtained this token by signing in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session: Option<SessionKind>,
-    /// The credential that created this token. `None` if it was created before format 7, on the server's machine,
-    /// or by signing in with SSO or with a code that `pd` sent.
+    /// The credential that created this token. `None` if this token was created before format 7, on the server's
+    /// machine, or by signing in with SSO or with a code that `pd` sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
     /// For an SSO session, when the user last entered their credentials at the identity provider. Added in format

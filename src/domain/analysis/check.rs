@@ -27,8 +27,8 @@ use crate::user::{Channel, Urgency};
 
 pub use super::level::{RenderedSchedules as Rendered, UnreachableCause as Why};
 
-/// How far in advance to warn that a schedule without layers will run out of overrides, even if the checked range
-/// is shorter.
+/// How far in advance to warn that a schedule without layers will run out of overrides. This applies even if the
+/// checked range is shorter.
 const RUN_OUT_NOTICE: Duration = Duration::from_secs(8 * 7 * 24 * 60 * 60);
 
 /// A problem or an informational note found by the check.
@@ -44,7 +44,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Whether someone would not be reached. Other findings are only informational.
+    /// Whether this finding means that someone would not be reached. All other findings are only informational.
     pub fn is_problem(&self) -> bool {
         match &self.kind {
             FindingKind::PolicyReachesNobody { .. }
@@ -98,7 +98,8 @@ pub enum FindingKind {
         /// The policies that use the schedule.
         policies: Vec<PolicyId>,
     },
-    /// A schedule that policies use has only overrides, as it may after an import, and the last one ends soon.
+    /// A schedule that is used by policies consists only of overrides, as can happen after an import, and the last
+    /// override ends soon.
     OverridesRunOut {
         schedule: ScheduleId,
         at: Timestamp,
@@ -112,7 +113,7 @@ pub enum FindingKind {
         /// Whether the stand-in is also absent.
         is_stand_in_absent: bool,
     },
-    /// A user is on call during time off, or on two levels of a policy.
+    /// A user is on call during their time off, or is on call for two levels of the same policy.
     ShiftConflict {
         schedule: ScheduleId,
         conflict: Conflict,
@@ -145,8 +146,8 @@ pub fn schedules_in_use(state: &State) -> BTreeSet<ScheduleId> {
 }
 
 /// Returns all findings in the range that `shifts` covers, assuming that messages can be sent on `channels`.
-/// Problems come first. Within that, findings are ordered by subject: policies, services, last resort, levels,
-/// users and schedules.
+/// Problems come before informational findings. Within each group, findings are ordered by subject: policies,
+/// services, last resort, levels, users and schedules.
 pub fn check(state: &State, shifts: &RenderedSchedules, channels: &BTreeSet<Channel>) -> Vec<Finding> {
     let all = Urgency::BOTH.map(|urgency| {
         let users = state.users.iter().map(|(id, user)| (*id, reachability(user, urgency, channels)));
@@ -228,8 +229,7 @@ fn overrides_running_out(state: &State, range: Span) -> Vec<Finding> {
     schedules_in_use(state).into_iter().filter_map(finding).collect()
 }
 
-/// Returns, for each policy and schedule, the spans in which a policy or level finding already reports that nobody
-/// is on call.
+/// Returns, for each policy and schedule, the coverage gaps that a policy or level finding has already reported.
 fn reported_gaps(
     shifts: &RenderedSchedules,
     found: &[Finding],
@@ -306,7 +306,7 @@ fn shift_conflicts(state: &State, shifts: &RenderedSchedules, channels: &BTreeSe
                 Conflict::TimeOff(_) | Conflict::OwnBackup { .. } => true,
                 // Both schedules have this conflict, so report it for only one of them.
                 Conflict::TwoLevels { other, .. } => schedule.id < other,
-                // Other checks report these, where they have the most impact.
+                // These conflicts are reported by other checks, at the place where they have the most impact.
                 Conflict::Gap | Conflict::Unreachable(_) => false,
             };
             if is_new {
@@ -389,7 +389,7 @@ impl Checker<'_> {
         let uncovered = minus(&[range], &merge_spans(levels.iter().flatten().copied().collect()));
         for (index, (rule, covered)) in policy.rules.iter().zip(&levels).enumerate() {
             let gap = minus(&[range], covered);
-            // If no level reaches anyone, only the policy is reported.
+            // Times at which no level reaches anyone are reported for the policy, not for each level.
             let never = gap == [range] && uncovered != [range];
             let gap = if never { gap } else { minus(&gap, &uncovered) };
             self.level(policy, index + 1, rule, &gap);

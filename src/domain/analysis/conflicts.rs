@@ -19,8 +19,8 @@ pub enum Conflict {
     Gap,
     /// The user has an override during their time off.
     TimeOff(UserId),
-    /// The user is their own backup: they are also the only one on call for another level of the policy, through
-    /// the schedule `other`.
+    /// The user is their own backup: they are also the only person on call in schedule `other`, which another level
+    /// of the policy targets.
     TwoLevels { user: UserId, policy: PolicyId, other: ScheduleId },
     /// An override or a stand-in makes the user their own backup, because another level (1-based) targets them or
     /// their team.
@@ -51,13 +51,14 @@ pub fn conflicts(
             if !reachability(user, Urgency::High, channels).is_reachable() {
                 add(Conflict::Unreachable(user.id), *span);
             }
-            // A layer keeps a user on call during time off only if all of its users are off, which is reported
-            // separately.
+            // Skip regular layer shifts. A layer keeps a user on call during time off only if all of the layer's
+            // users are off, and that case is reported separately.
             if !matches!(on_call.by, OnCallSource::Layer(_)) {
                 for overlap in state.absences.of(user.id).iter().filter_map(|absence| clip(*absence, *span)) {
                     add(Conflict::TimeOff(user.id), overlap);
                 }
-                // A lead who backs up a rotation often has regular shifts in it, so only exceptions are reported.
+                // A team lead who is the fixed backup for a rotation often has regular shifts in that rotation too,
+                // so this conflict is reported only for overrides and stand-ins.
                 for &(_, policy, level) in sole_users.iter().filter(|(sole, ..)| *sole == user.id) {
                     add(Conflict::OwnBackup { user: user.id, policy, level }, *span);
                 }
@@ -75,8 +76,8 @@ pub fn conflicts(
     found.into_iter().map(|(conflict, spans)| (conflict, merge_spans(spans))).collect()
 }
 
-/// Returns the levels that page a single fixed user, in policies where this schedule is the only target of some
-/// level.
+/// Returns the levels that page a single fixed user. Only policies in which this schedule is the sole target of a
+/// level are considered.
 fn sole_users_on_other_levels(state: &State, schedule: ScheduleId) -> Vec<(UserId, PolicyId, usize)> {
     let mut found = Vec::new();
     for policy in state.policies.referrers(schedule) {
@@ -135,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn conflicts_are_reported_with_their_spans() {
+    fn conflicts_are_reported_with_their_time_ranges() {
         let two_levels = "policy @ops 10m / @backup 10m";
         for (story, expected) in [
             (two_levels.to_owned(), None),

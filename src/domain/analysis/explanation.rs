@@ -1,8 +1,8 @@
 //! Explains why each user was or was not paged for an incident, from its timeline and the configuration.
 //!
 //! The explanation covers every user named in the timeline, and every user whom the incident's policy could page,
-//! directly or through a schedule. The timeline provides what has happened, and the notify stage provides what is
-//! still planned. The notification rule behind a message is inferred from the user's current rules.
+//! directly or through a schedule. Past events come from the timeline, and planned notifications come from the
+//! notify stage. The notification rule behind a message is inferred from the user's current rules.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,7 +26,8 @@ use crate::on_call::schedule::ScheduleOnCall;
 use crate::state::State;
 use crate::user::{Channel, Occasion, Urgency, User};
 
-/// Shorter delays are not reported as waiting, because sending itself takes some time.
+/// The shortest delay that is reported as a wait. Shorter delays are normal, because sending itself takes some
+/// time.
 const WAIT_MIN: Duration = Duration::from_secs(5);
 
 /// Why a user was or was not paged.
@@ -105,11 +106,12 @@ pub enum PageReason {
         channel: Channel,
         contact_method: ContactMethodId,
         rule: MatchedRule,
-        /// How long after the time set by its rule the message's outcome was recorded.
+        /// The delay between the time at which the rule scheduled the message and the time at which its outcome was
+        /// recorded.
         waited: Option<Duration>,
         outcome: NotifyOutcome,
     },
-    /// An attempt to send a message failed, and it was retried.
+    /// An attempt to send a message failed, and the message was retried.
     AttemptFailed {
         channel: Channel,
         reason: Arc<str>,
@@ -124,9 +126,9 @@ pub enum PageReason {
         channel: Channel,
         contact_method: ContactMethodId,
         rule: MatchedRule,
-        /// The latest time at which it will be sent, provided that its provider is working.
+        /// The latest time at which the notification will be sent, provided that its provider is working.
         due: Timestamp,
-        /// Why it will be sent later than its rule specifies.
+        /// Why the notification will be sent later than its rule specifies.
         delay: Option<MessageDelay>,
     },
     Acknowledged,
@@ -141,7 +143,7 @@ pub enum PageReason {
     /// The user has no notification rule for the incident's urgency, so their first contact method is used
     /// immediately.
     NoRule(Urgency),
-    /// When the level was paged, the user was not on call in its schedule.
+    /// When the level was paged, the user was not on call in the level's schedule.
     NotOnCall {
         /// The 1-based level.
         level: u8,
@@ -189,7 +191,7 @@ impl PageReason {
 /// The notification rule that a message matches, according to the user's current rules.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum MatchedRule {
-    /// A rule that sends this long after the page.
+    /// A rule that sends a message with this delay after the page.
     Rule(Duration),
     /// The user has no rule for this urgency, so their first contact method is used immediately.
     NoRule,
@@ -200,7 +202,7 @@ pub enum MatchedRule {
 /// Why a planned message will be sent later than its rule specifies.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum MessageDelay {
-    /// A message was just sent to this contact method, so everything new is bundled into the next one.
+    /// A message was just sent to this contact method, so new notifications are bundled into the next message.
     Bundled,
     /// The contact method has reached its hourly message limit.
     Limited,
@@ -235,8 +237,8 @@ pub enum EscalationStop {
     Ended,
 }
 
-/// Returns an explanation for each user. Paged users come first, in chronological order, followed by the others in
-/// level order.
+/// Returns an explanation for each user. Paged users come first, in chronological order, followed by the remaining
+/// users in order of escalation level.
 pub fn explain(
     state: &State,
     notify: &notify::state::State,
@@ -425,8 +427,9 @@ impl Explainer<'_> {
         }
     }
 
-    /// A notification that was being sent during an acknowledgment or resolution can stay planned, but is canceled
-    /// before its next attempt.
+    /// Whether the incident's status has made a notification with this purpose unnecessary. A notification that was
+    /// in flight when the incident was acknowledged or resolved can remain planned, but it is canceled before its
+    /// next attempt.
     fn is_obsolete(&self, purpose: Purpose) -> bool {
         match self.incident.status {
             Status::Triggered => false,

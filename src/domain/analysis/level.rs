@@ -1,4 +1,4 @@
-//! Computes when a policy level is certain to reach someone, and why it may not at other times.
+//! Computes when a policy level is certain to reach someone, and why it may fail to reach anyone at other times.
 
 use std::collections::{BTreeMap, BTreeSet};
 

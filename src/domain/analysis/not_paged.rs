@@ -12,7 +12,7 @@ use crate::on_call::policy::{DirectTarget, EscalationPolicy, EscalationRule, Str
 use crate::on_call::schedule::LevelOnCall;
 use crate::state::State;
 
-/// Maximum number of explanations per user and level. Further ones would only be repetitive.
+/// Maximum number of explanations per user and level. More than this would only be repetitive.
 const ENTRIES_MAX: usize = 3;
 
 /// Returns the reasons why users in the incident's current policy were not paged, in level order.
@@ -121,7 +121,7 @@ fn pending_escalation(
     (usize::from(level) > current).then(|| EscalationStop::Waits(next.plus(delay)))
 }
 
-/// Returns the first event that stopped the escalation since it last ran.
+/// Returns the first event that stopped the escalation after it last advanced or resumed.
 fn stopped(incident: &Incident) -> EscalationStop {
     let mut stopped: Option<EscalationStop> = None;
     for entry in &incident.timeline {
@@ -134,8 +134,8 @@ fn stopped(incident: &Incident) -> EscalationStop {
                 stopped = None;
                 continue;
             }
-            // A new hold replaces the previous one. A snooze replaces the acknowledgment that it puts a time limit
-            // on.
+            // A new hold replaces the previous hold. A snooze is an acknowledgment with a time limit, so it
+            // replaces the plain acknowledgment.
             LogEntryKind::Held { hold } => {
                 stopped = Some(EscalationStop::Held(hold.clone()));
                 continue;

@@ -22,7 +22,7 @@ use crate::user::Channel;
 
 /// How far past the event the simulation runs.
 pub(crate) const HORIZON: Duration = Duration::from_secs(30 * 24 * 60 * 60);
-/// Maximum number of decisions.
+/// Maximum number of decisions in one simulation.
 pub const STEPS_MAX: usize = 20_000;
 /// Number of messages that each channel can send at a time.
 const CAPACITY: usize = 1000;
@@ -34,16 +34,16 @@ pub struct Simulation {
     pub dry_run: EventDryRun,
     /// The state before the event.
     pub before: State,
-    /// The state at the end.
+    /// The state at the end of the simulation.
     pub after: State,
     /// The incident that the event opened or joined, if any.
     pub number: Option<IncidentNumber>,
-    /// What would happen after the event, in order.
+    /// The steps that would follow the event, in order.
     pub plan: Vec<SimulatedStep>,
     pub end: SimulationEnd,
 }
 
-/// Something that would happen.
+/// One step of the simulated plan: a timeline entry or a message.
 #[derive(Clone, PartialEq, Debug)]
 pub enum SimulatedStep {
     Entry(LogEntry),
@@ -89,12 +89,13 @@ pub struct TooManySteps;
 /// Simulates `event` at the time it was accepted, or at `now` if that is later. Assumes that no user acts and that
 /// messages can be sent on `channels`.
 ///
-/// Until the event, only maintenance windows and the event's own incident (if it is already open) advance. All
-/// other incidents stay as they are. Delays caused by earlier messages are taken from `notify`. `should_continue`
-/// is called before each step.
+/// Before the event, time advances only for maintenance windows and for the event's own incident, if that is
+/// already open. All other incidents are frozen. Delays caused by earlier messages are taken from `notify`.
+/// `should_continue` is called before each step.
 ///
 /// # Errors
-/// Returns [`TooManySteps`] if the step limit is reached, or `should_continue` returns `false`, before the event.
+/// Returns [`TooManySteps`] if the simulation stops before it reaches the event, either because it hits the step
+/// limit or because `should_continue` returns `false`.
 pub fn simulate(
     (state, notify): (&State, &notify::state::State),
     event: &Event,
@@ -194,8 +195,8 @@ impl<'a> Simulator<'a> {
         self.incidents.shift_timers.clear();
     }
 
-    /// Advances from one decision to the next. `facts` are the facts that led to the current state and have not yet
-    /// been passed to the notify stage.
+    /// Runs the simulation from `from` to `until`, one decision at a time. `facts` are the facts that led to the
+    /// current state and have not yet been passed to the notify stage.
     fn run(&mut self, from: Timestamp, until: Timestamp, facts: Vec<Fact>) -> SimulationEnd {
         let mut now = from;
         let mut facts = facts;
@@ -236,8 +237,8 @@ impl<'a> Simulator<'a> {
         [self.incidents.next_due(), self.notify.next_due(), sends].into_iter().flatten().min()
     }
 
-    /// Runs both stages at `now` until neither has anything left to do. Returns `false` if the limit is reached
-    /// first.
+    /// Runs both stages at `now` until neither has anything left to do. Returns `false` if the step limit or the
+    /// time limit is reached first.
     fn settle(&mut self, now: Timestamp, facts: Vec<Fact>) -> bool {
         let mut facts = facts;
         let mut outcomes = Vec::new();

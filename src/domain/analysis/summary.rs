@@ -8,7 +8,7 @@ use crate::id::UserId;
 use crate::incident::responder::ResponderReply;
 use crate::incident::{Alert, Incident, LogEntry, LogEntryKind};
 
-/// Alerts whose summaries differ only in their source and in numbers.
+/// A group of alerts whose summaries are the same except for their source and any numbers.
 #[derive(Clone, PartialEq, Debug)]
 pub struct AlertGroup<'a> {
     /// The alerts and their indices, in order of arrival. Never empty.
@@ -25,8 +25,8 @@ impl AlertGroup<'_> {
     }
 }
 
-/// Groups an incident's alerts. The group with the first alert comes first, since that is most likely the cause.
-/// Groups with open alerts follow, most severe first.
+/// Groups an incident's alerts. The group that contains the first alert comes first, because that alert is the most
+/// likely cause. Groups with open alerts follow, most severe first.
 pub fn alert_groups(incident: &Incident) -> Vec<AlertGroup<'_>> {
     let mut groups: Vec<AlertGroup<'_>> = Vec::new();
     let mut positions = BTreeMap::new();
@@ -43,7 +43,7 @@ pub fn alert_groups(incident: &Incident) -> Vec<AlertGroup<'_>> {
     groups
 }
 
-/// Returns the alert's summary with the parts that usually differ between hosts masked: the source, and every word
+/// Returns the alert's summary, masking the parts that usually differ between hosts: the source, and every word
 /// that contains a digit.
 fn pattern(alert: &Alert) -> String {
     let source = alert.digest.source.to_lowercase();
@@ -55,7 +55,7 @@ fn pattern(alert: &Alert) -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
-/// What a user did in an incident, most significant first.
+/// A way in which a user contributed to an incident. The variants are ordered from most to least significant.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum Contribution {
@@ -95,7 +95,8 @@ pub fn contributions(incident: &Incident) -> Vec<(UserId, Vec<Contribution>)> {
                 found.extend(lead.filter(has_led).map(|user| (user, Contribution::Lead)));
                 continue;
             }
-            // Reopening the incident cancels the request, but the user still counts as a responder.
+            // Reopening the incident cancels the responder request, but a user who joined still counts as a
+            // responder.
             LogEntryKind::ResponderReplied { user, reply: ResponderReply::Joined } => {
                 found.push((*user, Contribution::Responder));
                 continue;

@@ -13,7 +13,8 @@ use crate::id::{IdKey, ObjectId, UserId};
 use crate::object::sealed::{Sealed, SealedKey};
 use crate::user::Role;
 
-/// An object's data key, resealed with a different installation key. It still decrypts the same data.
+/// An object's data key, resealed with a different installation key. The data key itself is unchanged, so it still
+/// decrypts the same data.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ResealedKey {
     /// The user, subscriber, integration or calendar that owns the key.
@@ -46,7 +47,8 @@ pub struct NewToken {
     /// The user that the token acts as, or `None` for an account token.
     pub user: Option<UserId>,
     pub scope: Scope,
-    /// Caps the user's role. See [`Token`](crate::access::token::Token) for the meaning of `None`.
+    /// The highest role that the token can act with. See [`Token`](crate::access::token::Token) for the meaning of
+    /// `None`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<Role>,
     pub label: Arc<str>,

@@ -50,13 +50,13 @@ pub enum Desired {
     Gone(Deletion),
     /// A new name for an object that is identified by name.
     Renamed(Kind, ObjectId, Arc<str>),
-    /// A team's parent. This is separate from the team, because the parent may come later in the file.
+    /// A team's parent. It is set separately from the team, because the parent may be defined later in the file.
     TeamParent {
         team: Arc<str>,
         parent: Option<Arc<str>>,
     },
-    /// All dependencies of a service or business service, by kind and name. These are separate from the service,
-    /// because they may come later in the file.
+    /// All dependencies of a service or business service, by kind and name. They are set separately from the
+    /// service, because the supporting services may be defined later in the file.
     Dependencies {
         dependent: (Kind, Arc<str>),
         supporting: Vec<(Kind, Arc<str>)>,
@@ -69,7 +69,8 @@ pub enum Desired {
     },
 }
 
-/// A user. A field that is `None` is left unchanged, so that users can manage it themselves.
+/// The desired state of a user. A field that is `None` is left unchanged, so that users can manage that setting
+/// themselves.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct DesiredUser {
     /// The key that seals the user's data. This is the existing key, or a newly generated one for a new user.
@@ -113,7 +114,7 @@ pub struct DesiredTeam {
     pub description: Option<Arc<str>>,
     /// The complete list of members, or `None` to leave it unchanged.
     pub members: Option<Vec<DesiredMember>>,
-    /// How long before each shift its user gets a test page, or `None` to disable test pages.
+    /// How long before each shift to send a test page to the incoming user, or `None` to disable test pages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_before_shift: Option<Duration>,
 }
@@ -132,7 +133,7 @@ pub struct DesiredSchedule {
     pub description: Option<Arc<str>>,
     /// An IANA time zone.
     pub time_zone: Arc<str>,
-    /// All layers, from lowest to highest. Existing layers that are not listed end immediately.
+    /// All layers, from lowest to highest precedence. Existing layers that are not listed end immediately.
     pub layers: Vec<DesiredLayer>,
     /// The names of all owning teams, or `None` to leave them unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -148,7 +149,7 @@ pub struct DesiredLayer {
     pub end: Option<Timestamp>,
     /// The users, in rotation order.
     pub users: Vec<EmailFingerprint>,
-    /// The start of one of the first user's shifts.
+    /// The start time of any one shift that belongs to the first user.
     pub rotation_virtual_start: Timestamp,
     /// The length of one shift.
     pub turn: Duration,
@@ -251,7 +252,7 @@ pub struct DesiredRule {
     pub route: Option<Arc<str>>,
 }
 
-/// A maintenance window. Among the windows that have not ended, it is identified by its description and by its
+/// A maintenance window. It is matched against the windows that have not ended, by its description and by its
 /// position among windows with the same description.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct DesiredWindow {
@@ -273,12 +274,12 @@ pub struct DesiredObject {
     pub nth: usize,
     /// The object. The IDs in it are placeholders.
     pub object: Box<StoredObject>,
-    /// The objects that those IDs refer to, in the same order. Each is given by kind and name, or by email
-    /// fingerprint for a user.
+    /// The objects that the placeholder IDs in `object` stand for, in the same order. Each is given by kind and
+    /// name, or by email fingerprint for a user.
     pub references: Vec<(Kind, Arc<str>)>,
 }
 
-/// An object to delete. If it is still in use, the whole command is rejected.
+/// An object to delete. If the object is still in use, the whole command is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Deletion {

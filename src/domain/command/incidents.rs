@@ -23,7 +23,7 @@ pub struct NewIncident {
     pub details: Option<Arc<str>>,
     /// A deduplication key. The command is rejected if the service has an open incident with this key.
     pub incident_key: Option<DedupKey>,
-    /// The users to assign. If empty, the escalation policy decides.
+    /// The users to assign. If empty, the escalation policy determines the assignees.
     pub assignees: Vec<UserId>,
     /// The escalation policy, or `None` to use the service's.
     pub policy: Option<PolicyId>,

@@ -9,8 +9,8 @@ use crate::format::{FIRST, FORMAT_7, FORMAT_8, PREVIOUS};
 use crate::on_call::policy::Target;
 use crate::service::IntegrationSetup;
 
-/// Checks that an operation that requires format `needed` is understood by every server that may run on data in
-/// format `current`.
+/// Checks that an operation that requires format `needed` may run on data in format `current`. This ensures that
+/// every server that shares the data understands the operation.
 ///
 /// # Errors
 /// Returns an error if the rolling upgrade to the required format has not been finished.
@@ -30,8 +30,8 @@ pub fn check(needed: u16, current: u16) -> Result<(), Rejection> {
 impl Operation {
     /// Returns the oldest format in which this release may submit the operation.
     ///
-    /// A new operation needs [`NEWEST`]. So does a new field or variant inside an existing one, because a server of the
-    /// previous release would drop the field silently.
+    /// A new operation needs [`NEWEST`]. So does a new field or variant in an existing operation, because a server
+    /// running the previous release would silently drop the field.
     pub fn min_format(&self) -> u16 {
         match self {
             Self::Bootstrap(_) | Self::EnableFormat { .. } => FIRST,

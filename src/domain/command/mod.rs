@@ -33,12 +33,13 @@ pub use self::users::{ContactMethodChange, NewContactMethod, NewUser, Notificati
 /// A requested change.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Command {
-    /// The request ID. A command whose ID has already been decided gets the same result again.
+    /// The request ID. If a command with the same ID has already been decided, the stored result is returned again.
     pub id: Uuid,
     pub actor: Actor,
     /// When the intake accepted the command.
     pub accepted_at: Timestamp,
-    /// An optional key set by the client. Commands with the same token and the same key are executed only once.
+    /// An optional idempotency key set by the client. Commands with the same token and the same key are executed
+    /// only once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<Arc<str>>,
     #[serde(rename = "ask")]

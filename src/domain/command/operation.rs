@@ -43,8 +43,8 @@ use crate::user::consent::{Address, ConsentChange};
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::TeamChange;
 
-/// A requested operation. The stage that decides it assigns IDs to new objects. Secrets and contact data are
-/// already sealed.
+/// A requested operation. IDs for new objects are assigned by the stage when it decides the operation. Secrets and
+/// contact data are already sealed.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, VariantNames)]
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
@@ -97,7 +97,7 @@ pub enum Operation {
     /// Withdraw pending responder requests.
     CancelResponders {
         incident: IncidentNumber,
-        /// The users whose requests are withdrawn. If empty, all requests are.
+        /// The users whose requests are withdrawn. If empty, all pending requests are withdrawn.
         users: Vec<UserId>,
     },
     /// Reply to a responder request that is addressed to the acting user.
@@ -157,11 +157,11 @@ pub enum Operation {
         id: UserId,
         change: Box<UserChange>,
     },
-    /// Rejected while a policy or an open incident refers to the user.
+    /// Delete a user. Rejected while a policy or an open incident refers to the user.
     DeleteUser {
         id: UserId,
     },
-    /// Rejected if the user already has this address on this channel.
+    /// Add a contact method. Rejected if the user already has this address on this channel.
     CreateContactMethod {
         user: UserId,
         method: Box<NewContactMethod>,
@@ -171,7 +171,7 @@ pub enum Operation {
         id: ContactMethodId,
         change: Box<ContactMethodChange>,
     },
-    /// Also deletes the notification rules that use the contact method.
+    /// Delete a contact method, along with the notification rules that use it.
     DeleteContactMethod {
         user: UserId,
         id: ContactMethodId,
@@ -189,13 +189,13 @@ pub enum Operation {
         user: UserId,
         id: NotificationRuleId,
     },
-    /// `name` and `escalation_policy` are required.
+    /// Create a service. `name` and `escalation_policy` are required.
     CreateService(Box<ServiceChange>),
     UpdateService {
         id: ServiceId,
         change: Box<ServiceChange>,
     },
-    /// Also resolves the service's open incidents.
+    /// Delete a service, and resolve its open incidents.
     DeleteService {
         id: ServiceId,
     },
@@ -210,29 +210,29 @@ pub enum Operation {
         #[serde(default, skip_serializing_if = "is_default")]
         setup: IntegrationSetup,
     },
-    /// The integration's routing key stops being accepted.
+    /// Delete an integration. Its routing key is no longer accepted.
     DeleteIntegration {
         service: ServiceId,
         id: IntegrationId,
     },
-    /// `name` and `rules` are required.
+    /// Create an escalation policy. `name` and `rules` are required.
     CreatePolicy(Box<PolicyChange>),
-    /// New rules replace all old ones.
+    /// Update an escalation policy. If `rules` is given, it replaces all existing rules.
     UpdatePolicy {
         id: PolicyId,
         change: Box<PolicyChange>,
     },
-    /// Rejected while a service or an open incident uses the policy.
+    /// Delete an escalation policy. Rejected while a service or an open incident uses the policy.
     DeletePolicy {
         id: PolicyId,
     },
-    /// `name` and `time_zone` are required.
+    /// Create a schedule. `name` and `time_zone` are required.
     CreateSchedule(Box<ScheduleChange>),
     UpdateSchedule {
         id: ScheduleId,
         change: Box<ScheduleChange>,
     },
-    /// Also deletes the schedule's feeds. Rejected while a policy uses the schedule.
+    /// Delete a schedule and its feeds. Rejected while a policy uses the schedule.
     DeleteSchedule {
         id: ScheduleId,
     },
@@ -240,7 +240,8 @@ pub enum Operation {
         schedule: ScheduleId,
         new: NewOverride,
     },
-    /// An active override is ended immediately. An override that has already ended cannot be deleted.
+    /// Delete an override. An active override is ended immediately, and an override that has already ended cannot
+    /// be deleted.
     DeleteOverride {
         schedule: ScheduleId,
         id: OverrideId,
@@ -250,13 +251,13 @@ pub enum Operation {
     RevokeFeed {
         id: FeedId,
     },
-    /// `name`, `users` and `absences` are required.
+    /// Create a calendar. `name`, `users` and `absences` are required.
     CreateCalendar(Box<CalendarChange>),
     UpdateCalendar {
         id: CalendarId,
         change: Box<CalendarChange>,
     },
-    /// Also ends the absences that the calendar defines for its users.
+    /// Delete a calendar, and end the absences that it defines for its users.
     DeleteCalendar {
         id: CalendarId,
     },
@@ -287,18 +288,18 @@ pub enum Operation {
         id: HeartbeatId,
         change: Box<HeartbeatChange>,
     },
-    /// Also resolves the heartbeat's incident.
+    /// Delete a heartbeat, and resolve its incident.
     DeleteHeartbeat {
         id: HeartbeatId,
     },
-    /// `name` is required.
+    /// Create a team. `name` is required.
     CreateTeam(Box<TeamChange>),
     /// Change a team, its members, or which policies and schedules it owns.
     UpdateTeam {
         id: TeamId,
         change: Box<TeamChange>,
     },
-    /// The team's policies and schedules are kept.
+    /// Delete a team. Its policies and schedules are kept.
     DeleteTeam {
         id: TeamId,
     },
@@ -332,8 +333,8 @@ pub enum Operation {
         /// The provider's ID for the message.
         receipt: Arc<str>,
         reason: Arc<str>,
-        /// Whether the provider was at fault, so that another provider can send to the same address. Older releases
-        /// ignore this field.
+        /// Whether the provider was at fault, in which case another provider can retry the same address. Older
+        /// releases ignore this field.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         resend: bool,
     },
@@ -356,7 +357,7 @@ pub enum Operation {
         schedule: ScheduleId,
         overrides: [NewOverride; 2],
     },
-    /// Record whether an incident was worth a page.
+    /// Record whether an incident was worth paging someone for.
     RateIncident {
         incident: IncidentNumber,
         worth_it: bool,
@@ -395,7 +396,7 @@ pub enum Operation {
         schedule: ScheduleId,
         overrides: Vec<NewOverride>,
     },
-    /// Record time off for a user, and end their overrides during it.
+    /// Record time off for a user, and end their overrides during that period.
     GoAway {
         user: UserId,
         span: Span,
@@ -433,7 +434,7 @@ pub enum Operation {
         user: UserId,
         report: Arc<WeeklyReport>,
     },
-    /// Create a sign-in code, and send it if its kind requires that.
+    /// Create a sign-in code, and send it to the user if it is a kind of code that gets sent.
     IssueCode {
         user: UserId,
         nonce: u64,
@@ -468,7 +469,7 @@ pub enum Operation {
         session: TokenId,
         method: Box<NewContactMethod>,
     },
-    /// Revoke everything that a lost device of this user may hold. API tokens are kept.
+    /// Revoke all of this user's credentials that may be on a lost device. API tokens are kept.
     RevokeDevices {
         user: UserId,
     },
@@ -486,8 +487,8 @@ pub enum Operation {
     /// Remove dependencies between services. Those that do not exist are ignored.
     RemoveDependencies(Vec<Dependency>),
     ChangeTags(Box<TagChange>),
-    /// Open an incident to page someone. Unlike with `CreateIncident`, assignees who do not acknowledge are paged again,
-    /// then the policy takes over, and the requester is notified.
+    /// Open an incident to page someone. Unlike with `CreateIncident`, if the assignees do not acknowledge, they
+    /// are paged again, and then the escalation policy takes over and the requester is notified.
     SendPage(Box<NewIncident>),
     /// Send a status update that has been added to an archived incident.
     SendLateUpdate {
@@ -497,7 +498,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// Returns the user-written text fields in this operation, which are shown to the readers of an incident.
+    /// Returns this operation's user-written text fields that are shown to anyone who views the incident.
     pub fn texts_mut(&mut self) -> Vec<&mut Arc<str>> {
         match self {
             Self::AddNote { content, .. } | Self::EditNote { content, .. } => vec![content],

@@ -1,4 +1,4 @@
-//! The inputs of commands about escalation policies.
+//! The inputs of commands that create or change escalation policies.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub struct PolicyChange {
     pub num_loops: Option<u8>,
     /// Whether to announce handoffs even if no service uses the policy.
     pub hand_off_always: Option<bool>,
-    /// The policy's levels, from 1 to 20 of them.
+    /// The policy's levels. There must be between 1 and 20.
     pub rules: Option<Vec<EscalationRuleFields>>,
     /// All owning teams, or `None` to leave them unchanged.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -36,7 +36,7 @@ pub struct EscalationRuleFields {
     pub id: Option<EscalationRuleId>,
     /// How long to wait for an acknowledgment, between one second and one week.
     pub delay: Duration,
-    /// The level's targets, from 1 to 10 of them.
+    /// The level's targets. There must be between 1 and 10.
     pub targets: Vec<Target>,
     /// Which of the targets are paged.
     #[serde(default, skip_serializing_if = "Strategy::is_default")]

@@ -56,7 +56,7 @@ pub enum Rejection {
     },
     #[error("incident #{number} is already resolved")]
     AlreadyResolved { number: IncidentNumber },
-    /// The incident has been merged into a different incident from the one requested.
+    /// The incident has already been merged, but into a different incident than the requested target.
     #[error("incident #{number} has already been merged into incident #{into}")]
     AlreadyMerged { number: IncidentNumber, into: IncidentNumber },
     /// Like `Invalid`, but for a snooze.
@@ -68,7 +68,7 @@ pub enum Rejection {
     /// The command requires an acting user, but does not identify one.
     #[error("{reason}")]
     NoRequester {
-        /// Which action requires a user, and how to specify one.
+        /// A message that names the action that requires a user, and explains how to specify the user.
         reason: Arc<str>,
     },
     /// There is nothing to undo, or the last action cannot be undone.
@@ -82,7 +82,7 @@ pub enum Rejection {
     },
     #[error("this installation is already set up")]
     AlreadyFounded,
-    /// A bug made the decision fail, and the command has been quarantined.
+    /// Deciding the command failed because of a bug, and the command has been quarantined.
     #[error("the command failed because of a bug in pd: {reason}")]
     Quarantined { reason: Arc<str> },
 }

@@ -1,4 +1,4 @@
-//! The inputs of commands about services and integrations.
+//! The inputs of commands that create or change services and integrations.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ pub struct ServiceChange {
     pub name: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub description: Option<Option<Arc<str>>>,
-    /// A disabled service opens no incidents.
+    /// Whether the service is disabled. A disabled service opens no incidents.
     pub disabled: Option<bool>,
     pub escalation_policy: Option<PolicyId>,
     pub urgency_rule: Option<UrgencyRule>,
@@ -30,13 +30,13 @@ pub struct ServiceChange {
     /// `Some(None)` disables the timeout.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub auto_resolve_timeout: Option<Option<Duration>>,
-    /// At least one minute. `Some(None)` disables reminders.
+    /// The interval between reminders, which must be at least one minute. `Some(None)` disables reminders.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub reminder_interval: Option<Option<Duration>>,
     /// Whether acknowledged incidents are handed over at the end of a shift.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hand_over: Option<bool>,
-    /// At most one day. `Some(None)` disables reopening.
+    /// How long after resolution an incident can be reopened, up to one day. `Some(None)` disables reopening.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub reopen_within: Option<Option<Duration>>,
     /// `Some(None)` removes the support hours.
@@ -51,7 +51,7 @@ pub struct ServiceChange {
     /// `Some(None)` disables auto-pause.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub auto_pause: Option<Option<Duration>>,
-    /// An empty orchestration removes the existing one.
+    /// The service's event orchestration. An empty orchestration removes the existing one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub orchestration: Option<Arc<Orchestration>>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -14,8 +14,8 @@ use crate::service::business_service::BusinessService;
 use crate::user::ContactHealth;
 use crate::user::channel::Channel;
 
-/// An object of a kind that has no dedicated facts or operations. These kinds share generic ones that carry this
-/// enum.
+/// An object of a kind that has no dedicated facts or operations. All such kinds use the same generic facts and
+/// operations, which carry this enum.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StoredObject {

@@ -1,4 +1,4 @@
-//! The inputs of commands about users and their contact methods.
+//! The inputs of commands that create or change users and their contact methods.
 
 use std::sync::Arc;
 use std::time::Duration;

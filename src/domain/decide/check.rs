@@ -1,4 +1,5 @@
-//! Validation shared by commands: that objects exist, and that text and times are within their limits.
+//! Validation helpers shared by commands. They check that objects exist, and that text and times are within their
+//! limits.
 
 use std::fmt::Display;
 use std::sync::Arc;

@@ -299,7 +299,8 @@ pub(crate) fn execute_for(
             undo::change_shifts(draft, user, |draft| rotation::change(draft, *schedule, layers, change))
         }
         Operation::Offboard { user: who, successors } => {
-            // Users who offboard themselves get no last action to undo, because they no longer exist.
+            // Do not record an undoable action for a user who offboards themselves, because that user no longer
+            // exists.
             undo::change_shifts(draft, user.filter(|acting_user| acting_user != who), |draft| {
                 offboarding::offboard(draft, by, *who, successors)
             })

@@ -25,13 +25,14 @@ pub(crate) struct Draft {
     pub(super) state: State,
     pub(super) budget: Budget,
     facts: Vec<Fact>,
-    /// Incidents to page for at the end of the batch, if they are still triggered, and why.
+    /// The incidents to page for at the end of the batch if they are still triggered, each with the purpose of the
+    /// page.
     pending_pages: BTreeMap<IncidentNumber, Purpose>,
     /// Repeated triggers of open alerts that have not been emitted as facts yet.
     repeats: BTreeMap<(IncidentNumber, u32), Repeats>,
     /// Drop and failure counts of event rules that have not been emitted as facts yet.
     rule_counts: BTreeMap<RuleRef, RuleCount>,
-    /// Events that had no effect and have not been emitted as facts yet.
+    /// Events that had no effect, and whose records have not been emitted as facts yet.
     unapplied: BTreeMap<ListKey, Vec<Unapplied>>,
 }
 
@@ -82,7 +83,8 @@ impl Draft {
         let fence =
             if self.state.has_format_8() { Fact::RequiresFormat8 {} } else { Fact::RequiresFormat7 {} };
         self.emit(fence);
-        // Restoring a backup in an older format could not shift the incident IDs, so do it here.
+        // If a backup was restored while the data was in an older format, the incident IDs could not be shifted at
+        // the time, so shift them now.
         if self.state.epoch() > 0 {
             self.shift_incident_ids();
         }
@@ -105,8 +107,8 @@ impl Draft {
         &self.facts
     }
 
-    /// Records a fact and applies it to the state. Any events that the fact causes to be forwarded are queued
-    /// first.
+    /// Records a fact and applies it to the state. If the fact causes events to be forwarded, those events are
+    /// queued first.
     pub(super) fn emit(&mut self, fact: Fact) {
         for (forwards, event) in queued_by(&self.state, &fact) {
             self.emit(Fact::ForwardQueued { forwards, event });
@@ -140,8 +142,8 @@ impl Draft {
         PageId::new(self.state.epoch(), self.state.pages_total + 1)
     }
 
-    /// Pages the incident's assignees at the end of the batch. `Purpose::Triggered` takes precedence over later
-    /// purposes, because this page is the first they hear of the incident.
+    /// Pages the incident's assignees at the end of the batch. A pending `Purpose::Triggered` is not replaced by a
+    /// later purpose, because the assignees have not been notified of the incident yet.
     pub(super) fn page_later(&mut self, number: IncidentNumber, purpose: Purpose) {
         let pending = self.pending_pages.entry(number).or_insert(purpose);
         if !pending.is_triggered() {
@@ -167,7 +169,8 @@ impl Draft {
         address: EventAddress,
     ) {
         let existing = self.incident(number).and_then(|incident| incident.alerts.get(alert as usize));
-        // A trigger that is read late, because its intake journal was unavailable, must not count as the latest.
+        // A trigger may be read late if its intake journal was unavailable. It must not replace a more recent
+        // trigger as the latest one.
         let (last_at, latest) = existing.map_or((at, address), |alert| (alert.latest_at, alert.latest));
         let fresh = Repeats { count: 0, first_at: at, last_at, latest };
         let repeats = self.repeats.entry((number, alert)).or_insert(fresh);
@@ -187,7 +190,7 @@ impl Draft {
         }
     }
 
-    /// Emits the counted repeats of an incident. Call this before any other fact about it.
+    /// Emits the pending repeat counts of an incident. Call this before emitting any other fact about the incident.
     pub(super) fn flush_repeats(&mut self, number: IncidentNumber) {
         while let Some((key, _)) = self.repeats.range((number, 0)..=(number, u32::MAX)).next() {
             let key = *key;
@@ -238,7 +241,7 @@ impl Draft {
         });
     }
 
-    /// Counts a drop or a failure of an event rule.
+    /// Adds `more` to an event rule's counters, such as dropped events and evaluation failures.
     pub(super) fn count_rule(&mut self, rule: RuleRef, more: RuleCount) {
         self.rule_counts.entry(rule).or_default().add(more);
     }
@@ -281,8 +284,8 @@ impl Draft {
         revision(&self.state) != revision(&checkpoint.state)
     }
 
-    /// Keeps only each team's last `TeamSet` fact since the savepoint. Each of these facts holds the whole team,
-    /// and one command may change a team many times.
+    /// Drops all but the last `TeamSet` fact for each team since the savepoint. One command may change a team many
+    /// times, and each of these facts holds the whole team, so the earlier ones are redundant.
     pub(super) fn merge_team_facts(&mut self, since: &Savepoint) {
         let mut seen = BTreeSet::new();
         let facts = self.facts.split_off(since.facts);

@@ -14,7 +14,8 @@ use crate::notify;
 use crate::service::heartbeat::Ping;
 use crate::system::clock_step::ClockStep;
 
-/// One input. Timers are not inputs: every batch also decides whatever is due at `now`.
+/// An input to the incidents stage. Timers are not inputs, because every batch also processes the timers that are
+/// due at `now`.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Input {
     Event(Event),
@@ -61,7 +62,8 @@ pub struct Poison {
     pub reason: Arc<str>,
     /// Set if the event is a trigger, or may be one.
     pub trigger: Option<FailedTrigger>,
-    /// Whether paging the service's on-call user about this input has also failed.
+    /// Whether to page the last resort, because quarantining this input and paging the service's on-call user also
+    /// failed.
     pub needs_last_resort: bool,
 }
 

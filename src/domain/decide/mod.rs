@@ -72,7 +72,8 @@ pub fn preview_schedule(
     let mut draft = Draft::new(state, now);
     let before = draft.savepoint();
     let schedule = schedule::preview(&mut draft, id, change)?;
-    // The preview removed the other schedules from the draft. Restore them, because stand-ins depend on them.
+    // `schedule::preview` removed the other schedules from the draft. Restore them, because the choice of stand-ins
+    // depends on them.
     draft.roll_back(before.clone());
     draft.emit(Fact::ScheduleUpdated(Box::new(schedule.clone())));
     history::keep_past(&mut draft, &before);
@@ -126,14 +127,15 @@ pub fn decide(state: &State, batch: &[Input], now: Timestamp) -> Decision {
 }
 
 /// Decides a batch at `now`. Processes the inputs in order, then the timers that are due, and finally decides who
-/// is paged and which events are published. Work that exceeds the budget stays due, so call this again until
-/// [`State::next_due`] is after `now`.
+/// is paged and which events are published. Work that does not fit in the budget remains pending, so call this
+/// function again until [`State::next_due`] is after `now`.
 ///
 /// The caller must put commands before events, and events in the order in which they were accepted.
 pub fn decide_within(state: &State, batch: &[Input], now: Timestamp, budget: Budget) -> Decision {
     let mut draft = Draft::new(state, now);
     draft.budget = budget;
-    // Correct existing timers first, because the timers that these inputs set need no correction.
+    // Apply any clock correction before processing the inputs, because it must affect only existing timers and not
+    // the timers that these inputs set.
     clock::correct_timers(&mut draft, batch);
     for input in batch {
         match input {

@@ -16,18 +16,19 @@ use crate::incident::{ResolveReason, Timer};
 /// count toward the timers' budget.
 pub const TIMERS_MAX: usize = 256;
 
-/// If a timer fires this late, the server was down or the clock has jumped.
+/// A timer that fires later than this indicates that the server was down or that the clock jumped.
 const LATE_AFTER: Duration = Duration::from_secs(60);
 
 pub(super) fn decide(draft: &mut Draft) {
-    // Moving a maintenance window to its next occurrence can make the timers of the incidents it held due.
+    // Windows go first, because moving a maintenance window to its next occurrence can make timers due for the
+    // incidents that it held.
     super::services::maintenance::process_due_windows(draft);
     heartbeat_pings::process_due(draft);
     let now = draft.now;
     let timers = draft.state.timers.clone();
     let due = timers.iter().take_while(|(at, ..)| *at <= now).take(TIMERS_MAX);
     draft.budget.for_each(draft, due, |draft, &(at, number, timer)| {
-        // An earlier timer may have removed others of the same incident.
+        // Firing an earlier timer of the same incident may have removed this timer.
         if draft.state.timers.contains(&(at, number, timer)) {
             fire(draft, number, timer);
         }
@@ -50,8 +51,10 @@ fn fire(draft: &mut Draft, number: IncidentNumber, timer: Timer) {
     }
 }
 
-/// Resolves an incident whose auto-resolve timeout has passed. The timeout counts from the retry that reached
-/// someone. Otherwise an incident could disappear before anyone has heard of it.
+/// Resolves an incident whose auto-resolve timeout has passed.
+///
+/// If the escalation had to be retried because it reached no one, the timeout counts from the retry that reached
+/// someone. Otherwise the incident could be resolved before anyone had been notified.
 fn auto_resolve(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number) else { return };
     let service = draft.state.services.get(&incident.service);

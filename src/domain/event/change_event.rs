@@ -1,4 +1,4 @@
-//! Change events, such as deployments. They page no one, and are shown alongside the incidents that follow them.
+//! Change events, such as deployments. They never page anyone, but are shown alongside later incidents.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::id::{IntegrationId, ServiceId};
 /// Maximum number of change events that are kept for each service.
 pub(crate) const CHANGE_EVENTS_MAX: usize = 100;
 
-/// The reported details of a change, truncated to a size that the state can hold.
+/// The reported details of a change, truncated so that they can be kept in the state.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ChangeReport {
     pub summary: Arc<str>,
@@ -32,7 +32,7 @@ pub struct ChangeReport {
 /// A change event as the incidents stage receives it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct IncomingChange {
-    /// Stays the same across retries if the source supplies an ID.
+    /// The change event's ID, which stays the same across retries if the source supplies one.
     pub id: Uuid,
     pub routing_key: RoutingKey,
     pub accepted_at: Timestamp,

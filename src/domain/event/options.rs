@@ -1,7 +1,7 @@
-//! Event options: requests from some alert sources that Events API v2 cannot express.
+//! Event options: extra instructions from some alert sources that cannot be expressed in Events API v2.
 //!
-//! The intake stores the options next to the event, so that a source of plain events cannot set them, and so that
-//! they stay in order with plain events.
+//! The intake stores the options next to the event rather than in its body. A client that sends plain events
+//! therefore cannot set options, and events with options stay in order with plain events.
 
 use std::sync::Arc;
 
@@ -21,17 +21,17 @@ pub struct EventOptions {
     /// The alert to act on, instead of the one with the event's dedup key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alert: Option<AlertPosition>,
-    /// Whether a new alert joins any incident of its service that is open and not held.
+    /// Whether a new alert should join an existing incident on its service, provided that one is open and not held.
     #[serde(default, skip_serializing_if = "is_default")]
     pub joins_open: bool,
     /// The priority of a new incident, unless a rule sets one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub priority: Option<PriorityId>,
-    /// Who is paged for a new incident, instead of the service's policy.
+    /// The responders to page for a new incident, overriding the service's escalation policy.
     #[serde(default, skip_serializing_if = "is_default")]
     pub responders: Responders,
-    /// The services whose rules apply instead of those of the integration's service. `responders` are paged in
-    /// addition to these services. Requires format 6 or later.
+    /// The services whose rules apply to the event in place of the rules of the integration's own service.
+    /// `responders` are paged in addition to these services. Requires format 6 or later.
     #[serde(default, skip_serializing_if = "is_default")]
     pub services: Vec<ServiceId>,
     /// Notes to add to the incident, unless it already has identical ones.
@@ -42,19 +42,19 @@ pub struct EventOptions {
     pub update: Option<AlertUpdate>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<SourceOrder>,
-    /// Whether the summary describes the alert's current state, in which case a repeat replaces the title.
+    /// Whether the summary describes the alert's current state. If so, a repeated trigger replaces the title.
     #[serde(default, skip_serializing_if = "is_default")]
     pub updates_title: bool,
     /// Whether this resolve was only inferred from another event. Such a resolve usually has no matching alert.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_implied: bool,
-    /// Set if the payload should only be recorded. The event itself is then a resolve that matches no alert, which
-    /// is harmless to a release that does not know this field.
+    /// Set if the payload should be recorded but otherwise ignored. In that case the event itself is a resolve that
+    /// matches no alert, so it has no effect on an older release that does not know this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ignored: Option<Ignored>,
 }
 
-/// A payload from an alert source that is not an alert.
+/// A payload that an alert source sent but that does not describe an alert.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Ignored {
     pub about: Arc<str>,
@@ -71,7 +71,7 @@ pub struct Responders {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AlertUpdate {
-    /// Only adds the notes.
+    /// Adds the event's notes and changes nothing else.
     Note,
     Unacknowledge,
     Snooze(Timestamp),

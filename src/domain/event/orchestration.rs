@@ -24,7 +24,8 @@ pub const START: &str = "start";
 /// Maximum number of rules across all sets.
 pub const RULES_MAX: usize = 200;
 const SETS_MAX: usize = 50;
-/// Maximum size of an orchestration as JSON. It is limited because a single fact holds the whole orchestration.
+/// Maximum size of an orchestration as JSON. The limit is needed because the whole orchestration is stored in a
+/// single fact.
 const BYTES_MAX: usize = 128 << 10;
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
@@ -44,7 +45,7 @@ pub struct RuleSet {
 pub struct OrchestrationRule {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<Arc<str>>,
-    /// The original PCL conditions. The rule matches if any of them does, or if there are none.
+    /// The original PCL conditions. The rule matches if any condition matches, or if the list is empty.
     pub expressions: Vec<Arc<str>>,
     /// The set at which evaluation continues after a match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -63,7 +64,7 @@ pub(crate) enum Match {
 }
 
 impl OrchestrationRule {
-    /// Translates the rule at `index` in the set `set`. It starts out enabled, and does not route.
+    /// Translates the rule at `index` in the set `set`. The new rule is enabled and does not route to another set.
     ///
     /// # Errors
     /// Returns an error that names the unsupported feature if a condition uses something that event rules cannot
@@ -81,14 +82,14 @@ impl OrchestrationRule {
     }
 }
 
-/// Builds an event rule whose name shows readers of the timeline that it comes from the orchestration.
+/// Builds an event rule, prefixing its name so that the timeline shows that it comes from the orchestration.
 fn event_rule(name: &str, actions: Actions) -> Rule {
     let name = ellipsis(&format!("orchestration: {name}"), NAME_CHARS_MAX);
     Rule { name, condition: None, disabled: false, stop: false, actions, shadow: false }
 }
 
 impl Orchestration {
-    /// Whether this is equivalent to having no orchestration.
+    /// Whether this orchestration has no effect, and is therefore equivalent to having none.
     pub fn is_empty(&self) -> bool {
         self.sets.iter().all(|set| &*set.id == START && set.rules.is_empty()) && is_default(&self.catch_all)
     }
@@ -105,7 +106,8 @@ impl Orchestration {
             let mut results = self.rules_of(set).iter().map(|rule| (rule, apply(&rule.rule)));
             match results.find(|(_, result)| *result != Match::No) {
                 Some((OrchestrationRule { route_to: Some(next), .. }, Match::Yes)) => set = next,
-                // A rule that failed might have matched, so later rules must not get to suppress the event.
+                // A rule that could not be evaluated might have matched. Stop here, so that a later rule cannot
+                // suppress the event.
                 Some(_) => return,
                 None => {
                     if !is_default(&self.catch_all) {

@@ -6,7 +6,8 @@ use std::str::FromStr;
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A key of 32 letters or digits. Generated keys are lowercase hex. A key only grants permission to send events.
+/// A routing key of 32 letters or digits. Generated keys are lowercase hex. A key only grants permission to send
+/// events.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RoutingKey([u8; 32]);
 

@@ -1,8 +1,9 @@
 //! Event rules, which process an event before it creates or joins an alert.
 //!
-//! The global rules apply first, then those of the event's service. Within each list, every rule whose condition
-//! matches applies in order, and sees the changes made by earlier rules. Only a global rule can route an event, and
-//! only once. A routed event continues with the rules of its new service, so routing cannot loop.
+//! The global rules apply first, followed by the rules of the event's service. Within each list, matching rules
+//! apply in order, and each rule sees the changes made by earlier ones. Only a global rule can route an event, and
+//! an event is routed at most once. A routed event continues with the rules of its new service, so routing cannot
+//! loop.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -53,7 +54,7 @@ pub struct Rule {
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Actions {
-    /// Discard the event, and only count it.
+    /// Discard the event, keeping only a count.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub drop: bool,
     /// Record the alert, but page nobody.
@@ -121,7 +122,7 @@ impl fmt::Display for RuleRef {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RuleEffect {
-    /// The event was discarded, and only counted.
+    /// The event was counted and then discarded.
     Dropped,
     /// The alert was recorded without paging anyone.
     Suppressed,
@@ -160,7 +161,7 @@ pub struct AmendedFields {
     pub class: Option<Arc<str>>,
 }
 
-/// Counters for the effects of a rule that do not appear on any incident.
+/// Counters for a rule's effects that are not visible on any incident.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RuleCount {
@@ -182,7 +183,7 @@ pub struct RuleCount {
 }
 
 impl RuleCount {
-    /// Adds more recent counts to these.
+    /// Adds the more recent counts in `more` to `self`.
     pub fn add(&mut self, more: RuleCount) {
         self.dropped = self.dropped.saturating_add(more.dropped);
         self.shadowed = self.shadowed.saturating_add(more.shadowed);

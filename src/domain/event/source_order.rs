@@ -1,5 +1,5 @@
-//! The order that an alert source assigns to an alert's events. Retries, multiple instances of the source, and slow
-//! jobs can deliver events out of order.
+//! Orders an alert's events according to the alert source. Events can arrive out of order because of retries,
+//! multiple instances of the source, or slow jobs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,8 +15,8 @@ use crate::id::IntegrationId;
 const MARKS_MAX: usize = 50_000;
 /// How long the latest event of a dedup key is remembered.
 const MARKS_KEPT_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
-/// A timestamp further ahead than this must come from an incorrect clock, and would make all later events look
-/// stale.
+/// How far in the future a source's timestamp may be. A timestamp beyond this limit must come from an incorrect
+/// clock, and trusting it would make all later events look stale.
 const AHEAD_MAX: Duration = Duration::from_secs(5 * 60);
 
 /// An event's position among the events of its alert, according to the alert source.
@@ -59,7 +59,7 @@ impl SourceOrder {
         }
     }
 
-    /// Whether this resolve ends the problem that the trigger reports.
+    /// Whether this resolve ends the problem reported by `trigger`.
     fn ends(self, trigger: Self) -> bool {
         match (self, trigger) {
             (Self::Period { start, .. }, Self::Period { start: began, .. }) => began <= start,
@@ -67,8 +67,8 @@ impl SourceOrder {
         }
     }
 
-    /// How long after this resolve an older trigger is treated as a late delivery. After that, such a trigger
-    /// pages.
+    /// Returns how long after this resolve a trigger with an older position is still treated as a late delivery.
+    /// Once that time has passed, such a trigger pages.
     fn trusted_for(self) -> Duration {
         Duration::from_secs(match self {
             // Two instances of an alert source may disagree on when a recurring problem started.
@@ -98,10 +98,11 @@ pub struct Mark {
 /// How an event compares with the latest event for its dedup key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Position {
-    /// The alert source does not indicate which event is later, so the order of acceptance decides.
+    /// The alert source does not indicate which event is later, so the events are ordered by when they were
+    /// accepted.
     Unknown,
     Latest,
-    /// A trigger that was overtaken by a later trigger. The problem is still ongoing, so it is applied.
+    /// A trigger that arrived after a newer trigger. It is still applied, because the problem is ongoing.
     Overtaken,
     /// The event describes a state that has since ended, so it changes nothing.
     Outdated,
@@ -129,7 +130,7 @@ impl Mark {
         end.filter(|_| !self.resolves && latest.resolves && self.may_resume(latest))
     }
 
-    /// Whether the alert has fired again since this resolve, which is therefore a duplicate.
+    /// Whether the alert has fired again since the end time in `resolve`, which makes `resolve` a duplicate.
     fn has_resumed_after(&self, resolve: SourceOrder) -> bool {
         let SourceOrder::Period { end: Some(end), .. } = resolve else { return false };
         self.resumed_after.is_some_and(|resumed_after| end <= resumed_after)
@@ -137,8 +138,8 @@ impl Mark {
 
     /// Whether this trigger may continue the period that `resolve` ended.
     ///
-    /// Alertmanager resolves an alert when Prometheus stops sending it, and reports the same start time when the
-    /// alert returns. That is indistinguishable from a late duplicate.
+    /// Alertmanager resolves an alert when Prometheus stops sending it, and reports the original start time if the
+    /// alert returns. Such a trigger is indistinguishable from a late duplicate.
     fn may_resume(&self, resolve: &Self) -> bool {
         let has_same_start = matches!(
             (self.order, resolve.order),
@@ -163,8 +164,8 @@ impl Marks {
         self.by_key.values()
     }
 
-    /// Inserts a mark and evicts old ones. Expiry depends only on the newest mark, so the order of insertion does
-    /// not matter.
+    /// Inserts a mark and evicts old ones. A mark's age is measured relative to the newest mark, so the order of
+    /// insertion does not matter.
     pub(crate) fn insert(&mut self, mark: Arc<Mark>) {
         let integration = mark.integration;
         let key = mark.dedup_key.clone();
@@ -192,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn marks_are_bounded_by_number_and_age() {
+    fn ordering_marks_are_bounded_by_count_and_age() {
         let integration = crate::id::ObjectId::FIRST.into();
         let mark = |n: usize, accepted_at| {
             let dedup_key = DedupKey::new(n.to_string());

@@ -13,7 +13,7 @@ use crate::event::rule::RuleRef;
 use crate::event::{DedupKey, EventAction, EventAddress};
 use crate::id::IntegrationId;
 
-/// Maximum number of records for each integration and kind of reason. The limit is per kind so that routine events
+/// Maximum number of records per integration and reason kind. Each kind has its own limit, so that routine events
 /// do not evict rare ones.
 pub(crate) const UNAPPLIED_MAX: usize = 200;
 const UNAPPLIED_KEPT_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -30,7 +30,8 @@ pub struct Unapplied {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<Arc<str>>,
     pub reason: Reason,
-    /// Number of further events with this kind of reason that followed in the same batch. They are only counted.
+    /// Number of later events in the same batch that had the same reason kind. Those events are counted but not
+    /// recorded individually.
     #[serde(default, skip_serializing_if = "is_default")]
     pub more: u64,
 }
@@ -39,7 +40,7 @@ pub struct Unapplied {
 #[serde(rename_all = "snake_case")]
 #[strum_discriminants(name(ReasonKind), derive(PartialOrd, Ord, VariantArray))]
 pub enum Reason {
-    /// The translator found that the payload is not an alert, for this reason.
+    /// The translator determined that the payload is not an alert. The string explains why.
     Ignored(Arc<str>),
     Dropped(RuleRef),
     ServiceDisabled,
@@ -62,7 +63,8 @@ impl Unapplied {
 pub struct UnappliedLists(OrdMap<ListKey, Vector<Arc<Unapplied>>>);
 
 impl UnappliedLists {
-    /// Iterates over all records, list by list. Each list is in the order in which its events were decided.
+    /// Iterates over all records, one list at a time. Within a list, records are in the order in which their events
+    /// were decided.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Unapplied>> {
         self.0.values().flatten()
     }

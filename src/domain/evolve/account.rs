@@ -17,7 +17,7 @@ pub(super) fn start_epoch(state: &mut State, epoch: u32) {
         account.epoch = epoch;
         state.pages_total = 0;
     }
-    // The backup does not record which codes have been used since it was taken.
+    // The backup does not record which sign-in codes were used after it was taken, so revoke all of them.
     config::revoke_sign_in_codes(state);
     state.conversations =
         Conversations { replies: state.conversations.replies.clone(), ..Conversations::default() };

@@ -34,7 +34,7 @@ pub(super) fn restore(state: &mut State, number: IncidentNumber, by: UserId, at:
     change(state, number, at, |incident| {
         before.restore(incident, by);
         if incident.status == Status::Triggered {
-            // The messages for pending pages were canceled.
+            // Drop the pending pages, because their messages have been canceled.
             incident.escalation.pages.retain(|page| page.state != PageState::Pending);
         }
         record_actor(incident, Agent::User(by), at);

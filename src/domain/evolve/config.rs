@@ -25,8 +25,8 @@ pub(super) fn insert<T: InState>(state: &mut State, object: T) {
     state.objects_total += u64::from(old.is_none());
 }
 
-/// Inserts or replaces a part of an object. Returns the number of objects created: 1 if the part is new, otherwise
-/// 0.
+/// Inserts or replaces an element of `parts`, matching by ID. Returns the number of objects created: 1 if the
+/// element is new, and 0 otherwise.
 pub(super) fn upsert<T: Clone, I: PartialEq>(parts: &mut Vec<T>, part: &T, id: impl Fn(&T) -> I) -> u64 {
     if let Some(old) = parts.iter_mut().find(|old| id(old) == id(part)) {
         *old = part.clone();
@@ -82,7 +82,8 @@ pub(super) fn remove_object(state: &mut State, kind: Kind, id: ObjectId) {
     remove_from_dependents(state, id);
 }
 
-/// Replaces a service, but keeps its integrations, orchestration and dependencies, which separate facts change.
+/// Replaces a service, but keeps its integrations, orchestration and dependencies. Those are changed by separate
+/// facts.
 pub(super) fn update_service(state: &mut State, new: &Service) {
     state.services.change(&new.id, |service| {
         *service = Service {

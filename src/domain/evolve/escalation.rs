@@ -77,7 +77,7 @@ pub(super) fn record_nobody_reached(
     change(state, number, at, |incident| {
         incident.escalation.unreached |= level > 0 && !incident.escalation.exhausted;
         if reason == UnreachedReason::NoContactMethod {
-            // Planning the deferred pages produced nothing to send.
+            // Planning the deferred pages produced no messages, so nothing is deferred any longer.
             incident.escalation.deferred = None;
         }
         write_as_service(incident, at, LogEntryKind::NobodyReached { level, reason });
@@ -114,7 +114,8 @@ fn paged_levels(
     };
     let escalation = &incident.escalation;
     let continues = match reason {
-        // An earlier level is re-entered when the only remaining users are on time off.
+        // These reasons normally advance to a later level, but they re-enter an earlier one when the only remaining
+        // users are on time off.
         EscalateReason::Timeout | EscalateReason::NobodyReached => level > state.escalation_level(incident),
         EscalateReason::Unacknowledged | EscalateReason::ShiftEnded => true,
         EscalateReason::Opened
@@ -129,7 +130,8 @@ fn paged_levels(
     }
 }
 
-/// Moves the escalation to `level` and `round`. Resets it first if it was started from outside the policy.
+/// Moves the escalation to `level` and `round`. The escalation is reset first if the incident was assigned manually
+/// or if `reason` starts a new escalation.
 fn advance(escalation: &mut Escalation, level: u8, round: u8, reason: EscalateReason) {
     let is_new = escalation.by_hand || reason.starts_escalation();
     if is_new {

@@ -14,7 +14,7 @@ use crate::span::Span;
 use crate::state::State;
 
 impl State {
-    /// Stores the versions. Returns the users whose stored time off has changed.
+    /// Adds the versions to the history. Returns the users whose stored time off has changed.
     pub(crate) fn keep_versions(&mut self, new: &NewVersions) -> Vec<UserId> {
         fn version<T>(until: Timestamp, value: T) -> Version<T> {
             Version { until, value: Some(Arc::new(value)) }

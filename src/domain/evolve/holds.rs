@@ -45,14 +45,16 @@ pub(super) fn set_group(state: &mut State, number: IncidentNumber, keys: &[Arc<s
     });
 }
 
-/// Routes alerts with this group key to this incident, and removes the key from the incident that had it before.
+/// Assigns a group key to an incident, so that alerts with that key join it. The key is removed from the incident
+/// that previously had it.
 fn assign_group_key(state: &mut State, service: ServiceId, key: &Arc<str>, number: IncidentNumber) {
     let before = state.groups.insert((service, key.clone()), number);
     let Some(before) = before.filter(|before| *before != number) else { return };
     change_group_keys(state, before, |keys| keys.retain(|known| known != key));
 }
 
-/// Changes an incident's group keys. They are not part of its content, so the revision is not incremented.
+/// Changes an incident's group keys. The keys are not part of the incident's content, so its revision is not
+/// incremented.
 fn change_group_keys(state: &mut State, number: IncidentNumber, f: impl FnOnce(&mut Vec<Arc<str>>)) {
     let Some(incident) = state.incidents.get_mut(&number) else { return };
     let incident = Arc::make_mut(incident);
@@ -62,7 +64,7 @@ fn change_group_keys(state: &mut State, number: IncidentNumber, f: impl FnOnce(&
     }
 }
 
-/// Moves the group keys of a merged incident to the target, if both have the same service.
+/// Moves the group keys of a merged incident to the merge target, if both incidents belong to the same service.
 pub(super) fn merge_groups(state: &mut State, from: IncidentNumber, to: IncidentNumber) {
     let (Some(source), Some(target)) = (state.incidents.get(&from), state.incidents.get(&to)) else { return };
     let Some(group) = source.group.clone().filter(|_| source.service == target.service) else { return };
@@ -76,8 +78,8 @@ pub(super) fn merge_groups(state: &mut State, from: IncidentNumber, to: Incident
     }
 }
 
-/// Restores a reopened incident's group keys, except those that now belong to an incident other than its merge
-/// target.
+/// Restores a reopened incident's group keys. A key is restored only if it is unused or is held by the incident
+/// that the reopened one was merged into.
 pub(super) fn restore_group(state: &mut State, number: IncidentNumber, closed: &Incident) {
     let into = match closed.status {
         Status::Resolved { reason: ResolveReason::Merged { into }, .. } => Some(into),
@@ -95,8 +97,8 @@ pub(super) fn restore_group(state: &mut State, number: IncidentNumber, closed: &
     change_group_keys(state, number, |keys| *keys = kept);
 }
 
-/// Reschedules the release of the incidents that a maintenance window holds. They become due when the window ends,
-/// or immediately if it is no longer running or its scope changed.
+/// Reschedules the release of the incidents that a maintenance window holds. The incidents are released when the
+/// window ends, or immediately if the window is no longer active or its scope has changed.
 pub(super) fn update_window_holds(
     state: &mut State,
     id: MaintenanceWindowId,

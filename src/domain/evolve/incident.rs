@@ -33,7 +33,8 @@ pub(super) fn open(state: &mut State, opened: &IncidentOpened) {
     index_keys::insert_incident(state, Arc::new(incident));
 }
 
-/// Resolves one alert. The resolve event is remembered if an earlier trigger may not have been processed yet.
+/// Resolves one alert. If `event` is set, the resolve event is also remembered, in case an earlier trigger has not
+/// been processed yet.
 pub(super) fn resolve_alert(
     state: &mut State,
     number: IncidentNumber,
@@ -120,8 +121,8 @@ fn snoozed_response(incident: &Incident) -> SnoozedResponse {
     }
 }
 
-/// Restores the snooze that was active before the incident was resolved. No user is acting, so the acknowledgments
-/// keep their original times and no new acknowledgment is added to the timeline.
+/// Restores the snooze that was active before the incident was resolved. This is not a user action, so the
+/// acknowledgments keep their original times and no new acknowledgment is added to the timeline.
 pub(super) fn resume_snooze(incident: &mut Incident, snoozed_by: Agent, until: Timestamp, at: Timestamp) {
     let Some(response) = incident.escalation.before_resolve.take() else { return };
     let SnoozedResponse { assignments, acknowledgements, hand_over_at, level, paged, round, by_hand } =
@@ -174,7 +175,7 @@ pub(super) fn move_timers(
     });
 }
 
-/// Records who acted last.
+/// Records who last acted on the incident, and when.
 pub(super) fn record_actor(incident: &mut Incident, by: Agent, at: Timestamp) {
     incident.acted = Some(LastActor { by, at });
 }
@@ -202,7 +203,7 @@ fn remove_open_keys(state: &mut State, number: IncidentNumber) {
     }
 }
 
-/// Assigns the incident to `users`. A level without users leaves the assignment unchanged.
+/// Assigns the incident to `users`. If `users` is empty, as it is for an empty level, the assignment is unchanged.
 pub(super) fn assign(incident: &mut Incident, users: &[UserId], at: Timestamp) {
     if !users.is_empty() {
         incident.assignments = users.iter().map(|user| Assignment { user: *user, at }).collect();
@@ -241,7 +242,7 @@ pub(super) fn record_page(state: &mut State, paged: &UserPaged) {
     });
 }
 
-/// Remembers the user if the delivery outcome of their message is unknown.
+/// Adds the user to the incident's unconfirmed deliveries if the outcome of their message is unknown.
 pub(super) fn record_outcome(incident: &mut Incident, user: UserId, outcome: &NotifyOutcome) {
     let known = incident.escalation.unsure.iter().any(|known| known.user == user);
     if incident.is_open() && matches!(outcome, NotifyOutcome::Unknown { .. }) && !known {

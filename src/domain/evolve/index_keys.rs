@@ -203,7 +203,7 @@ pub(super) fn reopen(state: &mut State, number: IncidentNumber, alert: u32) -> b
     true
 }
 
-/// Updates the indexes for a reopened incident. `closed` is the incident as it was before it was reopened.
+/// Updates the indexes for a reopened incident. `closed` is the incident's state before it was reopened.
 pub(super) fn index_reopened(state: &mut State, closed: &Incident) {
     for alert in &closed.alerts {
         state.closed_alerts.remove(&(alert.integration, alert.dedup_key.clone(), closed.number));

@@ -1,8 +1,8 @@
 //! Replays journals that were written in formats 1 to 5, and migrates the resulting state.
 //!
-//! Some facts had a different effect in those formats. Replay must reproduce that effect exactly, because servers
-//! compare their state digests with snapshots written by older releases. New facts are never decided in these
-//! formats.
+//! Some facts had a different effect in those formats. Replay must reproduce the old effect exactly, because
+//! servers compare their state digests with snapshots written by older releases. This release only reads these
+//! formats, and never decides new facts in them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,8 +18,8 @@ use crate::state::State;
 /// The first format with facts for sent messages and forwarded events.
 const CONVERSATIONS: u16 = 6;
 
-/// Applies the side effects that a fact of the incidents stage had in an older format. Call this before applying
-/// the fact.
+/// Applies any side effects that an incidents-stage fact had in an older format. Call this before applying the fact
+/// itself.
 pub(crate) fn before_incidents_fact(state: &mut State, fact: &Fact) {
     if state.format >= CONVERSATIONS {
         return;
@@ -28,7 +28,7 @@ pub(crate) fn before_incidents_fact(state: &mut State, fact: &Fact) {
         enqueue_forward(state, &forwards, &event);
     }
     if matches!(fact, Fact::FormatEnabled { format: CONVERSATIONS.., .. }) {
-        // Users can still reply to messages that were sent before the migration.
+        // Rebuild the conversations, so that users can still reply to messages sent before the migration.
         state.conversations = conversations_from_timelines(state);
     }
 }

@@ -1,4 +1,4 @@
-//! Moves alerts between incidents on a merge, and moves them back on an undo.
+//! Moves alerts to the target incident when incidents are merged, and moves them back when the merge is undone.
 
 use std::sync::Arc;
 
@@ -43,8 +43,8 @@ pub(super) fn move_alerts(
     });
 }
 
-/// Moves alerts back in their current state when a merge is undone. The copies left in the merge target only point
-/// to them.
+/// Moves alerts back to their original incident when a merge is undone. The alerts keep their current state, and
+/// their entries in the merge target are marked as moved.
 pub(super) fn return_alerts(
     state: &mut State,
     from: IncidentNumber,

@@ -1,4 +1,4 @@
-//! Applies facts to the state. This cannot fail: a fact about a deleted object is ignored.
+//! Applies facts to the state. Applying a fact cannot fail; a fact about a deleted object is simply ignored.
 
 mod account;
 mod acknowledgement;

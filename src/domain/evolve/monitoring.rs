@@ -12,7 +12,7 @@ use crate::service::heartbeat::{Health, Heartbeat, HeartbeatState, LastPing, Pin
 use crate::service::maintenance::MaintenanceWindow;
 use crate::state::State;
 
-/// Maximum number of past windows that are kept.
+/// Maximum number of past maintenance windows that are kept.
 pub const PAST_WINDOWS_KEPT: usize = 500;
 
 /// Replaces a list of rules and drops the counts of removed rules.
@@ -136,7 +136,8 @@ pub(super) fn remove_service(state: &mut State, id: ServiceId) {
     for window in state.windows.referrers(id).cloned().collect::<Vec<_>>() {
         let mut window = (*window).clone();
         window.services.retain(|service| *service != id);
-        // A window with no services and no condition would cover everything.
+        // Delete a window that is left with no services and no condition, because it would otherwise cover every
+        // service.
         if window.services.is_empty() && window.condition.is_none() {
             remove_window(state, window.id);
         } else {

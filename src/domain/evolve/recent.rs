@@ -1,4 +1,4 @@
-//! Lists of recent results, events and changes, limited by number and by age.
+//! Lists of recent results, events and changes. Each list is bounded by length and by age.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,27 +20,31 @@ use crate::system::audit::{CHANGES_MAX, Change, Quota, RESPONDER_CHANGES_MAX};
 pub const COMMAND_RESULTS_KEPT_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 /// Maximum number of command results that are kept.
 pub const COMMAND_RESULTS_MAX: usize = 20_000;
-/// How long a close is kept, measured against the most recently accepted close. A server may replay the trigger
-/// from its outage buffer hours after another server has stored the resolve.
+/// How long a close (an acknowledge or resolve event) is kept, relative to the most recently accepted close. The
+/// period is long because a server may replay a trigger from its outage buffer hours after another server stored
+/// the resolve.
 pub const CLOSES_KEPT_FOR: Duration = Duration::from_secs(24 * 60 * 60);
-/// Only replayed triggers are matched against closes older than this, which limits the damage that a server with a
-/// lagging clock can do. Format 6 does not keep older closes.
+/// A close that is older than this only applies to triggers replayed from an outage buffer. This limits the number
+/// of triggers that can be wrongly closed when a server's clock is behind. Format 6 does not keep closes beyond
+/// this age.
 pub const CLOSES_RECENT_FOR: Duration = Duration::from_secs(5 * 60);
 /// Maximum number of closes that are kept.
 pub const CLOSES_MAX: usize = 10_000;
-/// Maximum number of quarantined inputs that are listed. The inputs stay in their journals.
+/// Maximum number of quarantined inputs that are listed. The inputs themselves remain in their journals.
 pub const QUARANTINE_MAX: usize = 1_000;
 
-/// How long the ID that an alert source gave an event is kept. Sources retry for up to a day, and clocks may
-/// differ.
+/// How long a source-supplied event ID is kept for deduplication. Sources retry for up to a day, and the extra time
+/// allows for clock skew.
 pub const SEEN_EVENTS_KEPT_FOR: Duration = Duration::from_secs(26 * 60 * 60);
 /// Maximum number of source-supplied event IDs that are kept.
 pub const SEEN_EVENTS_MAX: usize = 100_000;
 
-/// Maximum number of request results that are kept. Alert sources fetch them immediately.
+/// Maximum number of request results that are kept. Alert sources fetch a result right after sending the request,
+/// so results are not needed for long.
 const REQUEST_RESULTS_MAX: usize = 20_000;
 
-/// Removes and returns the entries older than `since`, and the oldest entries in excess of `max`.
+/// Removes and returns the entries older than `since`, as well as the oldest entries if the list is longer than
+/// `max`.
 fn expire<T: Clone>(list: &mut Vector<T>, max: usize, since: Timestamp, at: fn(&T) -> Timestamp) -> Vec<T> {
     let mut expired = Vec::new();
     while list.len() > max || list.front().is_some_and(|oldest| at(oldest) < since) {
@@ -94,7 +98,8 @@ pub(super) fn record_change(state: &mut State, change: &Change) {
     state.audit.record(Arc::new(change.clone()), quota);
 }
 
-/// Keeps only the most recently accepted close for each key, except that an acknowledge never replaces a resolve.
+/// Records a close. Only the most recently accepted close is kept for each key, except that an acknowledge never
+/// replaces a resolve.
 pub(super) fn remember_close(state: &mut State, close: &RememberedClose) {
     let key = (close.integration, close.dedup_key.clone());
     if let Some(old) = state.recent_closes.get(&key) {

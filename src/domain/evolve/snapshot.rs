@@ -47,7 +47,7 @@ use crate::user::User;
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::Team;
 
-/// One element of the state. The meaning of a stored name must never change.
+/// One element of the state. Variant and field names are persisted, so their meaning must never change.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// The enabled storage format. Omitted while the state is still in the first format.
@@ -146,13 +146,13 @@ pub enum Record {
     WeeklyReport(UserId, Arc<WeeklyReport>),
     HandoffNote(ScheduleId, Arc<HandoffNote>),
     CoverRequest(Arc<CoverRequest>),
-    /// Since format 7.
+    /// A status update for an archived incident. Since format 7.
     LateUpdate(u64, Arc<LateUpdate>),
-    /// Since format 7.
+    /// An entry in the history of past object versions. Since format 7.
     History(HistoryRecord),
-    /// Since format 8.
+    /// The pacing of retries for a policy's unreached incidents. Since format 8.
     RetryPace(PolicyId, RetryPace),
-    /// Since format 8.
+    /// The timer corrections that are still pending after the clock was set back. Since format 8.
     ClockCorrection(ClockCorrection),
 }
 
@@ -170,7 +170,7 @@ pub struct Counters {
     /// Dropped events.
     #[serde(default, skip_serializing_if = "is_default")]
     pub dropped: u64,
-    /// The time since which `pd` is known to have been able to receive heartbeat pings.
+    /// The start of the period during which `pd` is known to have been able to receive heartbeat pings.
     #[serde(default, skip_serializing_if = "is_epoch")]
     pub up_since: Timestamp,
 }

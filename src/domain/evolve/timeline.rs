@@ -9,14 +9,15 @@ use crate::incident::{EscalateReason, Incident, LogEntry, LogEntryKind};
 pub const TIMELINE_MAX: usize = 1_000;
 /// Number of earliest entries that are always kept.
 const EARLIEST_KEPT: usize = 100;
-/// Number of most recent entries that are kept when the timeline is truncated. This is low enough that the timeline
-/// is not truncated again on every new entry, and that the maximum number of notes, links and status updates still
-/// fits.
+/// Number of most recent entries that are kept when the timeline is truncated. The value leaves enough headroom
+/// that the timeline is not truncated again on every new entry, even if it holds the maximum number of notes, links
+/// and status updates.
 const LATEST_KEPT: usize = 450;
 
 /// Appends an entry, and truncates the timeline if it has become too long.
 pub(super) fn write(incident: &mut Incident, at: Timestamp, agent: Agent, kind: LogEntryKind) {
-    // Timelines make up most of the state and are usually short. Doubling their capacity would waste a third of it.
+    // Grow the vector in small steps. Timelines make up most of the state and are usually short, so doubling their
+    // capacity would waste a third of that memory.
     if incident.timeline.len() == incident.timeline.capacity() {
         incident.timeline.reserve_exact(1 + incident.timeline.len() / 8);
     }
@@ -26,7 +27,7 @@ pub(super) fn write(incident: &mut Incident, at: Timestamp, agent: Agent, kind: 
     }
 }
 
-/// Appends an entry that is attributed to the incident's service, for automatic actions.
+/// Appends an entry for an automatic action, attributing it to the incident's service.
 pub(super) fn write_as_service(incident: &mut Incident, at: Timestamp, kind: LogEntryKind) {
     write(incident, at, Agent::Service(incident.service), kind);
 }
@@ -49,7 +50,8 @@ pub(super) fn record_repeats(
 ) {
     let Some(events) = incident.alerts.get(alert as usize) else { return };
     let integration = events.integration;
-    // There is no entry yet at an alert's second event, so the search is skipped in the most common case.
+    // An alert has no `Repeated` entry until its second event. That is the most common case, so skip the search for
+    // it.
     let has_repeated_before = events.events > 1 + repeats;
     let entry = has_repeated_before
         .then(|| incident.timeline.iter_mut().rev().find_map(|entry| repeat_entry(entry, alert)))
@@ -70,8 +72,8 @@ fn repeat_entry(entry: &mut LogEntry, alert_index: u32) -> Option<(&mut u64, &mu
     }
 }
 
-/// Omits the entries of the latest retry, so that an outage that lasts hours shows only the first and the current
-/// attempt.
+/// Replaces the entries of the latest retry with a placeholder. Even after hours of retries during an outage, the
+/// timeline then shows only the first attempt and the current one.
 pub(super) fn omit_last_retry(incident: &mut Incident) {
     let is_start = |entry: &LogEntry| matches!(entry.what, LogEntryKind::Escalated { reason, .. } if reason.starts_escalation());
     let timeline = &mut incident.timeline;

@@ -1,4 +1,5 @@
-//! The facts stored in the incidents journal. The meaning of a stored name must never change.
+//! The facts stored in the incidents journal. Variant and field names are persisted, so their meaning must never
+//! change.
 
 mod notify_filter;
 
@@ -78,26 +79,28 @@ pub enum Fact {
     },
     /// The store was restored from a backup. Page numbering starts over.
     EpochStarted {
-        /// Starts at 1.
+        /// The new epoch, starting at 1.
         epoch: u32,
         at: Timestamp,
     },
-    /// After a restore, new incidents get IDs that differ from those of the lost incidents. Since format 8.
+    /// After a restore, the IDs of new incidents were shifted so that they do not collide with the IDs of lost
+    /// incidents. Since format 8.
     IncidentIdsShifted(IdShift),
-    /// Entries and snapshots after this fact may use this format, which older releases cannot read.
+    /// A newer storage format was enabled. Later entries and snapshots may use it, and older releases cannot read
+    /// them.
     FormatEnabled {
         /// See [`crate::format`].
         format: u16,
         at: Timestamp,
     },
-    /// Follows `FormatEnabled` for format 7 and changes nothing. Older releases do not check the format number, so
-    /// only an unknown fact name makes them stop.
+    /// A marker that follows `FormatEnabled` for format 7 and changes nothing. Older releases do not check the
+    /// format number, so the only way to stop them is a fact whose name they do not recognize.
     RequiresFormat7 {},
     /// Like `RequiresFormat7`, but for format 8.
     RequiresFormat8 {},
     /// All earlier links to incident pages were revoked.
     LinksRevoked {
-        /// In whole seconds. Each revocation has a later time than the previous one.
+        /// The time of the revocation, in whole seconds. It is always later than the previous revocation.
         at: Timestamp,
     },
     /// A process opened an intake, and the stage starts reading it.
@@ -127,7 +130,7 @@ pub enum Fact {
     /// An input could not be processed. It stays in its journal.
     InputQuarantined {
         address: EventAddress,
-        /// Whether it is a command rather than an event.
+        /// Whether the input is a command rather than an event.
         command: bool,
         reason: Arc<str>,
         at: Timestamp,
@@ -206,7 +209,8 @@ pub enum Fact {
         entry: Override,
         /// Index among the schedule's overrides. Where two overrides overlap, the later one wins.
         place: u32,
-        /// Whether the override has a new ID, because the part that was already served keeps the old one.
+        /// Whether the override was given a new ID. This happens when the portion that has already elapsed keeps
+        /// the old ID.
         fresh: bool,
     },
     /// A round-robin level moved on to its next target.
@@ -230,8 +234,8 @@ pub enum Fact {
         id: TokenId,
     },
 
-    /// An acknowledge or resolve event matched no open alert. It is remembered for a while, in case its trigger is
-    /// read later.
+    /// An acknowledge or resolve event matched no open alert. The event is remembered for a while, in case the
+    /// matching trigger is read later.
     CloseRemembered(RememberedClose),
     /// An event with a source-supplied ID was accepted. The ID is remembered so that retries are ignored.
     EventTaken {
@@ -251,9 +255,9 @@ pub enum Fact {
         made_at: Timestamp,
         at: Timestamp,
     },
-    /// A request from an alert source was decided. The source may fetch the result later.
+    /// A request from an alert source was processed. The source may fetch the result later.
     RequestDecided(Arc<RequestResult>),
-    /// The event at this address replaces the one that opened an alert.
+    /// The event at `address` replaced the event that originally opened the alert.
     AlertEdited {
         number: IncidentNumber,
         alert: u32,
@@ -271,14 +275,14 @@ pub enum Fact {
         count: u64,
         /// When the first of these triggers was accepted.
         first_at: Timestamp,
-        /// When the alert's latest trigger was accepted. If all of these triggers were read late, the latest
-        /// trigger is not among them.
+        /// When the alert's latest trigger was accepted. This may refer to a trigger that was recorded earlier, if
+        /// all of the new triggers were read out of order.
         last_at: Timestamp,
-        /// Where that latest trigger is stored.
+        /// Where the alert's latest trigger is stored.
         latest: EventAddress,
     },
-    /// Another intake accepted a trigger at `other_at`, so close to the alert's latest trigger that their
-    /// timestamps cannot order them. Since format 7.
+    /// Another intake accepted a trigger at `other_at`. That time is so close to the alert's latest trigger that
+    /// the timestamps do not show which came first. Since format 7.
     TriggersOverlapped {
         number: IncidentNumber,
         /// The index of the alert.
@@ -299,7 +303,7 @@ pub enum Fact {
         alert: u32,
         by: Agent,
         at: Timestamp,
-        /// The resolve event, if it must be remembered in the same way as one that matched no open alert.
+        /// The resolve event, if it must be remembered in case an earlier trigger is read later.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         event: Option<Close>,
     },
@@ -323,7 +327,8 @@ pub enum Fact {
         until: Timestamp,
         at: Timestamp,
     },
-    /// A reopened incident is snoozed, acknowledged and assigned as it was before it was resolved. Since format 8.
+    /// A reopened incident regained the snooze, acknowledgments and assignments that it had before it was resolved.
+    /// Since format 8.
     SnoozeResumed {
         number: IncidentNumber,
         /// Who originally set the snooze.
@@ -375,22 +380,24 @@ pub enum Fact {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         urgency_change: Option<UrgencyChange>,
     },
-    /// A merge appended an incident's alerts, in order, to another incident. `IncidentResolved` follows.
+    /// A merge moved an incident's alerts to the end of another incident's list, preserving their order.
+    /// `IncidentResolved` follows.
     AlertsMoved {
         from: IncidentNumber,
         to: IncidentNumber,
         by: Agent,
         at: Timestamp,
     },
-    /// An undo moved the alerts of a merge back, in their current state. `IncidentRestored` follows.
+    /// Undoing a merge moved the alerts back to their original incident, in their current state. `IncidentRestored`
+    /// follows.
     AlertsReturned {
         from: IncidentNumber,
         to: IncidentNumber,
         by: Agent,
         at: Timestamp,
     },
-    /// A user is starting an action on incidents or on an override. The prior state is saved for undo, replacing
-    /// what was saved for the user's previous action.
+    /// A user is starting an action on incidents or on an override. The current state is saved so that the action
+    /// can be undone. This replaces the state saved for the user's previous action.
     ActionBegun {
         by: UserId,
         what: ActionKind,
@@ -424,7 +431,7 @@ pub enum Fact {
         number: IncidentNumber,
         by: Agent,
         users: Vec<UserId>,
-        /// May be empty.
+        /// The message to the responders, which may be empty.
         message: Arc<str>,
         at: Timestamp,
     },
@@ -448,7 +455,7 @@ pub enum Fact {
     StatusUpdated {
         number: IncidentNumber,
         by: Agent,
-        /// May be empty.
+        /// The subject line, which may be empty.
         subject: Arc<str>,
         message: Arc<str>,
         /// Number of additional users who receive the update through a standing subscription.
@@ -464,7 +471,7 @@ pub enum Fact {
         id: u64,
         update: Arc<LateUpdate>,
     },
-    /// Since format 7.
+    /// The incident's lead was set or removed. Since format 7.
     LeadChanged {
         number: IncidentNumber,
         by: Agent,
@@ -486,7 +493,7 @@ pub enum Fact {
     /// The assignees of a manual page are being paged. The pages follow in `UserPaged`. Since format 7.
     ManualPageAttempted {
         number: IncidentNumber,
-        /// Starts at 1.
+        /// The attempt number, starting at 1.
         attempt: u8,
         at: Timestamp,
         /// When the page repeats or escalates unless someone acknowledges.
@@ -495,15 +502,15 @@ pub enum Fact {
     /// The incident entered a level of its escalation policy. The pages follow in `UserPaged`.
     LevelEntered {
         number: IncidentNumber,
-        /// Starts at 1.
+        /// The level number, starting at 1.
         level: u8,
-        /// Starts at 0.
+        /// The round number, starting at 0.
         round: u8,
         reason: EscalateReason,
         by: Agent,
         /// The new assignees.
         users: Vec<UserId>,
-        /// The schedules that put them on call.
+        /// The schedules that put the new assignees on call.
         #[serde(default, skip_serializing_if = "LevelOnCall::is_empty")]
         on_call: LevelOnCall,
         at: Timestamp,
@@ -536,22 +543,22 @@ pub enum Fact {
         wait: Option<Box<ReportWait>>,
         at: Timestamp,
     },
-    /// The auto-resolve timeout was restarted, because the incident has reached no one or the timer fired late.
-    /// Since format 8.
+    /// The auto-resolve timeout was restarted, either because the incident has not reached anyone or because the
+    /// timer fired late. Since format 8.
     AutoResolvePostponed {
         number: IncidentNumber,
         until: Timestamp,
         at: Timestamp,
     },
-    /// Paging the assignees was deferred to a later decision, because this one has used up its budget. Since format
-    /// 8.
+    /// Paging the assignees was deferred to a later decision, because the current decision has used up its budget.
+    /// Since format 8.
     PagingDeferred {
         number: IncidentNumber,
         purpose: Purpose,
         at: Timestamp,
     },
-    /// The clock was set back, which put the latest start or recovery in the future. That time is reset to `since`.
-    /// Since format 8.
+    /// The clock was set back, which left the recorded start of `pd`'s uptime in the future. The start time was
+    /// reset to `since`. Since format 8.
     UptimeCorrected {
         since: Timestamp,
     },
@@ -565,9 +572,9 @@ pub enum Fact {
         timers: Vec<(crate::incident::Timer, Timestamp)>,
         at: Timestamp,
     },
-    /// A recipient must be paged. Carries everything that the notify stage needs.
+    /// A recipient must be paged. The fact contains all the data that the notify stage needs.
     UserPaged(Box<UserPaged>),
-    /// Each object in `to` gets one message about each of these events, in order.
+    /// Incident events were published. Each recipient in `to` gets one message per event, in order.
     EventsPublished {
         to: Vec<ObjectId>,
         events: Vec<PublishedEvent>,
@@ -586,7 +593,7 @@ pub enum Fact {
     /// A level or a manual page reached no one.
     NobodyReached {
         number: IncidentNumber,
-        /// Starts at 1. It is 0 for a page that does not belong to a level.
+        /// The level number, starting at 1, or 0 if the page does not belong to a level.
         level: u8,
         reason: UnreachedReason,
         at: Timestamp,
@@ -619,7 +626,7 @@ pub enum Fact {
         /// Where the message was sent. Since format 8.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         contact: Option<Box<PageContact>>,
-        /// Whether to try that contact method once more, because another provider may get through. Since format 8.
+        /// Whether to retry that contact method once, because a different provider may succeed. Since format 8.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         resend: bool,
     },
@@ -668,7 +675,7 @@ pub enum Fact {
     },
     NoteEdited {
         number: IncidentNumber,
-        /// The index of its log entry.
+        /// The index of the note's log entry.
         entry: u32,
         by: Agent,
         content: Arc<str>,
@@ -676,7 +683,7 @@ pub enum Fact {
     },
     NoteDeleted {
         number: IncidentNumber,
-        /// The index of its log entry.
+        /// The index of the note's log entry.
         entry: u32,
         by: Agent,
         at: Timestamp,
@@ -685,13 +692,13 @@ pub enum Fact {
         number: IncidentNumber,
         by: Agent,
         href: Arc<str>,
-        /// May be empty.
+        /// The link text, which may be empty.
         text: Arc<str>,
         at: Timestamp,
     },
     LinkRemoved {
         number: IncidentNumber,
-        /// The index of its log entry.
+        /// The index of the link's log entry.
         entry: u32,
         by: Agent,
         at: Timestamp,
@@ -730,7 +737,7 @@ pub enum Fact {
     /// A resolved incident was archived and removed from the state.
     IncidentArchived {
         number: IncidentNumber,
-        /// The revision that the archive has.
+        /// The revision of the incident that was written to the archive.
         revision: u32,
     },
 
@@ -773,13 +780,13 @@ pub enum Fact {
         keys: Vec<Arc<str>>,
         at: Timestamp,
     },
-    /// An incident was put on hold, so it pages no one for now.
+    /// An incident was put on hold, and does not page anyone until it is released.
     IncidentHeld {
         number: IncidentNumber,
         hold: Hold,
         at: Timestamp,
     },
-    /// A hold ended. The first level follows in `LevelEntered`.
+    /// A hold ended. A `LevelEntered` fact for the first level follows.
     IncidentReleased {
         number: IncidentNumber,
         reason: ReleaseReason,
@@ -833,7 +840,7 @@ pub enum Fact {
     },
     /// A command changed the configuration.
     Audited(Box<Change>),
-    /// `pd` noticed that it had not been processing timers until this time.
+    /// `pd` detected that it had not been processing timers during a period that ended at `until`.
     OutageNoticed {
         until: Timestamp,
     },
@@ -849,7 +856,7 @@ pub enum Fact {
         dependent: ObjectId,
         depends_on: Vec<ObjectId>,
     },
-    /// Since format 7.
+    /// An incident's conference bridge was set or removed. Since format 7.
     ConferenceBridgeChanged {
         number: IncidentNumber,
         by: Agent,
@@ -879,20 +886,20 @@ pub enum Fact {
         contact_method: ContactMethodId,
         receipt: Arc<str>,
     },
-    /// A reply was decided. The preceding facts record what it changed, if anything.
+    /// A reply was processed. The preceding facts record what it changed, if anything.
     AnswerDecided(Arc<DecidedReply>),
     PollChanged {
         provider: Arc<str>,
         poll: Poll,
     },
-    /// An event is the latest for its dedup key, according to the alert source's ordering.
+    /// An event was recorded as the latest for its dedup key, according to the alert source's ordering.
     OrderMarked(Arc<Mark>),
     EventsUnapplied(Vec<Arc<Unapplied>>),
     LastResortChosen {
         user: UserId,
     },
     ActivityRecorded(Box<Activity>),
-    /// The rules detected a disruption that no server reports.
+    /// The decision rules detected a disruption that no server reported, such as a stall.
     LapseDetected(Box<Disruption>),
     /// A departing user was unassigned from an incident that has other assignees.
     AssigneeRemoved {
@@ -918,12 +925,13 @@ pub enum Fact {
     CoverRequestSet(Arc<CoverRequest>),
 }
 
-/// See [`Fact::CloseRemembered`].
+/// An acknowledge or resolve event that is remembered in case its trigger is read later. See
+/// [`Fact::CloseRemembered`].
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct RememberedClose {
     pub integration: IntegrationId,
     pub dedup_key: DedupKey,
-    /// Whether it resolves rather than acknowledges.
+    /// Whether the event is a resolve rather than an acknowledge.
     pub resolves: bool,
     pub accepted_at: Timestamp,
     pub address: EventAddress,

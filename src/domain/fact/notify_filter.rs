@@ -3,7 +3,8 @@
 use super::FactName;
 
 impl FactName {
-    /// Whether the notify stage acts on this kind of fact. `notify::decide` must handle each one that it does.
+    /// Whether the notify stage acts on this kind of fact. `notify::decide` must handle every kind for which this
+    /// returns `true`.
     pub fn concerns_notify(self) -> bool {
         match self {
             Self::UserPaged

@@ -1,23 +1,25 @@
 //! An installation's `Q` IDs, which are never reused, even after a restore.
 //!
-//! A backup has no record of the incidents that were opened after it, so their numbers are assigned again. People
-//! type those numbers, so they must stay small. Instead, each restore adds an offset to the numbers of later
-//! incidents before they are encoded. The offset is derived from the clock, the only thing that differs when the
-//! same backup is restored twice.
+//! A backup has no record of the incidents that were opened after it was taken, so their numbers are assigned again
+//! after a restore. Skipping a large range of numbers is not an option, because people type them and they must stay
+//! small. Instead, each restore adds an offset to the numbers of later incidents before they are encoded as IDs.
+//! The offset is derived from the clock, which is the only thing that differs when the same backup is restored
+//! twice.
 
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::id::{IdKey, IncidentNumber, LongId, NUMBER_BITS};
 
-/// The origin for shifted numbers: 2020-01-01.
+/// The time from which ticks are counted: 2020-01-01.
 const ORIGIN_MILLIS: i64 = 1_577_836_800_000;
 
-/// Each tick reserves one incident number, so IDs stay unique as long as fewer than 100 incidents per second are
-/// opened on average between restores.
+/// The length of a tick. Each tick reserves one incident number, so IDs stay unique as long as fewer than 100
+/// incidents per second are opened on average between restores.
 const TICK_MILLIS: u64 = 10;
 
-/// The highest tick, reached in 2105 or with a wrong clock. The numbers above it are reserved for incidents.
+/// The highest tick, which is only reached in 2105 or if the clock is wrong. The range above it is left free for
+/// the incidents that are opened afterward.
 const LAST_TICK: u64 = (1 << NUMBER_BITS) - (1 << 32);
 
 /// Minimum number of IDs that a restore skips, in case the clock is behind.
@@ -34,7 +36,7 @@ pub struct IdShift {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LongIds {
     pub(crate) key: IdKey,
-    /// Oldest first.
+    /// The shifts that restores have added, oldest first.
     pub(crate) shifts: Vec<IdShift>,
 }
 
@@ -43,7 +45,8 @@ impl LongIds {
         self.key.encode(renumbered(id, |number| self.shifted(number)))
     }
 
-    /// Returns `None` if the ID does not belong to this installation, or if its incident was lost in a restore.
+    /// Decodes an ID. Returns `None` if the ID does not belong to this installation, or if its incident was lost in
+    /// a restore.
     pub fn decode(&self, text: &str) -> Option<LongId> {
         let encoded = self.key.decode(text)?;
         let id = renumbered(encoded, |shifted| {
@@ -53,7 +56,7 @@ impl LongIds {
         (renumbered(id, |number| self.shifted(number)) == encoded).then_some(id)
     }
 
-    /// Returns a shift that gives unused IDs to all incidents starting with `first`.
+    /// Returns a shift that gives previously unused IDs to incident `first` and all later incidents.
     pub(crate) fn next_shift(&self, first: IncidentNumber, now: Timestamp) -> IdShift {
         let ticks = u64::try_from(now.as_millis() - ORIGIN_MILLIS).unwrap_or(0) / TICK_MILLIS;
         let start = ticks.min(LAST_TICK).max(self.shifted(first.get()) + SKIP_MIN);

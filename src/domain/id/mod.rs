@@ -1,9 +1,10 @@
-//! The IDs that clients see. Configuration objects use `P` followed by 6 characters. Incidents, alerts, log entries
-//! and notes use `Q` followed by 13. These are PagerDuty's formats, and its CLI accepts no others.
+//! The IDs that clients see. A configuration object's ID is `P` followed by 6 characters. The ID of an incident,
+//! alert, log entry or note is `Q` followed by 13 characters. These are PagerDuty's formats, and PagerDuty's CLI
+//! accepts no others.
 //!
 //! Both kinds are derived from counters with a keyed permutation. They are therefore unique without a lookup, do
-//! not reveal how many objects exist, and are the same on every replica. A `Q` ID can be decoded, so there is no
-//! index from ID to incident number.
+//! not reveal how many objects exist, and are the same on every replica. A `Q` ID can be decoded back into its
+//! incident number, so no index is needed for that lookup.
 
 pub mod long_ids;
 
@@ -131,8 +132,8 @@ object_ids! {
     TeamId,
     /// A user, a team channel or a subscription, as stored in journals. See [`crate::notification::recipient`].
     RecipientId,
-    /// The source that a page is attributed to when deciding whether it is a first page. This is the incident's
-    /// service, or the recipient if there is no incident.
+    /// The source that a page is attributed to, which is used to track whether it is that source's first page to a
+    /// recipient in a while. The source is the incident's service, or the recipient if there is no incident.
     PageSourceId,
 }
 
@@ -193,7 +194,8 @@ pub enum LongId {
     LogEntry(IncidentNumber, u32),
 }
 
-/// Room for 2^38 incidents with 2^24 alerts and 2^24 log entries each.
+/// Number of bits for the index of an alert or log entry. The layout allows 2^38 incidents, each with 2^24 alerts
+/// and 2^24 log entries.
 const INDEX_BITS: u32 = 24;
 pub(crate) const NUMBER_BITS: u32 = 38;
 
@@ -237,7 +239,8 @@ impl IdKey {
         ObjectId(text)
     }
 
-    /// Encodes a `Q` ID without the shifts that restores add. Use [`self::long_ids::LongIds`] to include them.
+    /// Encodes a `Q` ID, ignoring the offsets that are added after a restore. Use [`self::long_ids::LongIds`] to
+    /// apply those offsets.
     pub fn encode(self, id: LongId) -> String {
         let (kind, number, index) = match id {
             LongId::Incident(number) => (0, number, 0),
@@ -291,7 +294,7 @@ impl IdKey {
     }
 
     fn round(self, value: u64, round: u64) -> u64 {
-        // Applies the splitmix64 finalizer to the half, the round and the key.
+        // Mix the half block with the round number and the key, using the splitmix64 finalizer.
         let mut x = value ^ self.0[(round & 1) as usize] ^ round.wrapping_mul(0x9E37_79B9_7F4A_7C15);
         x = (x ^ (x >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
         x = (x ^ (x >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);

@@ -93,13 +93,13 @@ pub struct OverrideChange {
     pub schedule: ScheduleId,
     /// The override as it was created, or as it was before it was deleted.
     pub entry: Override,
-    /// The part that was already served, which is kept when the override is deleted.
+    /// The portion of the override that had already elapsed, which is kept when the override is deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left: Option<Override>,
-    /// Overlapping overrides that this one took precedence over before it was deleted.
+    /// The overlapping overrides that had lower precedence than the deleted override.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub under: Vec<OverrideId>,
-    /// Overlapping overrides that took precedence over this one before it was deleted.
+    /// The overlapping overrides that had higher precedence than the deleted override.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub over: Vec<OverrideId>,
     /// The other overrides of a swap.
@@ -196,8 +196,8 @@ impl UndoState {
         }
     }
 
-    /// Restores the incident. The only responder reply that is restored is the one from `by`, because acknowledging
-    /// made that user join.
+    /// Restores the incident to the saved state. Of the responder replies, only the reply from `by` is restored,
+    /// because acknowledging the incident implicitly marked that user as joined.
     pub fn restore(&self, incident: &mut Incident, by: UserId) {
         let Self {
             number: _,
@@ -283,10 +283,10 @@ pub enum NotUndoneReason {
     ActedSince(Agent),
     /// The incident has been archived.
     Gone,
-    /// The incident it was merged into is closed.
+    /// The incident was merged into the given incident, which is now closed.
     TargetClosed(IncidentNumber),
     /// An assignee or the policy was deleted.
     Removed,
-    /// This other open incident has taken the incident's key.
+    /// The incident's key is now used by the given open incident.
     KeyTaken(IncidentNumber),
 }

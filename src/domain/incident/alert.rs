@@ -17,18 +17,19 @@ pub struct Alert {
     pub dedup_key: DedupKey,
     /// A truncated excerpt of the first event.
     pub digest: EventExcerpt,
-    /// `None` while the alert is open.
+    /// When the alert was resolved, or `None` while it is open.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resolved_at: Option<Timestamp>,
-    /// When its first event was accepted.
+    /// When the alert's first event was accepted.
     pub created_at: Timestamp,
-    /// Where its first event is stored.
+    /// Where the alert's first event is stored.
     pub first: EventAddress,
-    /// Where its latest trigger is stored.
+    /// Where the alert's latest trigger is stored.
     pub latest: EventAddress,
-    /// When its latest trigger was accepted.
+    /// When the alert's latest trigger was accepted.
     pub latest_at: Timestamp,
-    /// When another intake accepted a trigger that may actually be later than a replayed `latest`. Since format 7.
+    /// The latest time at which an intake other than `latest.intake` accepted a trigger for this alert. If `latest`
+    /// was replayed from an outage buffer, this time may be later than `latest_at`. Since format 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "other_door_at")]
     pub other_intake_at: Option<Timestamp>,
@@ -43,7 +44,7 @@ pub struct Alert {
 }
 
 impl Alert {
-    /// Creates the alert that a trigger opens.
+    /// Creates an alert from its first trigger.
     pub fn new(
         integration: IntegrationId,
         dedup_key: DedupKey,
@@ -67,7 +68,7 @@ impl Alert {
         }
     }
 
-    /// Whether it is neither resolved nor moved.
+    /// Whether the alert is neither resolved nor moved.
     pub fn is_open(&self) -> bool {
         self.resolved_at.is_none() && self.moved.is_none()
     }

@@ -8,7 +8,8 @@ use crate::object::validation::{Errors, LABEL_MAX};
 
 const URL_CHARS_MAX: usize = 2_048;
 
-/// Both fields are free text, so that a malformed bridge cannot prevent a page. Check the URL before linking to it.
+/// A conference call's phone number and URL. Both fields are free text, so that a malformed bridge cannot prevent a
+/// page. Validate the URL before linking to it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ConferenceBridge {
     /// A phone number, optionally with an access code: `+1 415-555-1212,,,,1234#`.
@@ -19,7 +20,7 @@ pub struct ConferenceBridge {
 }
 
 impl ConferenceBridge {
-    /// Returns `None` if both fields are blank.
+    /// Creates a bridge, or returns `None` if both fields are blank.
     pub fn new(number: Option<&str>, url: Option<&str>) -> Option<Arc<Self>> {
         let [number, url] =
             [number, url].map(|text| text.filter(|text| !text.trim().is_empty()).map(Arc::from));

@@ -27,8 +27,8 @@ pub struct Escalation {
     /// Whether all rounds are completed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exhausted: bool,
-    /// Whether the current level reached no one. Between decisions, this means that the whole round reached no one
-    /// and that the next round starts at `next_at`.
+    /// Whether the current level reached no one. If this is still set when a decision ends, the whole round reached
+    /// no one, and the next round starts at `next_at`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unreached: bool,
     /// The pages of the current level.
@@ -53,8 +53,8 @@ pub struct Escalation {
     /// Users who were sent a message with an unknown delivery outcome.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unsure: Vec<UnconfirmedDelivery>,
-    /// Set while the assignees are waiting to be paged, because paging did not fit in the budget of the decision
-    /// that chose them. Since format 8.
+    /// Set while the assignees are waiting to be paged. Paging is deferred when the decision that chose the
+    /// assignees has no budget left to page them. Since format 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deferred: Option<Box<DeferredPaging>>,
     /// Whether this escalation started because the previous one reached no one. Since format 8.
@@ -76,7 +76,8 @@ impl Escalation {
     }
 }
 
-/// Who was responsible for a snoozed incident, and where its escalation stood. See [`Escalation::before_resolve`].
+/// A snoozed incident's assignees and escalation progress, saved when it is resolved. See
+/// [`Escalation::before_resolve`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SnoozedResponse {
     pub assignments: Vec<Assignment>,
@@ -88,7 +89,7 @@ pub struct SnoozedResponse {
     pub by_hand: bool,
 }
 
-/// See [`Escalation::deferred`].
+/// Paging that was postponed to a later decision. See [`Escalation::deferred`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct DeferredPaging {
     pub purpose: Purpose,
@@ -114,8 +115,8 @@ pub struct LevelPage {
     pub at: Option<Timestamp>,
 }
 
-/// Permanently identifies a page. Pages are numbered sequentially, and each restore from a backup starts a new
-/// epoch.
+/// A page ID that stays unique across restores. Pages are numbered sequentially within an epoch, and each restore
+/// starts a new epoch.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct PageId {
     epoch: u32,
@@ -127,7 +128,7 @@ impl PageId {
         Self { epoch, n }
     }
 
-    /// Number of restores from a backup.
+    /// Returns the epoch, which is the number of restores from a backup before the page was created.
     pub const fn epoch(self) -> u32 {
         self.epoch
     }
@@ -167,12 +168,12 @@ pub enum EscalateReason {
     Reopened,
     /// Someone else is now on call for the level.
     ShiftEnded,
-    /// The whole escalation reached no one. Since format 8.
+    /// The escalation restarted because the previous attempt reached no one. Since format 8.
     Retry,
 }
 
 impl EscalateReason {
-    /// Whether the level starts an escalation, instead of continuing one.
+    /// Whether entering a level for this reason starts a new escalation instead of continuing the current one.
     pub fn starts_escalation(self) -> bool {
         !matches!(self, Self::Timeout | Self::NobodyReached)
     }

@@ -128,10 +128,10 @@ impl EventType {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct IncidentEvent {
     pub what: EventType,
-    /// Index of the log entry that records it.
+    /// Index of the log entry that records the event.
     pub entry: u32,
-    /// Zero-based index among the events of that log entry. Users who are asked to help in the same request share
-    /// one entry but get one event each.
+    /// Zero-based index among the events of that log entry. For example, a request for several responders has one
+    /// log entry, but produces one event per responder.
     #[serde(default, skip_serializing_if = "is_default")]
     pub part: u32,
 }
@@ -140,8 +140,8 @@ impl IncidentEvent {
     /// Returns the events that happened between `old` and `new`, or since the incident was opened if `old` is
     /// `None`.
     ///
-    /// A held incident counts as triggered only once it pages or someone acts on it. If it is resolved before that,
-    /// it produces no events.
+    /// A held incident counts as triggered only once it pages or someone acts on it. If it is resolved while still
+    /// held, it produces no events.
     pub fn since(old: Option<&Incident>, new: &Incident) -> Vec<Self> {
         if !is_announced(new) {
             return Vec::new();
@@ -154,8 +154,9 @@ impl IncidentEvent {
         for (entry, log_entry) in new.log_entries().filter(|(index, _)| *index >= start) {
             let Some(what) = EventType::of(&log_entry.what) else { continue };
             delegated |= what == EventType::Delegated;
-            // The first assignment of a new or delegated incident is implied by that event. Retries pass through
-            // the same levels every few seconds, so they are not reported either.
+            // The event for a new or delegated incident already implies its first assignment, so that assignment is
+            // not reported separately. Retries are not reported either, because they pass through the same levels
+            // every few seconds.
             let is_retry = new.escalation.is_retry && !new.escalation.reached;
             let is_implied = what == EventType::Escalated && (is_first || delegated || is_retry)
                 || what == EventType::Reassigned && is_first;

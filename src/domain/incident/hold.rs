@@ -1,4 +1,4 @@
-//! Holds: why an open incident is not paging anyone.
+//! Holds, which keep an open incident from paging anyone.
 
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -9,7 +9,7 @@ use crate::id::MaintenanceWindowId;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Hold {
     pub reason: HoldReason,
-    /// `None` if the hold lasts until an event arrives that no rule suppresses.
+    /// When the hold ends, or `None` if it lasts until the alert receives an event that is not suppressed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
 }
@@ -36,7 +36,7 @@ pub enum ReleaseReason {
     MaintenanceEnded,
     /// An event arrived that no rule suppresses.
     NotSuppressed,
-    /// An alert that is not held joined the incident, or an incident that is not held was merged into it.
+    /// An alert that would have paged joined the incident, or an incident without a hold was merged into it.
     Joined,
     /// The alert fired again with an event that does not match the maintenance window's condition. Since format 8.
     NotCovered,

@@ -10,12 +10,13 @@ use crate::incident::Incident;
 use crate::incident::conference_bridge::ConferenceBridge;
 use crate::incident::responder::Responder;
 
-/// What an incident gained when another one was merged into it. This keeps the other incident's audience informed,
-/// and lets an undo revert exactly these changes.
+/// The data that an incident gained from another incident that was merged into it. It is used to keep the merged
+/// incident's subscribers informed, and to revert exactly these changes if the merge is undone.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct MergedSource {
     pub from: IncidentNumber,
-    /// Subscribers of these services, and of the teams that own these policies, get the status updates.
+    /// The services and policies of the merged incident. Subscribers of these services, and of the teams that own
+    /// these policies, also get the status updates.
     pub scopes: Vec<(ServiceId, PolicyId)>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub team_channels: Vec<ObjectId>,

@@ -44,7 +44,7 @@ pub use self::hold::{Hold, HoldReason, ReleaseReason};
 pub use self::timeline::{CancelReason, LogEntry, LogEntryKind, NotifyOutcome, UnacknowledgeReason};
 pub use self::timer::Timer;
 
-/// A problem with a service that responders work on.
+/// A problem that affects a service and needs a response.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Incident {
     pub number: IncidentNumber,
@@ -52,11 +52,12 @@ pub struct Incident {
     pub title: Arc<str>,
     pub service: ServiceId,
     pub urgency: Urgency,
-    /// Independent of the urgency.
+    /// The priority, which is independent of the urgency.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub priority: Option<PriorityId>,
     pub policy: PolicyId,
-    /// Set by whoever opened the incident manually. Unique among the service's open incidents.
+    /// The deduplication key of a manually opened incident, chosen by whoever opened it. It is unique among the
+    /// service's open incidents.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub incident_key: Option<DedupKey>,
     /// Description of a manually opened incident, truncated to 1 KiB.
@@ -67,7 +68,7 @@ pub struct Incident {
     /// The user who coordinates the response. Since format 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lead: Option<UserId>,
-    /// What was carried over from incidents merged into this one, oldest first. Since format 7.
+    /// The data carried over from the incidents that were merged into this one, oldest first. Since format 7.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub merged: Vec<Arc<MergedSource>>,
     /// Whether a user opened the incident in order to page someone. A manual page repeats and then escalates. Since
@@ -82,7 +83,7 @@ pub struct Incident {
     pub status_changed_by: Agent,
     /// The current assignees. Empty once the incident is resolved.
     pub assignments: Vec<Assignment>,
-    /// Empty unless acknowledged.
+    /// Who acknowledged the incident, and when. Empty unless the incident is currently acknowledged.
     pub acknowledgements: Vec<Acknowledgement>,
     pub escalation: Escalation,
     /// When an acknowledged incident is triggered again.
@@ -98,13 +99,13 @@ pub struct Incident {
     /// incident is handed over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hand_over_at: Option<Timestamp>,
-    /// When an open incident is resolved automatically.
+    /// The time at which the incident will be resolved automatically if it is still open.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auto_resolve_at: Option<Timestamp>,
     /// The next urgency change according to the service's support hours.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub urgency_change: Option<UrgencyChange>,
-    /// In the order in which they were requested. Each user appears at most once.
+    /// The users who were asked to help, in the order in which they were asked. Each user appears at most once.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub responders: Vec<Responder>,
     /// The users who receive status updates, in the order in which they subscribed.
@@ -112,22 +113,22 @@ pub struct Incident {
     pub subscribers: Vec<UserId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acted: Option<LastActor>,
-    /// Why the incident is not paging anyone for now, or `None` if it pages normally.
+    /// The hold that currently keeps the incident from paging, or `None` if it pages normally.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
     /// Determines which new alerts join the incident. `None` if no alerts can join.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<Box<Group>>,
-    /// In order of arrival.
+    /// The incident's alerts, in order of arrival.
     pub alerts: Vec<Alert>,
-    /// In chronological order. The length is bounded; see [`LogEntryKind::Omitted`].
+    /// The timeline entries, in chronological order. The length is bounded; see [`LogEntryKind::Omitted`].
     pub timeline: Vec<LogEntry>,
     /// Number of facts that have changed the incident. The archive keeps the highest revision.
     pub revision: u32,
 }
 
 impl Incident {
-    /// Creates the incident that this fact opens.
+    /// Creates an incident from the fact that opened it.
     pub fn new(opened: &IncidentOpened) -> Self {
         let mut incident = Self {
             number: opened.number,
@@ -196,13 +197,13 @@ impl Incident {
         self.alerts.first().map_or(self.created_at, |alert| alert.created_at.min(self.created_at))
     }
 
-    /// Whether it is triggered or acknowledged.
+    /// Whether the incident is triggered or acknowledged.
     pub fn is_open(&self) -> bool {
         !matches!(self.status, Status::Resolved { .. })
     }
 
-    /// Returns the alerts that best describe the incident. These are the open alerts, most severe first and then
-    /// newest first. If none is open, returns the alert that was added last.
+    /// Returns the alerts that best describe the incident: the open alerts, sorted by severity and then newest
+    /// first. If no alert is open, returns the alert that was added last.
     pub fn most_relevant_alerts(&self, max: usize) -> Vec<&Alert> {
         let mut open: Vec<_> = self.alerts.iter().filter(|alert| alert.is_open()).collect();
         if open.is_empty() {
@@ -296,7 +297,7 @@ pub enum ResolveReason {
     HeartbeatReturned,
 }
 
-/// Who is responsible, and since when.
+/// A user who is assigned to an incident, and the time of the assignment.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Assignment {
     pub user: UserId,
@@ -316,8 +317,8 @@ pub struct ClosedIncident {
     pub incident: Incident,
     /// The service's name at the time of archiving.
     pub service_name: Arc<str>,
-    /// Names of the users that it mentions, so that it stays readable after they are deleted.
+    /// The names of the users that the incident mentions, so that it stays readable after those users are deleted.
     pub users: Vec<(UserId, Arc<str>)>,
-    /// The first and latest events of its alerts.
+    /// The first and latest events of each of the incident's alerts.
     pub events: Vec<StoredEvent>,
 }

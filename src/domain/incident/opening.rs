@@ -11,7 +11,7 @@ use crate::id::{IncidentNumber, IntegrationId, PolicyId, PriorityId, ServiceId};
 use crate::service::support_hours::UrgencyChange;
 use crate::user::Urgency;
 
-/// See [`Fact::IncidentOpened`].
+/// The initial data of a new incident. See [`Fact::IncidentOpened`].
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct IncidentOpened {
     pub number: IncidentNumber,
@@ -46,10 +46,10 @@ pub enum Cause {
         by: Agent,
         /// A single line of text.
         title: Arc<str>,
-        /// At most 1 KiB.
+        /// A description of at most 1 KiB.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         details: Option<Arc<str>>,
-        /// Unique among the open incidents of the service.
+        /// A deduplication key, which is unique among the service's open incidents.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         incident_key: Option<DedupKey>,
         #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -10,10 +10,10 @@ use crate::id::{ContactMethodId, IntegrationId, NotificationRuleId, ServiceId, U
 use crate::incident::NotifyOutcome;
 use crate::user::Channel;
 
-/// One message to one contact method.
+/// A message that a server sent to one contact method during a database outage.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct OutagePage {
-    /// The server that sent it.
+    /// The server that sent the page.
     pub node: Arc<str>,
     pub sent_at: Timestamp,
     pub user: UserId,
@@ -32,11 +32,11 @@ impl OutagePage {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct BufferedAlert {
     pub service: ServiceId,
-    /// `None` if `key` is an incident key, as for a heartbeat.
+    /// The alert's integration, or `None` if `key` is an incident key, as it is for a heartbeat.
     pub integration: Option<IntegrationId>,
     /// The key after event rules have rewritten it.
     pub key: DedupKey,
-    /// When its first buffered trigger arrived.
+    /// When the alert's first buffered trigger arrived.
     pub arrived_at: Timestamp,
 }
 
@@ -44,14 +44,15 @@ pub struct BufferedAlert {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct PageItem {
     pub alert: BufferedAlert,
-    /// Starts at 1. It is 0 for the last resort.
+    /// The escalation level, starting at 1, or 0 for the last resort.
     pub level: u8,
     pub round: u8,
     /// The user's notification rule, if there is one.
     pub rule: Option<NotificationRuleId>,
 }
 
-/// An outage page and the alerts that it listed, so that it can be recorded in their timelines.
+/// An outage page and the alerts that it listed. The report is used to add the page to the timelines of those
+/// alerts' incidents.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct OutagePageReport {
     pub page: Arc<OutagePage>,

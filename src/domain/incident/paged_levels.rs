@@ -1,7 +1,7 @@
 //! Tracks which policy levels an incident has paged, so that editing the policy never skips a responder.
 //!
-//! Levels are identified by their targets, because edits change positions, and `pd apply` and Terraform do not
-//! preserve IDs.
+//! Levels are identified by their targets. Positions cannot be used because edits change them, and IDs cannot be
+//! used because `pd apply` and Terraform do not preserve them.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +19,7 @@ impl PagedLevels {
         Self(rules.iter().take(usize::from(level)).flat_map(|rule| &rule.targets).copied().collect())
     }
 
-    /// Adds a level, and drops the levels that the policy no longer has.
+    /// Returns a copy in which `level` is also marked as paged. Levels that the policy no longer has are dropped.
     pub(crate) fn with(&self, rules: &[EscalationRule], level: u8) -> Self {
         let levels = (1..).zip(rules).zip(self.coverage(rules));
         let paged = levels.filter(|((position, _), is_paged)| *is_paged || *position == level);

@@ -14,7 +14,7 @@ pub struct Responder {
     pub user: UserId,
     pub requested_by: Agent,
     pub requested_at: Timestamp,
-    /// May be empty.
+    /// The message that was sent with the request, which may be empty.
     #[serde(default)]
     pub message: Arc<str>,
     pub reply: ResponderReply,

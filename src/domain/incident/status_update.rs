@@ -26,7 +26,7 @@ pub struct LateUpdate {
     pub number: IncidentNumber,
     pub title: Arc<str>,
     pub by: Agent,
-    /// May be empty.
+    /// The subject line, which may be empty.
     pub subject: Arc<str>,
     pub message: Arc<str>,
 }
@@ -35,7 +35,7 @@ impl Incident {
     /// Returns the latest status update and the index of its log entry.
     pub fn latest_update(&self) -> Option<(u32, &LogEntry)> {
         let is_update = |entry: &LogEntry| matches!(entry.what, LogEntryKind::StatusUpdated { .. });
-        // Checked first because most incidents have no status update, and numbering the entries allocates.
+        // Check for an update first, because most incidents have none and `log_entries` allocates.
         self.timeline
             .iter()
             .any(is_update)

@@ -27,8 +27,8 @@ pub struct LogEntry {
 }
 
 impl LogEntry {
-    /// Returns the users that the entry refers to, including its agent. The flag is `true` if the entry shows that
-    /// the user was responsible for the incident.
+    /// Returns the users that the entry refers to, including its agent. Each user is paired with a flag that is
+    /// `true` if the entry shows that they were responsible for the incident.
     pub fn users(&self) -> impl Iterator<Item = (UserId, bool)> {
         let (named, assigned, acted) = match &self.what {
             LogEntryKind::Escalated { users, .. } | LogEntryKind::Assigned { users } => {
@@ -124,12 +124,12 @@ pub enum LogEntryKind {
     },
     /// A level of the policy was paged, and its users became the assignees.
     Escalated {
-        /// Starts at 1.
+        /// The level number, starting at 1.
         level: u8,
-        /// Starts at 0.
+        /// The round number, starting at 0.
         round: u8,
         reason: EscalateReason,
-        /// May be empty.
+        /// The new assignees. The list may be empty.
         users: Vec<UserId>,
         /// The schedules that put these users on call.
         #[serde(default = "LevelOnCall::none", skip_serializing_if = "LevelOnCall::is_empty")]
@@ -137,10 +137,10 @@ pub enum LogEntryKind {
     },
     /// All levels were paged, so the escalation starts over.
     PathRepeated {
-        /// Starts at 1.
+        /// The number of the round that is starting. The first repeat is round 1.
         round: u8,
     },
-    /// All rounds are completed, and nobody acknowledged.
+    /// All rounds were completed without an acknowledgment.
     PathExhausted,
     /// The last resort was paged.
     FallbackPaged {
@@ -148,7 +148,7 @@ pub enum LogEntryKind {
     },
     /// A level reached no one, so the next level is paged immediately.
     NobodyReached {
-        /// Starts at 1. It is 0 for a page that does not belong to a level.
+        /// The level number, starting at 1, or 0 if the page does not belong to a level.
         level: u8,
         reason: UnreachedReason,
     },
@@ -189,21 +189,21 @@ pub enum LogEntryKind {
         count: u32,
         reason: CancelReason,
     },
-    /// A note.
+    /// A note was added.
     Annotated {
         content: Arc<str>,
         /// Who last edited the note, and when.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         edited: Option<LastActor>,
     },
-    /// Replaces a deleted note.
+    /// A placeholder for a note that was deleted.
     NoteDeleted {
         deleted: LastActor,
     },
-    /// A link.
+    /// A link was added.
     Linked {
         href: Arc<str>,
-        /// May be empty.
+        /// The link text, which may be empty.
         text: Arc<str>,
     },
     /// The service was changed shortly before the incident was opened.
@@ -216,32 +216,32 @@ pub enum LogEntryKind {
     Rated {
         worth_it: bool,
     },
-    /// Replaces a removed link.
+    /// A placeholder for a link that was removed.
     LinkRemoved {
         removed: LastActor,
     },
     /// A status update was sent to the subscribers.
     StatusUpdated {
-        /// May be empty.
+        /// The subject line, which may be empty.
         subject: Arc<str>,
         message: Arc<str>,
-        /// Number of subscribers it was sent to.
+        /// Number of subscribers that the update was sent to.
         subscribers: u32,
-        /// Since format 7.
+        /// The users and team channels that the update was sent to. Since format 7.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         recipients: Option<Arc<UpdateRecipients>>,
     },
-    /// Since format 7.
+    /// The incident's lead was set or removed. Since format 7.
     LeadChanged {
         lead: Option<UserId>,
     },
-    /// Since format 7.
+    /// The conference bridge was set or removed. Since format 7.
     BridgeChanged {
         bridge: Option<Arc<ConferenceBridge>>,
     },
     /// The assignees of a manual page were paged again. Since format 7.
     PageRepeated {
-        /// Starts at 2.
+        /// The attempt number. The first repeat is attempt 2.
         attempt: u8,
     },
     SubscribersChanged {
@@ -251,8 +251,8 @@ pub enum LogEntryKind {
     /// The incident was snoozed, which acknowledges it for a limited time.
     Snoozed {
         until: Timestamp,
-        /// Set if this entry only records that a snooze resumed after the incident was reopened. Names who
-        /// originally set the snooze. Since format 8.
+        /// If this entry records that a snooze resumed after the incident was reopened, the agent who originally
+        /// set the snooze. Since format 8.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         resumed_for: Option<Agent>,
     },
@@ -263,7 +263,7 @@ pub enum LogEntryKind {
     /// Users were asked to help.
     RespondersRequested {
         users: Vec<UserId>,
-        /// May be empty.
+        /// The message that was sent with the request, which may be empty.
         message: Arc<str>,
     },
     /// A responder replied, or the request was withdrawn.
@@ -277,7 +277,7 @@ pub enum LogEntryKind {
         /// Number of alerts.
         alerts: u32,
     },
-    /// A merge was undone, and the other incident got its alerts back.
+    /// A merge was undone, and the alerts were moved back to the given incident.
     MergeTakenBack {
         number: IncidentNumber,
     },
@@ -307,7 +307,7 @@ pub enum LogEntryKind {
         rule: RuleRef,
         effects: Vec<RuleEffect>,
     },
-    /// The incident was put on hold, so it pages no one for now.
+    /// The incident was put on hold, and does not page anyone until it is released.
     Held {
         hold: Hold,
     },
@@ -344,10 +344,10 @@ pub enum UnacknowledgeReason {
     SnoozeEnded,
     /// The user who acknowledged is no longer on call.
     ShiftEnded,
-    /// A replay showed that the alert had resolved and then fired again.
+    /// Events replayed from an outage buffer showed that the alert had resolved and then fired again.
     FiredAgain,
-    /// An event raised the urgency during a snooze, or the reminder about the raised urgency reached no one. Since
-    /// format 8.
+    /// Either an event raised the urgency during a snooze, or the urgency was raised and the resulting reminder
+    /// reached no one. Since format 8.
     UrgencyRaised,
 }
 
@@ -355,7 +355,7 @@ pub enum UnacknowledgeReason {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum NotifyOutcome {
-    /// The provider accepted it.
+    /// The provider accepted the message.
     Sent {
         /// The provider's message ID.
         receipt: Arc<str>,
@@ -365,8 +365,8 @@ pub enum NotifyOutcome {
         /// The provider's response.
         reason: Arc<str>,
     },
-    /// It is unknown whether the provider accepted the message. The next contact method is used instead of
-    /// resending it.
+    /// It is unknown whether the provider accepted the message. Instead of resending the message, `pd` moves on to
+    /// the next contact method.
     Unknown { reason: Arc<str> },
     /// The provider accepted the message but later reported that it was not delivered.
     Undelivered {
@@ -386,7 +386,7 @@ pub enum CancelReason {
     Reassigned,
     /// The user or the contact method was deleted.
     ContactRemoved,
-    /// The incident triggered again, so a reminder is pointless.
+    /// The incident triggered again, so the reminder is no longer needed.
     Unacknowledged,
     /// The user replied, or the request was withdrawn.
     Answered,

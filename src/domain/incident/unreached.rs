@@ -1,9 +1,9 @@
 //! Tracks incidents that have reached no one, and schedules their retries.
 //!
-//! The unreached status is derived from the incident, so no rule can forget to record it, and it also covers
-//! incidents from earlier releases. Retries are paced per escalation policy, because a policy's incidents share the
-//! same responders. A few incidents probe whether anyone can be reached, and the rest follow once a page gets
-//! through.
+//! The unreached status is derived from the incident rather than stored. No rule can forget to record it, and it
+//! also applies to incidents created by earlier releases. Retries are paced per escalation policy, because a
+//! policy's incidents share the same responders. A few incidents are retried first as probes, to find out whether
+//! anyone can be reached. The rest are retried once a page gets through.
 
 use std::time::Duration;
 
@@ -35,16 +35,19 @@ pub struct RetryPace {
     pub not_before: Timestamp,
     /// Number of probes since a page last got through.
     pub probes: u8,
-    /// When a page last got through. Incidents that were last tried before then need not wait for a probe.
+    /// When a page last got through. An incident whose last attempt was before this time can be retried without
+    /// waiting for a probe.
     pub reached_at: Timestamp,
 }
 
-/// The contact methods whose provider accepted a page for an incident and then reported it as undelivered. For a
-/// while, another accepted page to one of them is not shown as a recovery. This neither delays nor causes a retry.
+/// Tracks the contact methods whose provider accepted a page for an incident and later reported it as undelivered.
+/// Until the wait ends, the incident is still shown as unreached even if the provider accepts another page to one
+/// of these methods. The wait neither delays nor causes a retry.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ReportWait {
     pub contact_methods: Vec<ContactMethodId>,
-    /// Providers report only failures to `pd`, so a page with no report by this time counts as delivered.
+    /// When the wait ends. Providers only report failures to `pd`, so a page with no report by this time counts as
+    /// delivered.
     pub until: Timestamp,
 }
 
@@ -94,7 +97,8 @@ impl Incident {
             && !self.has_reached_someone()
     }
 
-    /// Whether users see the incident as unreached. This remains true during a retry, until a page gets through.
+    /// Whether the incident is shown to users as unreached. This remains true during a retry, until a page gets
+    /// through.
     pub fn has_reached_nobody(&self) -> bool {
         let is_retrying = self.escalation.is_retry
             && self.needs_responder()
@@ -102,14 +106,14 @@ impl Incident {
         is_retrying || self.is_unreached()
     }
 
-    /// See [`ReportWait`].
+    /// Returns the contact methods that are awaiting a delivery report. See [`ReportWait`].
     pub(crate) fn doubted_contact_methods(&self) -> &[ContactMethodId] {
         self.escalation.report_wait.as_ref().map_or(&[], |wait| &wait.contact_methods)
     }
 
-    /// Whether a page from the current escalation may have arrived. A page does not count if its provider later
-    /// reported it as undelivered. Neither does a page from before the urgency was raised, because it was not meant
-    /// to wake anyone.
+    /// Whether a page from the current escalation may have been delivered. A page does not count if its provider
+    /// later reported it as undelivered. A page that was sent before the urgency was raised does not count either,
+    /// because low-urgency pages are not meant to wake anyone.
     pub(crate) fn has_reached_someone(&self) -> bool {
         self.has_reached_someone_except_by(&[])
     }
@@ -151,7 +155,8 @@ impl Incident {
                 LogEntryKind::FallbackPaged { user } => (std::slice::from_ref(user), false),
                 _ => continue,
             };
-            // A message to anyone else was not a page. It may have been a status update, for example.
+            // Only count messages to users who were paged. A message to anyone else was something other than a
+            // page, such as a status update.
             if paged.iter().any(|user| notified.contains(user)) {
                 return true;
             }

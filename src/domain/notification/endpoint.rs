@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::incident::NotifyOutcome;
 use crate::object::sealed::{Sealed, SealedKey};
 
-/// Number of consecutive permanently failed messages after which an endpoint is disabled.
+/// An endpoint is disabled after this many consecutive messages have failed permanently.
 const FAILURES_MAX: u32 = 3;
 
 /// How long a failing endpoint stays disabled.
@@ -22,7 +22,7 @@ pub struct Endpoint {
     /// The key that seals the address, the headers and the secret.
     pub key: SealedKey,
     pub address: Sealed,
-    /// Sent with each message.
+    /// Custom headers that are sent with each message.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub headers: Vec<(Arc<str>, Sealed)>,
     /// The secret used to sign messages.
@@ -64,7 +64,8 @@ impl Endpoint {
         let failures = match outcome {
             NotifyOutcome::Sent { .. } => 0,
             NotifyOutcome::Failed { .. } if self.is_on(now) => self.failures + 1,
-            // The endpoint was already turned off, or the outcome was caused by a restore.
+            // Do not count the outcome if the endpoint was already turned off, or if the outcome was caused by a
+            // restore.
             NotifyOutcome::Failed { .. }
             | NotifyOutcome::Unknown { .. }
             | NotifyOutcome::Undelivered { .. } => {
@@ -106,7 +107,7 @@ mod tests {
             (3, &failed, Some(1), true),
             (3, &failed, Some(2), true),
             (3, &failed, Some(0), false),
-            // Messages that were already in flight no longer count.
+            // Messages that were already in flight when the endpoint was disabled do not count as failures.
             (4, &failed, None, false),
             (27, &sent, None, true),
             (28, &failed, Some(1), true),

@@ -1,4 +1,4 @@
-//! Notification IDs. A receiver never gets the same ID twice, unless it deduplicates.
+//! Notification IDs. The same ID is never sent to a receiver twice, unless that receiver deduplicates.
 
 use std::fmt;
 use std::str::FromStr;

@@ -8,8 +8,9 @@ pub const CLAIM_DEADLINE: Duration = Duration::from_secs(10);
 /// Maximum time to wait for any provider's response. This also applies if the transport has a longer timeout.
 pub const PROVIDER_TIMEOUT_MAX: Duration = Duration::from_secs(40);
 
-/// How long after a claim's deadline another process may send the message, if the receiver deduplicates. A provider
-/// that is slower than this may get the message twice, but users do not have to wait any longer.
+/// How long after a claim's deadline another process may resend the message, if the receiver deduplicates. The
+/// timeout is short so that users are not kept waiting when a process fails. The trade-off is that a slower
+/// provider may get the message twice.
 pub(crate) const DEDUPLICATED_RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum difference between the clocks of two processes.
@@ -21,11 +22,12 @@ pub(crate) const BUNDLE_MAX: usize = 200;
 /// Number of notifications that are ended or released in one step of bulk work.
 pub const NOTIFICATIONS_PER_STEP: usize = 16;
 
-/// On channels that bundle, a contact method gets at most one message within this window, unless more than
-/// [`BUNDLE_MAX`] notifications are waiting. Urgent notifications are only held back by urgent messages.
+/// The bundling window. On channels that bundle, a contact method gets at most one message per window, unless more
+/// than [`BUNDLE_MAX`] notifications are waiting. An urgent notification is only delayed by an earlier urgent
+/// message.
 pub(crate) const BUNDLE_WINDOW: Duration = Duration::from_secs(30);
 
-/// The bundling window for phone calls. The line may be busy until it ends.
+/// The bundling window for phone calls. It is longer because the line may still be busy with the previous call.
 pub(crate) const CALL_WINDOW: Duration = Duration::from_secs(60);
 
 /// The period over which messages to a contact method are counted, on channels with an hourly limit. Once the limit
@@ -39,7 +41,8 @@ pub(crate) const LIMITED_URGENT_WINDOW: Duration = Duration::from_secs(300);
 /// A page counts as a service's first page to a user if the service has not paged that user for this long.
 pub(crate) const FIRST_PAGE_QUIET: Duration = Duration::from_secs(300);
 
-/// A service that has not paged a user for this long is not considered the cause of a webhook backlog.
+/// On a webhook with a backlog, a service counts as quiet if it has not paged the user for this long. A quiet
+/// service did not cause the backlog, so its notifications go first.
 pub(crate) const QUIET_SOURCE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Maximum number of claimed notifications per contact method, on channels that do not bundle.
@@ -71,7 +74,7 @@ pub(crate) const EMAIL_RETRY_AGE_MAX: Duration = Duration::from_secs(12 * 3600);
 /// Maximum delay between attempts to send an email.
 pub(crate) const EMAIL_RETRY_CAP: Duration = Duration::from_secs(600);
 
-/// If the next attempt is further away than this, the next contact method is used in the meantime.
+/// If the next retry is further away than this, the page moves on to the next contact method in the meantime.
 pub(crate) const BLOCKING_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// How long an urgent page waits for a provider before the next contact method is also tried.
@@ -80,8 +83,8 @@ pub const SLOW_PROVIDER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a provider may take to report that a message was not delivered.
 pub const REPORT_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// Maximum number of queued messages per event subscriber. Additional messages fail immediately.
+/// Maximum number of queued messages per event subscriber. Messages beyond this limit fail immediately.
 pub(crate) const EVENTS_WAITING_MAX: usize = 4_000;
 
-/// Maximum delay that a provider may request.
+/// Maximum retry delay that a provider may request.
 pub const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);

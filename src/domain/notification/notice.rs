@@ -1,4 +1,4 @@
-//! Messages that inform a user and need no reply. None of them wakes anyone.
+//! Informational messages that need no reply and are never urgent enough to wake the user.
 
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use crate::span::Span;
 pub enum Notice {
     ShiftGained(MovedShift),
     ShiftLost(MovedShift),
-    /// One of the user's calendars has not been read for hours.
+    /// One of the user's calendars could not be fetched for hours.
     CalendarUnread(CalendarId),
     /// A colleague is asking for shift cover. Holds the number of the cover request.
     CoverAsked(u32),
@@ -23,7 +23,7 @@ pub enum Notice {
         nonce: u64,
         by: Option<UserId>,
     },
-    /// Someone used up all attempts for the user's sign-in code.
+    /// Someone used up all attempts at entering the user's sign-in code.
     CodeGuessed,
     /// The user replaced a departed colleague on a level of this policy.
     TookOverLevel(PolicyId),
@@ -31,13 +31,13 @@ pub enum Notice {
     TookOverLastResort,
     /// Web Push to one of the user's browsers has started to fail.
     PushFailed(ContactMethodId),
-    /// Sent to the address that used to receive the user's sign-in codes. Since format 7.
+    /// The user's sign-in address was changed. This notice is sent to the previous address. Since format 7.
     SignInAddressChanged {
         by: Option<UserId>,
     },
     /// An SSO account was linked and can sign in as the user. Since format 7.
     SsoLinked,
-    /// A session expired or was evicted, together with its push subscription. Since format 7.
+    /// A session expired or was evicted, so its push subscription was removed. Since format 7.
     PushRemoved,
     /// No one has acknowledged the page that the user sent. Since format 7.
     PageUnanswered(IncidentNumber),
@@ -48,12 +48,11 @@ pub enum Notice {
         number: IncidentNumber,
         user: UserId,
     },
-    /// An incident has triggered again after the user worked on it or was notified that it was resolved. Since
-    /// format 7.
+    /// An incident that the user had worked on, or had been told was resolved, has triggered again. Since format 7.
     Reopened(IncidentNumber),
     /// The status update with this number in `State::late_updates`. Since format 7.
     LateUpdate(u64),
-    /// The user's shift has started, and there is something to hand over.
+    /// The user's shift has started, and there is a handoff note or an open incident to take over.
     Handoff {
         schedule: ScheduleId,
         at: Timestamp,
@@ -65,13 +64,13 @@ pub enum Notice {
     },
 }
 
-/// The first shift that a user gained or lost through a change.
+/// The first shift that a user gained or lost because of a change.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct MovedShift {
     pub schedule: ScheduleId,
     pub span: Span,
     /// Number of later affected shifts that were found.
     pub more: u8,
-    /// `None` if a program or a calendar made the change.
+    /// The user who made the change, or `None` if an API client or a calendar made it.
     pub by: Option<UserId>,
 }

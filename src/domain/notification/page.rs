@@ -1,4 +1,4 @@
-//! A page to one user, and the steps in which it tries their contact methods.
+//! A page to one user, and the sequence of steps that notify their contact methods.
 
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -11,14 +11,15 @@ use crate::incident::PageId;
 use crate::object::sealed::Sealed;
 use crate::user::{Channel, ContactMethod, NotificationRule, Occasion, Urgency, User};
 
-/// See [`Fact::UserPaged`].
+/// The data that the notify stage needs to page one recipient. See [`Fact::UserPaged`].
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct UserPaged {
     pub page: PageId,
-    /// `None` for a test or a message about a shift.
+    /// The incident, or `None` for a test message or a message about a shift.
     #[serde(with = "zero_if_none")]
     pub number: Option<IncidentNumber>,
-    /// Notifications are bundled during an alert storm, except for a source's first page.
+    /// The source that the page is attributed to. During an alert storm, a source's first page is sent on its own
+    /// and later ones are bundled.
     #[serde(rename = "service")]
     pub source: PageSourceId,
     #[serde(rename = "user")]
@@ -57,8 +58,8 @@ pub struct PageContact {
     /// A webhook's secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<Sealed>,
-    /// Set only for a former phone number, because the contact method no longer has its country code. Since format
-    /// 7.
+    /// The country code of a phone number that was changed or removed, which can no longer be looked up on the
+    /// contact method. `None` for all other contacts. Since format 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub country_code: Option<u16>,
 }
@@ -67,8 +68,8 @@ pub(crate) fn usable_methods(user: &User) -> impl Iterator<Item = &ContactMethod
     user.contact_methods.iter().filter(|method| !method.is_oversized())
 }
 
-/// Returns the steps of a page that starts at `now`, ordered by due time. They follow the user's rules for this
-/// urgency. If there are none, the first contact method is notified immediately.
+/// Returns the steps of a page that starts at `now`, ordered by due time. The steps follow the user's notification
+/// rules for this urgency. If the user has no such rules, their first contact method is notified immediately.
 pub fn page_steps(user: &User, urgency: Urgency, now: Timestamp) -> Vec<PageStep> {
     let step = |rule: &NotificationRule| {
         let contact = page_contact(usable_methods(user).find(|method| method.id == rule.contact_method)?);

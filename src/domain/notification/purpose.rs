@@ -39,13 +39,14 @@ pub enum Purpose {
     Event(IncidentEvent),
     /// A test message that a user requested. It is not about an incident.
     Ping,
-    /// The incident was acknowledged or resolved, and a notification rule requests a message for that.
+    /// The incident was acknowledged or resolved, and one of the user's notification rules asks for a message about
+    /// such changes.
     StatusChange,
     /// A post in a team channel about the incident's status.
     Post,
-    /// A shift starts or ends. It is not about an incident.
+    /// A shift starts or ends. This message is not about an incident.
     Shift(ShiftNotice),
-    /// The user texted STOP from another contact method. It is not about an incident.
+    /// The user opted out of another contact method by texting STOP. This message is not about an incident.
     OptedOut,
     Notice(Notice),
 }

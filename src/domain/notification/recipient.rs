@@ -1,8 +1,8 @@
 //! Message recipients.
 //!
 //! Journals store a [`RecipientId`], which does not record what kind of object it identifies. The kind is inferred
-//! from the contact method stored with it: a team channel or subscription has a single contact method, which shares
-//! its ID.
+//! from the contact method that is stored with the ID: a team channel or subscription has a single contact method,
+//! whose ID is the same as the recipient's.
 
 use std::fmt;
 
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn test_message_is_stored_with_incident_number_zero() {
+    fn missing_incident_number_is_serialized_as_zero() {
         for (stored, number) in [("0", None), ("7", Some(IncidentNumber::new(7)))] {
             let stored = format!(
                 r#"{{"page":{{"epoch":0,"n":1}},"number":{stored},"service":"PSOURCE","user":"PTEAM01","urgency":"high","purpose":"ping","at":{at},"steps":[]}}"#,

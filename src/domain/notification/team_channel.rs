@@ -17,30 +17,30 @@ use crate::user::channel::Channel;
 pub(crate) const COUNT_MAX: usize = 2_000;
 pub(crate) const NAME_MAX: usize = 100;
 pub(crate) const HANDOFFS_MAX: usize = 50;
-/// Maximum number of team channels that announce one schedule, so that the handoff posts of one decision fit in a
-/// journal entry.
+/// Maximum number of team channels that announce the handoffs of one schedule. The limit ensures that the handoff
+/// posts of one decision fit in a journal entry.
 pub(crate) const ANNOUNCERS_MAX: usize = 5;
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct TeamChannel {
     pub id: ObjectId,
-    /// Unique, because policies in configuration files refer to the channel by name.
+    /// The name, which must be unique because policies in configuration files refer to team channels by name.
     pub name: Arc<str>,
-    /// Immutable, because pending posts are queued by channel.
+    /// The kind of channel. It cannot be changed, because pending posts are queued by channel.
     pub channel: Channel,
     #[serde(flatten)]
     pub endpoint: Endpoint,
     /// The schedules whose handoffs are announced in this channel. Since format 7.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub handoffs: Vec<ScheduleId>,
-    /// Ignored in requests.
+    /// The delivery health of the team channel. A value supplied in a request is ignored.
     #[serde(default, skip_serializing_if = "is_default")]
     pub health: ContactHealth,
     pub created_at: Timestamp,
 }
 
 impl TeamChannel {
-    /// Returns the channel with this name, if it is available to teams.
+    /// Returns the notification channel with this name, if team channels can use it.
     ///
     /// # Errors
     /// Returns an error that lists the available channels if the name matches none of them.

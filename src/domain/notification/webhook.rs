@@ -30,7 +30,7 @@ pub(crate) const RESERVED_HEADERS: [&str; 8] = [
     "x-webhook-subscription",
 ];
 
-/// Prefixes of PagerDuty's other event types. They can be subscribed to, but `pd` never emits them.
+/// Prefixes of the PagerDuty event types that `pd` never emits. A subscription may still list them.
 pub(crate) const OTHER_EVENTS: [&str; 9] = [
     "incident.action_invocation.",
     "incident.conference_bridge.",
@@ -46,7 +46,8 @@ pub(crate) const OTHER_EVENTS: [&str; 9] = [
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct WebhookSubscription {
     pub id: ObjectId,
-    /// Identifies the subscription in configuration files. It may be empty and does not have to be unique.
+    /// A description, which identifies the subscription in configuration files. It may be empty and does not have
+    /// to be unique.
     pub description: Arc<str>,
     /// Event type names, such as `incident.triggered`.
     pub events: Vec<Arc<str>>,

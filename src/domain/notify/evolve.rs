@@ -1,5 +1,5 @@
-//! Applies facts to the notify state. This computes no times, makes no decisions and cannot fail. Facts about
-//! unknown pages and notifications are ignored.
+//! Applies facts to the notify state. Applying a fact computes no times, makes no decisions and cannot fail. Facts
+//! about unknown pages and notifications are ignored.
 
 use std::sync::Arc;
 
@@ -104,7 +104,7 @@ fn plan_check(state: &mut State, id: PageId, due: Option<Timestamp>) {
 fn page_planned(state: &mut State, paged: &UserPaged) {
     end_awaited_reports(state, paged.at);
     let rules = QueueRules::of(state);
-    // Without ranks, a reminder counts as the first page of its service.
+    // In formats without ranks, any page can count as its service's first page, even a reminder.
     let counts = !rules.has_ranks || Rank::of(paged.purpose, paged.urgency) == Rank::Urgent;
     let previous = if counts { record_source(state, paged) } else { None };
     let is_first = counts && previous.is_none();
@@ -144,8 +144,8 @@ fn page_planned(state: &mut State, paged: &UserPaged) {
 }
 
 /// Whether a notification is sent immediately and unbundled, regardless of earlier messages. This applies to a
-/// service's first page in a while, and to messages that are not about an incident, because bundles can only list
-/// incidents.
+/// service's first page after a quiet period. It also applies to messages that are not about an incident, because a
+/// bundle can only list incidents.
 fn is_sent_alone(
     state: &State,
     rules: QueueRules,
@@ -167,7 +167,7 @@ fn is_sent_alone(
 }
 
 /// Whether a quiet service's notification skips ahead of those already queued for its contact method. Webhooks are
-/// not bundled, so a flood from another service would otherwise delay it.
+/// not bundled, so a flood from another service would otherwise delay the notification.
 fn skips_queue(state: &State, paged: &UserPaged, step: &PageStep) -> bool {
     let queue = state.queues.get(&(step.contact.channel, step.contact.id));
     step.contact.channel == Channel::Webhook
@@ -175,8 +175,8 @@ fn skips_queue(state: &State, paged: &UserPaged, step: &PageStep) -> bool {
         && queue.is_some_and(|queue| !queue.urgent.waiting.is_empty())
 }
 
-/// Whether a notification is being sent early because a service's first page is stuck. If so, it also bypasses
-/// bundling.
+/// Whether a notification is being sent early as a substitute for a service's first page that is stuck. Like the
+/// first page, such a notification bypasses bundling.
 fn stands_in_for_first(state: &State, id: NotificationId, message: &Notification, due: Timestamp) -> bool {
     let spec = message.contact.channel.spec();
     let is_free = spec.bundles && !spec.rings && !state.is_limited(message.queue_id(), due);
@@ -191,8 +191,8 @@ fn stands_in_for_first(state: &State, id: NotificationId, message: &Notification
         })
 }
 
-/// Records that the page's source paged its recipient. Returns the previous time that it did, unless that was long
-/// ago.
+/// Records that the page's source paged its recipient. Returns when the source previously paged that recipient, or
+/// `None` if it has not done so within `FIRST_PAGE_QUIET`.
 fn record_source(state: &mut State, paged: &UserPaged) -> Option<Timestamp> {
     let quiet_since = paged.at.minus(FIRST_PAGE_QUIET);
     while let Some(oldest) = state.last_paged_order.get_min().filter(|(at, _, _)| *at < quiet_since).copied()
@@ -269,7 +269,8 @@ fn end_notification(state: &mut State, id: NotificationId, outcome: &NotifyOutco
 fn await_report(state: &mut State, id: PageId, message: &Notification, receipt: &Arc<str>, until: Timestamp) {
     let reports = message.contact.channel.spec().reports;
     change_awaited(state, id, |page| {
-        // A delivery report has no effect for a test or an informational message.
+        // Do not wait for a delivery report on a test or an informational message, because the report would have no
+        // effect.
         if reports && page.purpose.is_about_incident() && !page.purpose.informs() {
             page.awaiting.push(AwaitedReport { receipt: Arc::clone(receipt), until });
         } else {
@@ -278,7 +279,7 @@ fn await_report(state: &mut State, id: PageId, message: &Notification, receipt: 
     });
 }
 
-/// Stops waiting for overdue delivery reports. Their messages count as delivered.
+/// Stops waiting for overdue delivery reports, and counts the corresponding messages as delivered.
 fn end_awaited_reports(state: &mut State, at: Timestamp) {
     while let Some((until, id)) = state.awaited_reports.get_min().filter(|(until, _)| *until <= at).copied() {
         state.awaited_reports.remove(&(until, id));

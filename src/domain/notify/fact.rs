@@ -1,4 +1,5 @@
-//! The facts stored in the notify journal. The meaning of a stored name must never change.
+//! The facts stored in the notify journal. Variant and field names are persisted, so their meaning must never
+//! change.
 
 use std::sync::Arc;
 
@@ -21,7 +22,8 @@ use crate::user::Channel;
 pub enum Fact {
     /// The incidents stage requested a page. One notification is planned for each of its steps.
     PagePlanned(Box<UserPaged>),
-    /// A notification to the page's next contact method was planned, because an earlier one has an unknown outcome.
+    /// A notification to the page's next contact method was planned, because an earlier notification has an unknown
+    /// outcome.
     NotificationPlanned {
         id: NotificationId,
         due: Timestamp,
@@ -29,10 +31,10 @@ pub enum Fact {
         /// Whether the user may already have been notified.
         may_repeat: bool,
     },
-    /// A process claimed these notifications. It sends them once before the deadline, or not at all. Several
+    /// A process claimed these notifications. It will send them at most once, and only before the deadline. Several
     /// notifications to one user on one channel form a single bundled message.
     NotificationsClaimed {
-        /// The first ID identifies the message.
+        /// The claimed notifications. The first ID also identifies the message.
         ids: Vec<NotificationId>,
         process: Uuid,
         /// Sending must begin before this time.
@@ -41,16 +43,16 @@ pub enum Fact {
     },
     /// A claim's deadline was moved earlier because the clock was set back. Since format 8.
     ClaimShortened { id: NotificationId, deadline: Timestamp },
-    /// A planned notification was moved earlier. Either it is for the user's next contact method and an earlier one
-    /// failed or has an unknown outcome, or the clock was set back.
+    /// A planned notification was moved earlier. This happens when the notification to the user's previous contact
+    /// method failed or has an unknown outcome, or when the clock was set back.
     NotificationAdvanced { id: NotificationId, due: Timestamp },
-    /// These notifications will be retried, because the provider definitely did not accept them or the receiver
-    /// deduplicates.
+    /// These notifications will be retried. A retry is safe because either the provider definitely did not accept
+    /// them, or the receiver deduplicates.
     NotificationPostponed {
         ids: Vec<NotificationId>,
         /// When the retry is due.
         due: Timestamp,
-        /// Whether a provider was asked to send the message. Only then does it count as an attempt.
+        /// Whether a provider was asked to send the message. If not, this does not count as an attempt.
         tried: bool,
         /// The provider's response.
         reason: Arc<str>,
@@ -69,7 +71,7 @@ pub enum Fact {
         channel: Channel,
         contact_method: ContactMethodId,
         outcome: NotifyOutcome,
-        /// See [`Purpose::informs`].
+        /// Whether the message only reports the incident's status. See [`Purpose::informs`].
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         informs: bool,
         at: Timestamp,
@@ -84,9 +86,9 @@ pub enum Fact {
         reason: CancelReason,
         at: Timestamp,
     },
-    /// A provider accepted the first of a page's messages, or all of its notifications ended without one being
-    /// accepted. If no one was reached, the incidents stage escalates immediately. This fact is emitted again after
-    /// a `DeliveryFailed` for the page, or if a later retry does reach the user.
+    /// A page has a result: either a provider accepted one of its messages, or all of its notifications ended
+    /// without any being accepted. If no one was reached, the incidents stage escalates immediately. This fact is
+    /// emitted again after a `DeliveryFailed` for the page, or if a later retry does reach the user.
     PageSettled {
         #[serde(with = "zero_if_none")]
         number: Option<IncidentNumber>,
@@ -99,17 +101,18 @@ pub enum Fact {
         purpose: Purpose,
         at: Timestamp,
     },
-    /// A provider reported that a message it had accepted was not delivered. Unless another of the page's messages
-    /// may have arrived, the page resumes and is settled again.
+    /// A provider reported that it could not deliver a message that it had accepted. Unless another of the page's
+    /// messages may have arrived, the page resumes and is later settled again.
     DeliveryFailed {
         page: PageId,
         /// The provider's message ID.
         receipt: Arc<str>,
     },
-    /// Schedules a check for a slow provider, which runs unless the page has reached its user by then.
+    /// A check was scheduled for whether a slow provider is delaying the page. The check is skipped if the page has
+    /// reached its user by then.
     PageCheckPlanned {
         page: PageId,
-        /// `None` if no other contact method is left.
+        /// When the check is due, or `None` if there is no other contact method left to try.
         due: Option<Timestamp>,
     },
     /// A contact method's bundling windows ended early, because the clock was set back.
@@ -117,9 +120,10 @@ pub enum Fact {
     /// A message that may not have arrived no longer counts toward its contact method's hourly limit, and no longer
     /// holds back other messages. Since format 8.
     MessageDiscounted { channel: Channel, contact: ContactMethodId },
-    /// Reports a message to the incidents stage, which needs it to decide replies.
+    /// Reports a sent message to the incidents stage, which needs the record to interpret replies.
     MessageNoted(Box<MessageNote>),
-    /// Entries and snapshots after this fact may use this format, which older releases cannot read.
+    /// A newer storage format was enabled. Later entries and snapshots may use it, and older releases cannot read
+    /// them.
     FormatEnabled {
         /// See [`crate::format`].
         format: u16,
@@ -127,7 +131,7 @@ pub enum Fact {
     },
     /// The store was restored from a backup. Claims that were open in the backup have an unknown outcome.
     EpochStarted {
-        /// Starts at 1.
+        /// The new epoch, starting at 1.
         epoch: u32,
         at: Timestamp,
     },

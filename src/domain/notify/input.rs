@@ -12,8 +12,8 @@ use crate::incident::CancelReason;
 use crate::notification::id::NotificationId;
 use crate::user::Channel;
 
-/// An input to the notify stage. Timers are not inputs, because every batch also decides the claims that have
-/// expired at `now`.
+/// An input to the notify stage. There is no timer input, because every batch also handles the claims that have
+/// expired by `now`.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Input {
     /// A fact from the incidents stage.
@@ -24,7 +24,7 @@ pub enum Input {
         process: Uuid,
         /// Number of messages that the process can send now, per channel. A bundle counts as one message.
         channels: Vec<(Channel, usize)>,
-        /// Notifications that the process is leaving to other processes for now.
+        /// Notifications that this process must not claim, because it is leaving them to other processes for now.
         excluded: Arc<BTreeSet<NotificationId>>,
     },
     /// Like `Capacity`, but only for specific contact methods whose provider has capacity. Each occurrence in
@@ -44,15 +44,16 @@ pub enum Input {
         /// 64 random bits, used to jitter the delay before the next attempt.
         jitter: u64,
     },
-    /// A process has stopped responding. It has probably died, but it may only be suspended. Each of these inputs releases
-    /// up to [`NOTIFICATIONS_PER_STEP`](crate::notification::limits::NOTIFICATIONS_PER_STEP) of its claims.
+    /// A process has stopped responding. It has probably died, but it may only be suspended. Each `ProcessFailed`
+    /// input releases up to [`NOTIFICATIONS_PER_STEP`](crate::notification::limits::NOTIFICATIONS_PER_STEP) of the
+    /// process's claims.
     ProcessFailed { process: Uuid },
 }
 
 /// The outcome of an attempt to send a message.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum AttemptOutcome {
-    /// The provider accepted it.
+    /// The provider accepted the message.
     Sent {
         /// The provider's message ID.
         receipt: Arc<str>,
@@ -74,9 +75,9 @@ pub enum AttemptOutcome {
         /// The provider's response.
         reason: Arc<str>,
     },
-    /// Like `Retry`, but caused by the recipient, so it does not count against the provider's health.
+    /// Like `Retry`, but the cause lies with the recipient, so it does not count against the provider's health.
     Deferred { after: Duration, reason: Arc<str> },
-    /// The provider did not accept it, and never will.
+    /// The provider rejected the message permanently.
     Permanent {
         /// The provider's response.
         reason: Arc<str>,
@@ -86,7 +87,7 @@ pub enum AttemptOutcome {
 }
 
 impl AttemptOutcome {
-    /// The outcome for a message that the first provider accepted.
+    /// Returns the outcome for a message that was accepted without a failover.
     pub fn sent(receipt: impl Into<Arc<str>>) -> Self {
         Self::Sent { receipt: receipt.into(), failover: None }
     }

@@ -28,7 +28,7 @@ pub(crate) fn migrate_notify(state: &mut notify::state::State, format: u16) {
 /// How facts of the notify stage affect its queues.
 #[derive(Clone, Copy)]
 pub(crate) struct QueueRules {
-    /// Whether urgent notifications have a separate bundling window, which they can skip.
+    /// Whether urgent notifications have their own bundling window, which they can bypass.
     pub(crate) has_ranks: bool,
     pub(crate) has_hourly_limits: bool,
     pub(crate) awaits_delivery_reports: bool,

@@ -1,5 +1,5 @@
-//! Per-contact-method queues. They track which notifications are waiting, in what order, and for how long earlier
-//! messages hold them back.
+//! Per-contact-method queues. Each queue tracks which notifications are waiting, their order, and how long they are
+//! delayed by earlier messages.
 //!
 //! All notification indexes are updated in this module.
 
@@ -19,7 +19,7 @@ use crate::notification::purpose::Purpose;
 use crate::notify::legacy::QueueRules;
 use crate::user::{Channel, Urgency};
 
-/// How important a notification is. An urgent one never waits for ordinary ones.
+/// The priority class of a notification. Urgent notifications never wait for ordinary ones.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Rank {
@@ -45,7 +45,7 @@ pub struct ContactQueue {
     pub ordinary: RankQueue,
     /// Number of claimed notifications.
     pub claimed: u32,
-    /// Set only on channels with an hourly limit.
+    /// The hourly message count. Set only on channels with an hourly limit.
     pub hour: Option<Hour>,
 }
 
@@ -65,7 +65,7 @@ pub struct RankQueue {
 /// Counts the messages to a contact method within one hour.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Hour {
-    /// The end of the hour, which began with the first message.
+    /// The end of the hour. The hour begins with the first message.
     pub end: Timestamp,
     /// Number of messages that were accepted, or may have been.
     pub sent: u32,
@@ -100,14 +100,15 @@ impl ContactQueue {
         hour.zip(channel.spec().hourly_max).is_some_and(|(hour, max)| hour.has_reached(max))
     }
 
-    /// Whether urgent notifications would wait longer than the longest window, which means that the clock was set
-    /// back after the window began.
+    /// Whether the urgent bundling window ends further in the future than any window can last. This means that the
+    /// clock was set back after the window began.
     pub(super) fn has_window_from_future(&self, channel: Channel, now: Timestamp) -> bool {
         let longest = if self.is_limited(channel, now) { LIMITED_URGENT_WINDOW } else { CALL_WINDOW };
         self.urgent.window_end > Some(now.plus(longest + CLOCK_SKEW_MAX))
     }
 
-    /// Whether nothing more can be claimed until the receiver responds.
+    /// Whether the contact method has reached its claim limit, so that nothing more can be claimed until the
+    /// receiver responds.
     pub(super) fn is_full(&self, channel: Channel) -> bool {
         !channel.spec().bundles && self.claimed >= CONTACT_CLAIMS_MAX
     }
@@ -165,13 +166,13 @@ pub(super) fn remove(state: &mut State, id: NotificationId) -> Option<Notificati
     Some(message)
 }
 
-/// Called when a message is claimed. Starts a window in which later notifications are bundled.
+/// Starts a bundling window when a message is claimed, so that later notifications are bundled.
 pub(super) fn message_claimed(state: &mut State, ids: &[NotificationId], at: Timestamp) {
     let known = |id: &NotificationId| Some((state.rank(*id), state.notifications.get(id)?.queue_id(), *id));
     let Some((rank, queue, _)) = ids.iter().filter_map(known).min() else { return };
     let spec = queue.0.spec();
-    // Other people can cause notices, for example by requesting sign-in codes, so notices must not use up the
-    // limits that pages need.
+    // Notices do not count toward the bundling window or the hourly limit. Anyone can cause a notice, for example
+    // by requesting a sign-in code, and that must not delay or block pages.
     let is_notice = |id: &NotificationId| {
         state.pages.get(&id.page()).is_some_and(|page| matches!(page.purpose, Purpose::Notice(_)))
     };
@@ -199,7 +200,7 @@ pub(super) fn message_claimed(state: &mut State, ids: &[NotificationId], at: Tim
     }
 }
 
-/// Returns the ranks that a message of this rank holds back, which are those of equal or lower urgency.
+/// Returns the ranks that a message of this rank delays: its own rank and any less urgent one.
 fn held_back(state: &State, rank: Rank) -> &'static [Rank] {
     match rank {
         Rank::Ordinary if QueueRules::of(state).has_ranks => &[Rank::Ordinary],
@@ -207,8 +208,8 @@ fn held_back(state: &State, rank: Rank) -> &'static [Rank] {
     }
 }
 
-/// Counts a claimed message toward the hourly limit. If the limit is reached, returns the end of the hour, and no
-/// more notifications are sent unbundled.
+/// Counts a claimed message toward the hourly limit. If this reaches the limit, returns the end of the hour, and
+/// moves the urgent notifications that would have been sent unbundled into the bundled queue.
 fn count_message(
     state: &mut State,
     id: ContactQueueId,
@@ -233,8 +234,8 @@ fn count_message(
     end
 }
 
-/// Called when a notification's outcome is known. If the notification identifies a message, that message counts
-/// toward the hourly limit only if it may have arrived.
+/// Updates the hourly count once a message's outcome is known. The message counts toward the limit only if it may
+/// have arrived. Does nothing unless `message_id` identifies a message that is being sent.
 pub(super) fn message_ended(
     state: &mut State,
     id: ContactQueueId,
@@ -261,7 +262,8 @@ pub(super) fn set_hour(state: &mut State, id: ContactQueueId, hour: Hour) {
     update(state, id, |queue| queue.hour = Some(hour));
 }
 
-/// Called when a message of this rank was not sent. Releases the notifications that it was holding back.
+/// Ends the bundling windows that a message of this rank started, because the message was not sent. This releases
+/// the notifications that it was delaying.
 pub(super) fn message_failed(state: &mut State, id: ContactQueueId, rank: Rank) {
     for held in held_back(state, rank) {
         end_window(state, id, *held);

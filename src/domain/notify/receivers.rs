@@ -12,7 +12,8 @@ use crate::state::State as IncidentsState;
 use crate::user::Channel;
 use crate::user::channel::Provider;
 
-/// Notifications that are due but blocked, because their contact method has too many in flight.
+/// Notifications that are due but blocked, because too many notifications to their contact method are already in
+/// flight.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReceiverBacklog {
     pub recipient: Recipient,
@@ -21,8 +22,8 @@ pub struct ReceiverBacklog {
     pub oldest_due: Timestamp,
 }
 
-/// A URL whose urgent notifications are being retried, and whose pages have not arrived through another contact
-/// method.
+/// A URL receiver whose urgent notifications are being retried, where the corresponding pages have not reached the
+/// user through any other contact method.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FailingReceiver {
     pub recipient: Recipient,
@@ -35,7 +36,8 @@ pub struct FailingReceiver {
 }
 
 impl State {
-    /// Returns the backlogs behind slow receivers, which [`State::ready`] omits. The cost grows with their size.
+    /// Returns the backlogs of slow receivers, which [`State::ready`] omits. The cost is proportional to the size
+    /// of the backlogs.
     pub fn receiver_backlogs(&self, now: Timestamp) -> impl Iterator<Item = ReceiverBacklog> {
         let full_queues = self.queues.iter().filter(|((channel, _), queue)| queue.is_full(*channel));
         full_queues.filter_map(move |((channel, contact), queue)| {
@@ -72,12 +74,13 @@ impl State {
     }
 }
 
-/// Only the oldest unreached incidents are searched, because the status is computed every second.
+/// Maximum number of unreached incidents to search, oldest first. The search is limited because the status is
+/// computed every second.
 const UNREACHED_SEARCHED: usize = 200;
 
 impl IncidentsState {
-    /// Returns the URLs that failed for unreached incidents. The notify stage discards these notifications after
-    /// each attempt.
+    /// Returns the URL receivers that failed for unreached incidents. These failures are read from the timelines,
+    /// because the notify stage discards the notifications after each attempt.
     pub fn failing_receivers(&self) -> Vec<FailingReceiver> {
         let oldest = self.reached_nobody.iter().take(UNREACHED_SEARCHED);
         let incidents = oldest.filter_map(|number| self.incidents.get(number));

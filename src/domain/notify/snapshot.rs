@@ -12,7 +12,7 @@ use crate::incident::PageId;
 use crate::notification::id::NotificationId;
 use crate::notify::legacy::QueueRules;
 
-/// One element of the state. The meaning of a stored name must never change.
+/// One element of the state. Variant and field names are persisted, so their meaning must never change.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum Record {
     /// The enabled storage format. Omitted while the installation is still in the first format.
@@ -26,9 +26,9 @@ pub enum Record {
     Page(PageId, Arc<Page>),
     /// A notification. It must come after its page.
     Message(NotificationId, Arc<Notification>),
-    /// The end of a queue's bundling window that holds back all ranks. Only used before format 4.
+    /// The end of a queue's bundling window, which applies to all ranks. Only used before format 4.
     Window(ContactQueueId, Timestamp),
-    /// The end of a queue's bundling window that holds back this rank.
+    /// The end of a queue's bundling window for one rank.
     RankWindow(ContactQueueId, Rank, Timestamp),
     /// A contact method's hourly message count.
     Hour(ContactQueueId, Hour),
@@ -60,8 +60,8 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> {
     waiting.chain(windows).chain(hours).chain(paged).chain(notes)
 }
 
-/// Returns the state without its pages and notifications, leaving only the effects of earlier messages on later
-/// ones.
+/// Returns the state without its pages and notifications. What remains is the data through which earlier messages
+/// affect later ones, such as bundling windows and hourly counts.
 pub(crate) fn without_pages(state: &State) -> State {
     restore(records(state).filter(|record| !matches!(record, Record::Page(..) | Record::Message(..))))
 }

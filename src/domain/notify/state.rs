@@ -1,5 +1,5 @@
-//! The open notifications, and when each contact method can receive the next one. The state is a single value that
-//! is cheap to clone.
+//! The notify stage's state: the open notifications, and when each contact method can receive its next one. The
+//! state is a single value that is cheap to clone.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -33,8 +33,8 @@ pub struct State {
     pub by_incident: OrdSet<(Option<IncidentNumber>, PageId)>,
     /// Queues that are not idle.
     pub queues: OrdMap<ContactQueueId, ContactQueue>,
-    /// For each channel and rank, when each contact method may receive its next notification. Contact methods that
-    /// cannot receive one are omitted.
+    /// For each channel and rank, the time at which each contact method may receive its next notification. A
+    /// contact method is omitted if it has nothing queued or has reached its claim limit.
     pub ready: OrdMap<(Channel, Rank), OrdSet<(Timestamp, ContactMethodId)>>,
     /// Open claims, by the time at which they expire.
     pub claims: OrdSet<(Timestamp, NotificationId)>,
@@ -48,7 +48,7 @@ pub struct State {
     pub last_paged_order: OrdSet<(Timestamp, PageSourceId, RecipientId)>,
     /// Pages that are waiting for a delivery report, ordered by when the wait ends.
     pub awaited_reports: OrdSet<(Timestamp, PageId)>,
-    /// Pages by [`Page::check_at`].
+    /// Pages with a planned check, ordered by [`Page::check_at`].
     pub page_checks: OrdSet<(Timestamp, PageId)>,
     /// The sequence number of the latest message note.
     pub message_notes: u64,
@@ -59,14 +59,14 @@ pub struct State {
 /// A request to a user to respond to an incident.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Page {
-    /// `None` for a test or a message about a shift.
+    /// The incident, or `None` for a test message or a message about a shift.
     #[serde(with = "zero_if_none")]
     pub number: Option<IncidentNumber>,
     #[serde(rename = "service")]
     pub source: PageSourceId,
     #[serde(rename = "user")]
     pub recipient: RecipientId,
-    /// The incident's urgency at the time of the page. Without an incident it is high, unless the message only
+    /// The incident's urgency at the time of the page. A page without an incident has high urgency, unless it only
     /// delivers a code.
     pub urgency: Urgency,
     #[serde(default, skip_serializing_if = "Purpose::is_triggered")]
@@ -92,7 +92,8 @@ pub struct Page {
     /// Accepted messages that the provider may still report as not delivered.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub awaiting: Vec<AwaitedReport>,
-    /// Whether a message was accepted and can no longer be reported as undelivered.
+    /// Whether a message was accepted and is considered delivered, because no failure report can arrive for it
+    /// anymore.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub delivered: bool,
     /// When to check whether a slow provider is delaying the page.
@@ -113,17 +114,17 @@ pub struct AwaitedReport {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Notification {
     pub contact: PageContact,
-    /// Whether it is sent immediately and unbundled, like a service's first page.
+    /// Whether the notification is sent immediately and unbundled, like a service's first page.
     pub alone: bool,
     /// Whether the user may already have been notified by a message with an unknown outcome.
     pub may_repeat: bool,
     pub due: Timestamp,
-    /// Number of attempts to send it, including one in progress.
+    /// Number of attempts to send the notification, including any attempt in progress.
     pub attempts: u32,
-    /// When it was first claimed.
+    /// When the notification was first claimed.
     pub first_tried: Option<Timestamp>,
     /// Why the latest attempt failed or, if there has been no attempt, why the notification was postponed. Older
-    /// releases drop this field from snapshots, which at worst costs one more retry of a superseded page.
+    /// releases drop this field from snapshots. At worst, that causes one extra retry of a superseded page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_error: Option<Arc<str>>,
     pub progress: Progress,
@@ -132,9 +133,9 @@ pub struct Notification {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Progress {
-    /// Waiting until it is due.
+    /// The notification is waiting for its due time.
     Planned,
-    /// A process is sending it.
+    /// A process is sending the notification.
     Claimed {
         process: Uuid,
         /// Sending must begin before this time.
@@ -182,17 +183,18 @@ pub struct Counts {
 }
 
 impl State {
-    /// Returns when the next claim expires or the next page check is due. The stage must decide at that time even
-    /// without input.
+    /// Returns when the next claim expires or the next page check is due. The stage must run a decision at that
+    /// time, even if there is no input.
     pub fn next_due(&self) -> Option<Timestamp> {
         let claim = self.claims.get_min().map(|(overdue, _)| *overdue);
         let check = self.page_checks.get_min().map(|(at, _)| *at);
-        // Notifications from before a restore are due immediately, whatever the clock showed at the time.
+        // Notifications from before a restore must be ended immediately, regardless of their due times.
         let restored = self.earlier_epoch_notifications().next().map(|_| Timestamp::EPOCH);
         [claim, check, restored].into_iter().flatten().min()
     }
 
-    /// Whether every server runs 0.5.0 or later, so that the facts of that release may be written.
+    /// Whether format 8 is enabled. If so, every server runs 0.5.0 or later, and the facts introduced in that
+    /// release may be written.
     pub(crate) fn has_format_8(&self) -> bool {
         self.format >= crate::format::FORMAT_8
     }
@@ -202,8 +204,8 @@ impl State {
         self.notifications.keys().copied().take_while(|id| id.page().epoch() < self.epoch)
     }
 
-    /// Returns the claims of a failed process that other processes may take over. The process may only be suspended
-    /// and could still send them, so this is limited to idempotent channels.
+    /// Returns the claims of a failed process that other processes may take over. Only claims on idempotent
+    /// channels qualify, because the process may merely be suspended and could still send its messages.
     pub fn releasable_claims(&self, failed_process: Uuid) -> impl Iterator<Item = NotificationId> {
         let releasable =
             move |claim: &OpenClaim| claim.process == failed_process && claim.channel.is_idempotent();
@@ -219,8 +221,8 @@ impl State {
         })
     }
 
-    /// Returns when a process with this per-channel capacity can next send something. The time is in the past if a
-    /// notification is already due.
+    /// Returns the next time at which a process with this per-channel capacity can send a notification. The time is
+    /// in the past if a notification is already due.
     pub(crate) fn next_send(&self, channels: &[(Channel, usize)]) -> Option<Timestamp> {
         let with_room = channels.iter().filter(|(_, room)| *room > 0);
         let none = BTreeSet::new();
@@ -294,7 +296,8 @@ impl State {
         self.pages.get(&id.page()).map_or(Rank::Ordinary, |page| page.rank())
     }
 
-    /// Returns the time until which earlier messages to the same contact method hold back a planned notification.
+    /// Returns the time until which a planned notification is delayed by earlier messages to the same contact
+    /// method.
     pub(crate) fn held_until(&self, id: NotificationId) -> Option<Timestamp> {
         let message = self
             .notifications
@@ -315,7 +318,7 @@ impl Notification {
         (self.contact.channel, self.contact.id)
     }
 
-    /// Whether no process is sending it.
+    /// Whether the notification is waiting to be claimed.
     pub fn is_planned(&self) -> bool {
         self.progress == Progress::Planned
     }
@@ -340,8 +343,9 @@ impl Page {
     }
 }
 
-/// Returns when a claim with this deadline expires. If the receiver does not deduplicate, the claiming process is
-/// sure to have a response by then, whatever its clock shows. If the receiver does, an earlier expiry is safe.
+/// Returns when a claim with this deadline expires. If the receiver does not deduplicate, the expiry is late enough
+/// that the claiming process must have received a response or timed out, even with clock skew. If the receiver
+/// deduplicates, a resend is harmless, so the claim expires earlier.
 pub fn claim_expires_at(deadline: Timestamp, channel: Channel) -> Timestamp {
     let response_timeout =
         if channel.spec().deduplicates { DEDUPLICATED_RESPONSE_TIMEOUT } else { PROVIDER_TIMEOUT_MAX };

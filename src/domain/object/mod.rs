@@ -1,4 +1,5 @@
-//! What all configuration objects have in common: an ID, a name, references, and an indexed [`Table`].
+//! The parts that all configuration objects share: an ID, a name, references to other objects, and an indexed
+//! [`Table`].
 
 pub mod sealed;
 mod table;
@@ -18,7 +19,7 @@ use crate::id::ObjectId;
 
 pub use self::table::Table;
 
-/// A configuration object of one kind.
+/// A configuration object. Each implementing type represents one kind of object.
 pub trait Object: Clone + 'static {
     const KIND: Kind;
     type Id: Id;
@@ -38,7 +39,7 @@ pub trait Object: Clone + 'static {
     fn references(&self) -> Vec<ObjectId>;
 }
 
-/// Implements the parts of [`Object`] that only return a field.
+/// Implements the [`Object`] methods that simply return a field.
 macro_rules! object_fields {
     ($kind:expr, id: $id:ty, name: $name:ident) => {
         const KIND: Kind = $kind;

@@ -1,6 +1,7 @@
-//! Encrypted text for contact data and secrets inside facts. Reading it requires the installation's key file.
+//! Encrypted text for the contact details and secrets that facts contain. Decrypting it requires the installation's
+//! key file.
 //!
-//! Sealed text is opaque to this crate. `pd_pipeline::keyring` seals and opens it.
+//! Sealed text is opaque to this crate. `pd_pipeline::keyring` encrypts (seals) and decrypts (opens) it.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub struct Sealed {
     /// `<key id>.<base64 of nonce and ciphertext>`.
     pub text: Arc<str>,
-    /// Keyed hash of the plain text (case folded, trimmed); 32 hex digits.
+    /// A keyed hash of the trimmed, case-folded plain text, as 32 hex digits.
     pub fingerprint: Arc<str>,
 }
 
@@ -43,7 +44,7 @@ impl fmt::Debug for SealedKey {
     }
 }
 
-/// Computes [`Sealed::fingerprint`], to look up sealed text without opening it.
+/// Computes [`Sealed::fingerprint`], so that sealed text can be looked up without decrypting it.
 pub trait Fingerprinter: Sync {
     fn fingerprint(&self, plain: &str) -> Arc<str>;
 }

@@ -13,7 +13,7 @@ use pd_base::time::Timestamp;
 use super::{Object, fold_name};
 use crate::id::ObjectId;
 
-/// Objects by ID. Dereferences to the underlying map.
+/// A table of objects, keyed by ID. Dereferences to the underlying map.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Table<T: Object> {
     pub(crate) objects: OrdMap<T::Id, Arc<T>>,
@@ -27,7 +27,7 @@ struct Indices {
     names: OrdSet<(Arc<str>, ObjectId)>,
     ages: OrdSet<(Timestamp, ObjectId)>,
     unique_keys: OrdSet<(Arc<str>, ObjectId)>,
-    /// Each referenced object, with the object that refers to it.
+    /// Pairs of a referenced object and an object that refers to it.
     referrers: OrdSet<(ObjectId, ObjectId)>,
 }
 

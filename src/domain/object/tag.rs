@@ -20,7 +20,7 @@ pub(crate) const TAGS_PER_ENTITY_MAX: usize = 50;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Tag {
     pub id: ObjectId,
-    /// Unique, ignoring case.
+    /// The tag's label, which is unique regardless of case.
     pub label: Arc<str>,
     /// The objects that have this tag, sorted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -33,7 +33,7 @@ pub struct Tag {
 pub struct TagChange {
     pub entity: ObjectId,
     pub add: Vec<ObjectId>,
-    /// Tags to add by label. Missing ones are created.
+    /// Tags to add by label. A tag that does not exist yet is created.
     pub add_labels: Vec<Arc<str>>,
     pub remove: Vec<ObjectId>,
 }

@@ -23,12 +23,12 @@ pub struct Offer {
     pub schedule: ScheduleId,
     /// The user whose shifts are offered.
     pub user: UserId,
-    /// The offered shifts, in order. In a command, these are instead the time ranges within which the user's shifts
-    /// are offered.
+    /// The offered shifts, in order. In a command, this field instead holds time ranges, and the user's shifts
+    /// within those ranges are offered.
     pub shifts: Vec<Span>,
     /// The users who are asked to cover. In a command, an empty list means the user's team.
     pub asked: Vec<UserId>,
-    /// May be empty.
+    /// A note to the colleagues, which may be empty.
     pub note: Arc<str>,
 }
 

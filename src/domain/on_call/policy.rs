@@ -11,18 +11,19 @@ use strum::VariantArray;
 use crate::id::{EscalationRuleId, ObjectId, PolicyId, ScheduleId, TeamId, UserId};
 use crate::object::{Object, object_fields};
 
-/// An ordered list of levels.
+/// An escalation policy, which is an ordered list of levels.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct EscalationPolicy {
     pub id: PolicyId,
-    /// Unique, at most 255 characters.
+    /// A unique name of at most 255 characters.
     pub name: Arc<str>,
     pub description: Option<Arc<str>>,
     /// Number of times that all levels are repeated after the first round; at most 9.
     pub num_loops: u8,
-    /// Whether to announce handoffs even if no service uses the policy (`always`).
+    /// Whether to announce handoffs even if no service uses the policy. This corresponds to PagerDuty's `always`
+    /// setting.
     pub hand_off_always: bool,
-    /// 1 to 20 levels.
+    /// The policy's levels, of which there are 1 to 20.
     pub rules: Vec<EscalationRule>,
     pub created_at: Timestamp,
 }
@@ -47,7 +48,7 @@ pub struct EscalationRule {
     pub id: EscalationRuleId,
     /// Time to wait for an acknowledgment before the next level is paged.
     pub delay: Duration,
-    /// 1 to 10 targets.
+    /// The level's targets, of which there are 1 to 10.
     pub targets: Vec<Target>,
     /// Which of the targets are paged.
     #[serde(default, skip_serializing_if = "Strategy::is_default")]

@@ -28,12 +28,12 @@ pub enum ShiftNoticeKind {
     Test,
 }
 
-/// Tracks which of a schedule's handoffs have been announced to users. It is compared with the current schedule, so
-/// that a last-minute override is announced and no edit causes a duplicate announcement.
+/// Tracks which of a schedule's handoffs have been announced to users. Each check compares this record with the
+/// current schedule, so that a last-minute override is announced and an edit never causes a duplicate announcement.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ShiftWatch {
     pub checked_at: Timestamp,
-    /// When the next check is due, or `None` if only a configuration change triggers one.
+    /// When the next check is due, or `None` if no check is needed until the configuration changes.
     pub next_at: Option<Timestamp>,
     /// Announcements already sent for upcoming or very recent handoffs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -41,7 +41,7 @@ pub struct ShiftWatch {
     /// Test pages that have not been confirmed yet, at most one per user.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<ShiftTest>,
-    /// The latest handoff that was considered for a summary.
+    /// The time of the latest handoff that was checked for whether it needs a handoff summary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub handed_over_at: Option<Timestamp>,
 }

@@ -19,7 +19,7 @@ impl State {
         self.business_services.get(&id).map_or(&[], |business| &business.depends_on)
     }
 
-    /// The services and business services that depend on this one.
+    /// Returns the services and business services that depend directly on `id`.
     pub fn dependent_services(&self, id: ObjectId) -> impl Iterator<Item = ObjectId> {
         let services = self.services.referrers(id).map(|service| service.id.object_id());
         services.chain(self.business_services.referrers(id).map(|business| business.id))

@@ -1,7 +1,8 @@
 //! Determines which events are forwarded.
 //!
-//! Format 5 journals have no facts for queuing these events, and their other facts refer to queued events by
-//! number. A change to this logic must therefore not apply to a state in that format.
+//! Format 5 journals do not record the queuing of these events as facts, yet their other facts refer to queued
+//! events by number. Changing this logic would renumber the events on replay, so changes must not apply to a state
+//! in format 5.
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ use crate::incident::{Alert, Incident, LogEntry, LogEntryKind, Status};
 use crate::notification::forward::queue::QueuedEvent;
 use crate::state::State;
 
-/// At most one repeat of an alert is forwarded per interval of this length.
+/// The minimum interval between forwarded repeats of the same alert.
 const REPEAT_MILLIS: i64 = 60_000;
 
 type Events = Vec<(ServiceId, QueuedEvent)>;
@@ -61,7 +62,8 @@ fn events(state: &State, fact: &Fact) -> Option<Events> {
         Fact::AlertResolved { number, alert, at, .. } => {
             single_event(find_alert(number, alert)?, Resolve, at)
         }
-        // The reopening was forwarded as a trigger, which would page during the snooze.
+        // A resumed snooze counts as an acknowledgment. The reopening was forwarded as a trigger, which would
+        // otherwise cause a page during the snooze.
         Fact::IncidentAcknowledged { number, at, .. } | Fact::SnoozeResumed { number, at, .. } => {
             let incident =
                 state.incidents.get(number).filter(|incident| incident.status == Status::Triggered)?;

@@ -14,7 +14,7 @@ use crate::span::Span;
 use crate::state::State;
 use crate::user::{Channel, Urgency};
 
-/// Returns the user's duties in handover order.
+/// Returns the user's duties, in the order in which they are handed over.
 pub fn duties(state: &State, user: UserId, now: Timestamp) -> Vec<Duty> {
     let mut found = Vec::from_iter((state.last_resort() == Some(user)).then_some(Duty::LastResort));
     for schedule in state.schedules.referrers(user) {
@@ -27,7 +27,7 @@ pub fn duties(state: &State, user: UserId, now: Timestamp) -> Vec<Duty> {
         found.extend(overrides.map(|entry| Duty::Override(schedule.id, entry.id)));
     }
     for (policy, _) in state.permanent_levels(user) {
-        // A team simply loses a member, unless it has no other responder.
+        // A level that targets the user's team needs no handover, unless the user is the team's only responder.
         let levels = policy.rules.iter().filter(|rule| {
             rule.targets.contains(&Target::User(user))
                 || state.direct_targets(rule).eq([DirectTarget::User(user)])
@@ -88,8 +88,8 @@ impl Duty {
     }
 }
 
-/// Proposes a successor for `user`. Among the users who can be paged, it prefers, in order, someone who is
-/// reachable, a teammate, someone who is not on time off, and the user making the request.
+/// Proposes a successor for `user` from among the users who can be paged. In order of priority, it prefers someone
+/// who is reachable, a teammate, someone who is not on time off, and the requester.
 pub fn propose(
     state: &State,
     user: UserId,

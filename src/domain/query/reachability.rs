@@ -1,4 +1,4 @@
-//! Whether a page would reach a user.
+//! Predicts whether a page would reach a user.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,8 +14,8 @@ pub enum Reachability {
     /// A message can be sent.
     Reached {
         channel: Channel,
-        /// The delay between the page and the message. Earlier notifications that cannot be sent are abandoned
-        /// immediately.
+        /// The delay between the page and the message. Earlier notifications that cannot be sent fail immediately,
+        /// so they add no delay.
         after: Duration,
         /// `false` if the user has no rule for this urgency, in which case the first contact method is used
         /// immediately.
@@ -23,7 +23,7 @@ pub enum Reachability {
     },
     /// The user has no contact method.
     NoContactMethod,
-    /// No provider is configured for these channels, and the page would use no others.
+    /// The page would use only these channels, and none of them has a provider configured.
     NoProvider(Vec<Channel>),
 }
 
@@ -40,7 +40,8 @@ pub fn reachability(user: &User, urgency: Urgency, channels: &BTreeSet<Channel>)
         return Reachability::NoContactMethod;
     }
     match steps.iter().find(|step| channels.contains(&step.contact.channel)) {
-        // Earlier notifications fail immediately, and each failure skips the delay of the next one.
+        // Earlier steps fail immediately, and a failure starts the next step without its delay. Only the first
+        // step's delay counts.
         Some(step) => Reachability::Reached {
             channel: step.contact.channel,
             after: steps[0].due.since(Timestamp::EPOCH),

@@ -14,17 +14,17 @@ pub(crate) const COUNT_MAX: usize = 5_000;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct BusinessService {
     pub id: ObjectId,
-    /// Unique, because dependencies in configuration files refer to it by name.
+    /// The name must be unique, because dependencies in configuration files refer to business services by name.
     pub name: Arc<str>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<Arc<str>>,
-    /// Free text.
+    /// Whom to contact about the business service, as free text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point_of_contact: Option<Arc<str>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub team: Option<TeamId>,
-    /// The services and business services that this one depends on, sorted. Ignored in requests, because
-    /// dependencies have their own operation.
+    /// The services and business services that this business service depends on, sorted. Ignored in requests,
+    /// because dependencies are changed through a separate operation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub depends_on: Vec<ObjectId>,
     pub created_at: Timestamp,

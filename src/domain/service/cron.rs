@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 const EXPRESSION_BYTES_MAX: usize = 255;
 /// Maximum number of runs that are skipped when the clocks go back: one per minute, for up to three hours.
 const REPEATED_RUNS_MAX: usize = 181;
-/// Maximum number of DST transitions before the next run. A February 29 on a given weekday may be 40 years away.
+/// Maximum number of DST transitions to step through when searching for the next run. The limit is high because a
+/// February 29 on a given weekday may be 40 years away.
 const CHANGES_MAX: usize = 100;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -56,8 +57,8 @@ impl Cron {
         }
     }
 
-    /// Parses the expression. If the day or the weekday begins with `*`, as `*/2` does, both must match. Otherwise,
-    /// either is enough.
+    /// Parses the expression. If the day or weekday field begins with `*`, as `*/2` does, a date must match both
+    /// fields. Otherwise, it need only match one of them.
     fn parsed(&self) -> Result<croner::Cron, croner::errors::CronError> {
         let [_, _, day, _, weekday] = self.stars();
         CronParser::builder().dom_and_dow(day || weekday).build().parse(&self.expression)
@@ -70,8 +71,8 @@ impl Cron {
     }
 }
 
-/// Returns the next run of a job with a fixed time. A time that the clocks skip resolves to the moment of the
-/// change, and a time that occurs twice runs only once.
+/// Returns the next run of a job that is scheduled at a fixed time. If a DST change skips that time, the job runs
+/// at the moment of the change. If the time occurs twice, the job runs only once.
 fn next_fixed_time(cron: &croner::Cron, zone: &Zone, at: Timestamp) -> Option<Timestamp> {
     let mut local = zone.civil(at.whole_second());
     for _ in 0..REPEATED_RUNS_MAX {
@@ -83,8 +84,8 @@ fn next_fixed_time(cron: &croner::Cron, zone: &Zone, at: Timestamp) -> Option<Ti
     Some(zone.instant(local))
 }
 
-/// Returns the next instant at which the wall clock matches. A skipped time never matches, and a time that occurs
-/// twice matches twice.
+/// Returns the next instant at which the wall clock matches the expression. A time that DST skips never matches,
+/// and a time that occurs twice matches twice.
 fn next_wall_clock_match(cron: &croner::Cron, zone: &Zone, mut from: Timestamp) -> Option<Timestamp> {
     for changes in 0..CHANGES_MAX {
         // A run may fall exactly on a DST transition.
@@ -110,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_follow_the_local_clock() {
+    fn next_run_is_computed_in_local_time() {
         for (expression, at, next) in [
             ("0 6-23 * * *", "2026-01-05T12:00:00+01:00", "2026-01-05T13:00:00+01:00"),
             ("0 6-23 * * *", "2026-01-05T23:00:05+01:00", "2026-01-06T06:00:00+01:00"),
@@ -119,7 +120,8 @@ mod tests {
             ("30 2 * * *", "2026-03-28T02:31:00+01:00", "2026-03-29T03:00:00+02:00"),
             ("30 2 * * *", "2026-10-25T02:31:00+02:00", "2026-10-26T02:30:00+01:00"),
             ("0,30 1-3 * * *", "2026-10-25T02:30:00+02:00", "2026-10-25T03:00:00+01:00"),
-            // With `*` in the minute or hour, skipped times are not made up, and repeated times run twice.
+            // With `*` in the minute or hour field, the job does not run at times that DST skips, and runs twice at
+            // times that repeat.
             ("*/20 2 * * *", "2026-03-28T02:40:00+01:00", "2026-03-30T02:00:00+02:00"),
             ("15 */2 * * *", "2026-03-29T00:15:00+01:00", "2026-03-29T04:15:00+02:00"),
             ("15 * * * *", "2026-03-29T01:15:00+01:00", "2026-03-29T03:15:00+02:00"),
@@ -128,7 +130,8 @@ mod tests {
             ("@hourly", "2026-10-25T02:00:00+02:00", "2026-10-25T02:00:00+01:00"),
             ("* * * * *", "2026-10-25T02:01:00+01:00", "2026-10-25T02:02:00+01:00"),
             ("*/30 6 1 7 *", "2026-07-01T06:30:00+02:00", "2027-07-01T06:00:00+02:00"),
-            // Mondays with an odd date, then the 13th if it is a Sunday, Tuesday, Thursday or Saturday.
+            // The first case matches Mondays that fall on an odd date. The second matches the 13th if it is a
+            // Sunday, Tuesday, Thursday or Saturday.
             ("0 0 */2 * 1", "2026-01-05T00:00:00+01:00", "2026-01-19T00:00:00+01:00"),
             ("0 0 13 * */2", "2026-01-13T00:00:00+01:00", "2026-06-13T00:00:00+02:00"),
             // Without `*`, a match on either the day or the weekday is enough.

@@ -18,7 +18,8 @@ pub struct Dependency {
 }
 
 impl Dependency {
-    /// Returns an ID derived from both sides, so that it is stable and does not need to be stored.
+    /// Returns the dependency's ID. It is derived from the IDs of both objects, so it is stable and does not need
+    /// to be stored.
     pub fn id(self) -> String {
         format!("D{}{}", self.dependent, self.supporting)
     }

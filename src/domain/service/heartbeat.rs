@@ -20,16 +20,18 @@ use crate::span::Span;
 pub const DETAIL_CHARS_MAX: usize = 1_024;
 /// Lower bound for the default grace period.
 const DEFAULT_GRACE_MIN: Duration = Duration::from_secs(60);
-/// Maximum offset between checks of heartbeats that are due at the same time.
+/// Maximum jitter added to a heartbeat's deadline, to spread out the checks of heartbeats that are due at the same
+/// time.
 const SPREAD_MAX: Duration = Duration::from_secs(30);
-/// The default grace period with a cron expression. It allows for the runtime, because a job pings when it
-/// finishes.
+/// The default grace period for a heartbeat with a cron expression. A job pings when it finishes, so the grace
+/// period must cover its runtime.
 const CRON_GRACE: Duration = Duration::from_secs(5 * 60);
 /// A ping up to this long before a scheduled run counts for that run, because the job's clock may be ahead.
 const EARLY_MAX: Duration = Duration::from_secs(10);
-/// After a server starts or resumes, checks wait this long for it to report the outage and process stored pings.
+/// How long checks are postponed after a server starts or resumes. This gives the server time to record the outage
+/// and to process stored pings.
 const SETTLE_TIME: Duration = Duration::from_secs(15);
-/// Maximum delay of a check, so that a server in a crash loop cannot postpone checks indefinitely.
+/// The longest that a check can be postponed, so that a server in a crash loop cannot delay checks indefinitely.
 pub(crate) const CHECK_DELAY_MAX: Duration = Duration::from_secs(75);
 
 /// Returns when to check a heartbeat that is due at `due_at`, given that a server last started or resumed at
@@ -75,14 +77,14 @@ impl Object for Heartbeat {
 }
 
 impl Heartbeat {
-    /// Returns the default grace period: a tenth of the period but at least a minute, or a fixed time with a cron
-    /// expression.
+    /// Returns the default grace period, which is a tenth of the period but at least a minute. A heartbeat with a
+    /// cron expression gets a fixed grace period.
     pub fn default_grace(period: Duration) -> Duration {
         if period.is_zero() { CRON_GRACE } else { (period / 10).max(DEFAULT_GRACE_MIN) }
     }
 
-    /// Returns the deadline for the next ping after one at `at`. It includes an offset derived from the ID, so that
-    /// heartbeats that stop at the same time do not all open incidents simultaneously.
+    /// Returns the deadline for the next ping, given a ping at `at`. The deadline includes jitter derived from the
+    /// ID, so that heartbeats that stop at the same time do not all open incidents simultaneously.
     pub(crate) fn due_after(&self, at: Timestamp) -> Timestamp {
         let expected = match &self.cron {
             Some(cron) => cron.next_after(at.plus(EARLY_MAX)).unwrap_or(crate::on_call::schedule::TIME_MAX),
@@ -91,7 +93,7 @@ impl Heartbeat {
         expected.plus(self.grace).plus(self.check_offset())
     }
 
-    /// Returns the deadline for the next ping after one of this kind.
+    /// Returns the deadline for the next ping, given a ping of this kind at `at`.
     pub(crate) fn due_after_ping(&self, kind: PingKind, at: Timestamp) -> Timestamp {
         match (kind, self.max_runtime) {
             (PingKind::Start, Some(runtime)) => at.plus(runtime),
@@ -104,8 +106,8 @@ impl Heartbeat {
         if outage.start > due_at || outage.end <= self.earliest_expected(due_at) {
             return None;
         }
-        // A brief outage extends the deadline only once. Otherwise, a daily restart would hide a dead daily job
-        // forever.
+        // Brief outages may extend the deadline only once between pings. Otherwise, a daily restart would keep
+        // extending it, and a dead daily job would never be reported.
         let is_brief = outage.end.since(outage.start) < self.grace && outage.end < due_at;
         if is_brief && self.beat.is_extended {
             return None;
@@ -119,7 +121,7 @@ impl Heartbeat {
         let earliest = match self.beat.started_at {
             Some(started_at) if self.max_runtime.is_some() && !self.beat.is_extended => started_at,
             _ if self.cron.is_some() => expected.minus(EARLY_MAX),
-            // A job whose runtime varies can be as early as it can be late.
+            // If a job's runtime varies, its ping can arrive up to a grace period early as well as late.
             _ => expected.minus(self.grace),
         };
         self.beat.last.as_ref().map_or(earliest, |last| earliest.max(last.at))
@@ -157,7 +159,7 @@ pub struct HeartbeatState {
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
 pub enum Health {
-    /// No ping has been received yet, and none is expected until the first one arrives.
+    /// No ping has been received yet. Monitoring starts with the first ping.
     #[default]
     New,
     /// The latest ping arrived on time.
@@ -209,7 +211,7 @@ impl PingKind {
 pub struct Ping {
     /// Where the ping is stored.
     pub address: EventAddress,
-    /// When the intake accepted the ping, or an earlier time if the ping was delayed.
+    /// When the intake accepted the ping. For a ping that was delayed on the way, this is an earlier time.
     pub at: Timestamp,
     /// The heartbeat's key.
     pub key: RoutingKey,

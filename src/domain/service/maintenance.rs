@@ -31,7 +31,7 @@ pub struct MaintenanceWindow {
     pub condition: Option<Condition>,
     /// For a weekly window, the start of the current or next occurrence.
     pub start: Timestamp,
-    /// Exclusive.
+    /// The end of the window, exclusive.
     pub end: Timestamp,
     /// `None` if the window does not repeat.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -77,7 +77,7 @@ pub struct Weekly {
     pub days: Vec<u8>,
     /// Minutes since midnight.
     pub minute: u16,
-    /// At most a day.
+    /// The length of each occurrence, at most a day.
     pub duration: Duration,
     /// No occurrence starts at or after this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn recurrence_respects_from_and_until() {
+    fn weekly_window_recurs_only_between_its_start_and_end_dates() {
         let mut window = weekly("UTC", &[1, 3], "08:00", 1);
         window.until = Timestamp::parse("2026-01-07T08:00:00Z");
         check(&window, "2026-01-05T00:00:00Z", "2026-01-05T08:00:00Z 2026-01-05T09:00:00Z");
@@ -188,8 +188,8 @@ mod tests {
     }
 
     proptest::proptest! {
-        /// In every zone and from any instant over five years, the next occurrence ends later and has the right
-        /// length, and consecutive occurrences do not overlap.
+        /// Checks, for any zone and any instant in a five-year range, that the next occurrence ends after that
+        /// instant and has the right length, and that consecutive occurrences do not overlap.
         #[test]
         fn next_occurrence_exists_in_every_time_zone(
             zone in 0usize..600, hours in 0i64..43_800, minute in 0u16..1440, day in 1u8..=7, other in 1u8..=7,

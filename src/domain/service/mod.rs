@@ -31,7 +31,7 @@ use crate::object::{Object, fold_name, object_fields};
 /// The name of the service on which `pd` reports its own problems.
 pub const OWN_SERVICE: &str = "pd";
 
-/// Something that can fail, and that users are responsible for.
+/// A system or component that can fail, and that on-call users are responsible for.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Service {
     pub id: ServiceId,
@@ -72,20 +72,21 @@ pub struct Service {
     /// `None` if the service has no rules and no catch-all actions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub orchestration: Option<Arc<Orchestration>>,
-    /// Whether the orchestration is kept but skipped.
+    /// If true, the orchestration stays configured but is not evaluated.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub orchestration_disabled: bool,
     /// The services and business services that this service depends on, sorted. See [`self::dependency`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub depends_on: Vec<ObjectId>,
-    /// In order of creation.
+    /// The service's integrations, in order of creation.
     pub integrations: Vec<Integration>,
 }
 
 impl Object for Service {
     object_fields!(Kind::Service, id: ServiceId, name: name);
 
-    /// Includes the service's integrations, because alerts refer only to an integration and not to its service.
+    /// Returns the IDs that the service refers to. These include its own integrations, because an alert records
+    /// only its integration and the service must be found from that.
     fn references(&self) -> Vec<ObjectId> {
         let integrations = self.integrations.iter().map(|integration| integration.id.object_id());
         integrations
@@ -96,8 +97,8 @@ impl Object for Service {
 }
 
 impl Service {
-    /// Returns the urgency of an incident that opens at `now`. `severity` is `None` for an incident that was opened
-    /// manually without one.
+    /// Returns the urgency of an incident that opens at `now`. `severity` is `None` if the incident was opened
+    /// manually without a severity.
     pub fn urgency(&self, severity: Option<Severity>, now: Timestamp) -> Urgency {
         let (during, outside) = match self.urgency_rule {
             UrgencyRule::Constant(urgency) => return urgency,
@@ -132,7 +133,7 @@ pub enum UrgencyRule {
 }
 
 impl UrgencyRule {
-    /// Whether the urgency depends on the severity during at least some hours.
+    /// Whether the urgency depends on the severity, either always or at certain hours.
     pub(crate) fn follows_severity(self) -> bool {
         match self {
             Self::Constant(_) => false,
@@ -168,20 +169,21 @@ impl HoursUrgency {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Grouping {
-    /// Groups alerts that arrive within this time after the incident opened or, if `None`, until it is resolved.
+    /// Groups alerts that arrive within this time after the incident opened. If `None`, alerts are grouped until
+    /// the incident is resolved.
     Time(Option<Duration>),
     /// Groups alerts whose fields are equal.
     Fields {
         /// The fields to compare, such as `source` and `custom_details.host`.
         fields: Vec<Arc<str>>,
-        /// Whether all fields must be equal, rather than any.
+        /// If true, all of the fields must be equal. If false, one equal field is enough.
         all: bool,
         /// Maximum time between an alert and the one before it.
         within: Duration,
     },
 }
 
-/// A way for events to reach a service.
+/// An endpoint through which an alert source sends events to a service.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Integration {
     pub id: IntegrationId,
@@ -202,8 +204,8 @@ pub struct Integration {
     pub former_keys: Vec<FormerKey>,
 }
 
-/// A routing key that was replaced. It is kept after it expires, so that events accepted earlier can still be
-/// routed.
+/// A routing key that has been rotated out. It is kept even after it expires, so that events that were accepted
+/// before then can still be routed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct FormerKey {
     pub routing_key: RoutingKey,
@@ -236,7 +238,7 @@ impl Integration {
 /// The secret that an alert source signs its requests with.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SigningSecret {
-    /// The key that seals `text`.
+    /// The key that encrypts `text`.
     pub key: SealedKey,
     pub text: Sealed,
 }

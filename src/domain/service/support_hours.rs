@@ -17,9 +17,10 @@ pub struct SupportHours {
     pub time_zone: Arc<str>,
     /// Weekdays from 1 (Monday) to 7 (Sunday). Sorted, without duplicates, and not empty.
     pub days: Vec<u8>,
-    /// Seconds after midnight.
+    /// The start time, in seconds after midnight.
     pub start: u32,
-    /// Seconds after midnight. A value at or before `start` is on the next day, so equal values mean a whole day.
+    /// The end time, in seconds after midnight. If it is at or before `start`, it falls on the next day, so equal
+    /// values mean a full 24 hours.
     pub end: u32,
 }
 
@@ -45,7 +46,8 @@ pub struct UrgencyChange {
     pub to: Urgency,
 }
 
-/// Number of days searched for the next edge: a week, plus the adjacent days and one that a DST change may skip.
+/// Number of days to search for the next start or end. This is a week plus a margin for the adjacent days, and for
+/// a period that a DST change skips.
 const DAYS: i64 = 9;
 
 impl SupportHours {
@@ -97,7 +99,7 @@ fn instant(zone: &Zone, date: Date, seconds: u32) -> Option<Timestamp> {
     zone.instant_after_gap(date.to_datetime(time))
 }
 
-/// Returns the first scheduled change after `now` to an urgency other than `urgency`.
+/// Returns the first scheduled action after `now` that would change an incident's `urgency` to a different value.
 pub(crate) fn next_change(
     hours: &SupportHours,
     actions: &[ScheduledAction],
@@ -126,8 +128,12 @@ mod tests {
     fn check(hours: &SupportHours, now: &str, open: bool, start: &str, end: &str) {
         let now = at(now);
         assert_eq!(hours.contains(now), open, "{now}");
-        assert_eq!(hours.next(Edge::Start, now), Some(at(start)), "start after {now}");
-        assert_eq!(hours.next(Edge::End, now), Some(at(end)), "end after {now}");
+        assert_eq!(
+            hours.next(Edge::Start, now),
+            Some(at(start)),
+            "wrong next start of support hours after {now}"
+        );
+        assert_eq!(hours.next(Edge::End, now), Some(at(end)), "wrong next end of support hours after {now}");
     }
 
     #[test]
@@ -153,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn skipped_and_repeated_local_times_are_resolved() {
+    fn support_hours_handle_dst_transitions() {
         // 02:00 to 03:00 is skipped on 2026-03-29: hours that begin at 02:30 begin at 03:30.
         let early =
             SupportHours { start: 2 * 3600 + 1800, ..hours("Europe/Berlin", &[1, 2, 3, 4, 5, 6, 7], 2, 5) };
@@ -166,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn next_change_skips_actions_that_keep_the_urgency() {
+    fn next_urgency_change_skips_actions_with_no_effect() {
         let office = hours("Europe/Berlin", &[1, 2, 3, 4, 5], 9, 17);
         let actions = [
             ScheduledAction { at: Edge::Start, to: Urgency::High },

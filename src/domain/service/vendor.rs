@@ -17,12 +17,12 @@ pub struct Vendor {
     pub website: Option<&'static str>,
 }
 
-/// Integrations store these IDs, so they must never change.
+/// The source of a vendor's ID. Integrations store these IDs, so they must never change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum VendorId {
-    /// PagerDuty's ID, which other programs hard-code.
+    /// The same ID as in PagerDuty, because other programs hard-code it.
     PagerDuty(&'static str),
-    /// The number from which each installation derives its own ID.
+    /// A fixed number, from which each installation derives its own ID for the vendor.
     BuiltIn(u64),
 }
 
@@ -65,7 +65,7 @@ impl Vendor {
         VENDORS.into_iter().find(|vendor| vendor.id(key) == id)
     }
 
-    /// Returns the vendor with this name, ignoring case, or with this PagerDuty ID.
+    /// Looks up a vendor by name (case-insensitive) or by PagerDuty ID.
     pub fn named(name: &str) -> Option<Self> {
         VENDORS.into_iter().find(|vendor| {
             vendor.name.eq_ignore_ascii_case(name.trim()) || matches!(vendor.id, PagerDuty(id) if id == name)

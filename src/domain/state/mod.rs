@@ -65,7 +65,7 @@ pub struct State {
     pub format: u16,
     /// `None` until the installation is set up.
     pub account: Option<Account>,
-    /// Links to incident pages that were created before this are revoked.
+    /// Links to incident pages are revoked if they were created before this time.
     pub links_revoked_at: Timestamp,
     /// The intakes that the stage reads.
     pub intakes: OrdMap<Uuid, Intake>,
@@ -73,7 +73,7 @@ pub struct State {
     pub services: Table<Service>,
     pub policies: Table<EscalationPolicy>,
     pub schedules: Table<Schedule>,
-    /// Index of the next target of each round-robin level; 0 if absent.
+    /// For each round-robin level, the index of the next target to page. A missing entry means 0.
     pub round_robin: OrdMap<EscalationRuleId, u32>,
     pub feeds: Table<Feed>,
     pub calendars: Table<Calendar>,
@@ -89,19 +89,20 @@ pub struct State {
     pub sharing_keys: OrdSet<IntegrationId>,
     /// The latest change events for each service, oldest first.
     pub change_events: OrdMap<ServiceId, Vector<Arc<ChangeEvent>>>,
-    /// Results of the latest requests with event options. Their IDs sort by time.
+    /// Results of the most recent requests that had event options, keyed by request ID. The IDs sort
+    /// chronologically.
     pub request_results: OrdMap<Uuid, Arc<RequestResult>>,
     /// Open incidents, and resolved ones that are not yet archived.
     pub incidents: OrdMap<IncidentNumber, Arc<Incident>>,
-    /// The open incident of each open alert.
+    /// Maps each open alert to its incident.
     pub open_alerts: OrdMap<(IntegrationId, DedupKey), IncidentNumber>,
     /// Resolved incidents that are not yet archived, by alert. A new trigger may reopen the latest one.
     pub closed_alerts: OrdSet<(IntegrationId, DedupKey, IncidentNumber)>,
     /// Each user's last action, so that it can be undone.
     pub last_actions: OrdMap<UserId, Arc<LastAction>>,
-    /// The open incident of each incident key.
+    /// Maps each incident key to its open incident.
     pub open_keys: OrdMap<(ServiceId, DedupKey), IncidentNumber>,
-    /// When each incident needs a decision.
+    /// Pending incident timers, ordered by due time.
     pub timers: OrdSet<(Timestamp, IncidentNumber, Timer)>,
     /// Resolved incidents to archive, oldest first.
     pub to_archive: OrdSet<(Timestamp, IncidentNumber)>,
@@ -109,22 +110,22 @@ pub struct State {
     pub waiting: OrdSet<(UserId, IncidentNumber)>,
     /// Incidents that are waiting for a retry because they have reached no one.
     pub unreached: Unreached,
-    /// The incidents shown to users as unreached. Unlike `unreached`, this includes those whose retry is in
-    /// progress.
+    /// The incidents that are shown to users as having reached no one. Unlike `unreached`, this includes incidents
+    /// whose retry is in progress.
     pub reached_nobody: OrdSet<IncidentNumber>,
     pub retry_paces: OrdMap<PolicyId, RetryPace>,
     pub conversations: Conversations,
     /// Reply polling state, by provider.
     pub polls: OrdMap<Arc<str>, Poll>,
     pub open_counts: OrdMap<ServiceId, OpenCount>,
-    /// Recent acknowledge and resolve events, by key. They also apply to triggers that were accepted before them
-    /// but are read later.
+    /// Recent acknowledge and resolve events, by dedup key. They are remembered so that they can be applied to a
+    /// trigger that was accepted earlier but is read later.
     pub recent_closes: OrdMap<(IntegrationId, DedupKey), RememberedClose>,
     /// The keys of `recent_closes`, ordered by acceptance time for expiry.
     pub recent_close_order: OrdSet<(Timestamp, IntegrationId, DedupKey)>,
     pub order_marks: Marks,
     pub unapplied: UnappliedLists,
-    /// The IDs that alert sources gave to recent events, used to ignore retries.
+    /// The IDs that alert sources assigned to recent events, used to deduplicate retries.
     pub seen_events: OrdSet<Uuid>,
     /// The entries of `seen_events`, oldest first, for expiry.
     pub seen_event_order: Vector<(Timestamp, Uuid)>,
@@ -145,7 +146,8 @@ pub struct State {
     pub pages_total: u64,
     /// Compiled event rules. A scope without rules has no entry.
     pub rules: OrdMap<RuleScope, Arc<Vec<Rule>>>,
-    /// Counts of drops and failures per event rule, since these do not appear on any incident.
+    /// How often each event rule has dropped an event or failed. These are counted here because they do not appear
+    /// on any incident.
     pub rule_counts: OrdMap<RuleRef, RuleCount>,
     /// Total number of events ever dropped by rules.
     pub dropped_total: u64,
@@ -154,12 +156,12 @@ pub struct State {
     pub clock_correction: Option<ClockCorrection>,
     /// Open incidents that are not currently paging anyone.
     pub held: OrdSet<IncidentNumber>,
-    /// Snoozed incidents with several alerts, which stay open while one of them flaps.
+    /// Snoozed incidents that have several alerts. Such an incident stays open while one of its alerts flaps.
     pub snoozed_groups: OrdSet<(ServiceId, IncidentNumber)>,
-    /// The open incident that alerts with this key join.
+    /// Maps each grouping key to the open incident that new alerts with that key join.
     pub groups: OrdMap<(ServiceId, Arc<str>), IncidentNumber>,
     pub windows: Table<MaintenanceWindow>,
-    /// Maintenance windows by end.
+    /// Maintenance windows, ordered by end time.
     pub window_ends: OrdSet<(Timestamp, MaintenanceWindowId)>,
     /// When each recurring window moves to its next occurrence.
     pub window_timers: OrdSet<(Timestamp, MaintenanceWindowId)>,
@@ -167,8 +169,8 @@ pub struct State {
     pub heartbeat_keys: OrdMap<RoutingKey, HeartbeatId>,
     /// When each heartbeat is due.
     pub heartbeat_timers: OrdSet<(Timestamp, HeartbeatId)>,
-    /// The time since which `pd` is known to have been receiving pings. This is the last process start, or the end
-    /// of the last outage that it detected.
+    /// The time since which `pd` is known to have been able to receive pings. This is the last process start, or
+    /// the end of the last detected outage.
     pub up_since: Timestamp,
     pub teams: Table<Team>,
     pub team_channels: Table<TeamChannel>,
@@ -186,7 +188,8 @@ pub struct State {
     /// Total number of configuration changes ever recorded.
     pub audit_total: u64,
     pub ledger: Ledger,
-    /// Cover requests by number. Holds the latest request, and those whose shifts are upcoming or ended recently.
+    /// Requests for shift cover, by number. Contains the latest request, and any request whose shifts are upcoming
+    /// or ended recently.
     pub cover_requests: OrdMap<u32, Arc<CoverRequest>>,
     /// The latest handoff note for each schedule.
     pub handoff_notes: OrdMap<ScheduleId, Arc<HandoffNote>>,
@@ -202,7 +205,7 @@ pub struct State {
 pub struct CommandRecord {
     pub at: Timestamp,
     pub id: Uuid,
-    /// The client's key, prefixed with its token's ID.
+    /// The client's idempotency key, prefixed with the ID of the client's token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<Arc<str>>,
 }
@@ -217,7 +220,7 @@ pub struct Account {
     pub fallback_user: UserId,
     /// The number of times that the installation has been restored from a backup.
     pub epoch: u32,
-    /// One ID shift per restore, oldest first.
+    /// The offsets applied to incident IDs, one for each restore, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub id_shifts: Vec<IdShift>,
 }
@@ -335,12 +338,14 @@ impl State {
         Some(if self.has_format_7() { heartbeat::check_time(due_at, self.up_since) } else { due_at })
     }
 
-    /// Whether every server runs 0.4.0 or later, so that the facts of that release may be written.
+    /// Whether storage format 7 is enabled. If so, every server runs 0.4.0 or later, and facts introduced in 0.4.0
+    /// may be written.
     pub fn has_format_7(&self) -> bool {
         self.has_format(format::FORMAT_7)
     }
 
-    /// Whether every server runs 0.5.0 or later, so that the facts of that release may be written.
+    /// Whether storage format 8 is enabled. If so, every server runs 0.5.0 or later, and facts introduced in 0.5.0
+    /// may be written.
     pub fn has_format_8(&self) -> bool {
         self.has_format(format::FORMAT_8)
     }

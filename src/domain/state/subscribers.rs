@@ -45,7 +45,7 @@ impl Subscriber for Forward {
         &self.endpoint
     }
 
-    /// A forward has its own queue, so that it does not compete with pages.
+    /// Always false. A forward gets its events from a separate queue, so that they do not compete with pages.
     fn wants(&self, _: EventType, _: &Incident, _: &[TeamId]) -> bool {
         false
     }
@@ -60,7 +60,7 @@ impl Subscriber for TeamChannel {
         &self.endpoint
     }
 
-    /// Escalation policies determine what is posted to a team channel.
+    /// Always false. Escalation policies, rather than subscriptions, determine what is posted to a team channel.
     fn wants(&self, _: EventType, _: &Incident, _: &[TeamId]) -> bool {
         false
     }

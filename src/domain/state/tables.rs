@@ -90,10 +90,10 @@ pub trait AnyTable {
     /// Returns the IDs of the objects with this name, in ID order.
     fn ids_by_name(&self, name: &str) -> Vec<ObjectId>;
 
-    /// The names of the objects that refer to this one.
+    /// Returns the names of the objects in this table that refer to `id`.
     fn referrer_names(&self, id: ObjectId) -> Vec<&str>;
 
-    /// Returns a function that removes an object from this table in a state.
+    /// Returns a function that removes an object from the corresponding table of a given state.
     fn remover(&self) -> fn(&mut State, ObjectId);
 
     /// Returns the IDs of the objects that were created, changed or deleted since `old`, in ID order.

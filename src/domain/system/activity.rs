@@ -17,11 +17,11 @@ const HOURS_MAX: usize = 30_000;
 const DISRUPTIONS_MAX: usize = 5_000;
 /// Rejections with the same cause are merged into one disruption if the gap between them is at most this long.
 const PAUSE_MAX: Duration = Duration::from_secs(120);
-/// Number of recent disruptions that are searched for one that a new disruption continues.
+/// Number of recent disruptions to search when checking whether a new disruption continues an earlier one.
 const CONTINUED_MAX: usize = 32;
 const HOUR_MILLIS: i64 = 3_600_000;
 
-/// What one process did since its last record.
+/// A process's activity since its previous record.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Activity {
     pub at: Timestamp,
@@ -59,7 +59,7 @@ impl Activity {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Disruption {
     pub span: Span,
-    /// The server that detected the disruption. Empty if the rules detected it.
+    /// The server that detected the disruption. Empty if the disruption was detected by the state machine instead.
     pub node: Arc<str>,
     pub kind: DisruptionKind,
 }
@@ -92,7 +92,7 @@ pub enum DisruptionKind {
 }
 
 impl DisruptionKind {
-    /// Whether any request sent during this period, from any client, may not have been stored.
+    /// Whether this is a total outage, during which any request from any client may have been lost.
     pub fn is_outage(&self) -> bool {
         match self {
             Self::Down(_) | Self::Unavailable { .. } | Self::Stalled | Self::DataLoss => true,
@@ -137,7 +137,7 @@ pub struct Ledger {
     pub covered: Option<Span>,
     /// Number of accepted events per hour, keyed by the start of the hour.
     pub accepted: OrdMap<Timestamp, u64>,
-    /// In the order in which they were recorded.
+    /// The disruptions, in the order in which they were recorded.
     pub disruptions: Vector<Disruption>,
     pub token_uses: OrdMap<TokenId, Timestamp>,
 }
@@ -182,7 +182,8 @@ impl Ledger {
 }
 
 impl Disruption {
-    /// Returns the two disruptions merged into one, if `later` continues this run of rejections.
+    /// Merges `later` into this disruption if both are part of the same series of rejections. Returns `None`
+    /// otherwise.
     fn continued_by(&self, later: &Self) -> Option<Self> {
         let (
             DisruptionKind::Rejected { cause, count, reason },

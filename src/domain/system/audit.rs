@@ -49,7 +49,7 @@ impl AuditLog {
         self.changes.push_back(change);
     }
 
-    /// Adds a change, and drops those that are too old or exceed the quota.
+    /// Adds a change, and evicts changes that are too old or that exceed the quota.
     pub(crate) fn record(&mut self, change: Arc<Change>, quota: Quota) {
         let author = change.author();
         let expired_before = change.at.minus(RETENTION);
@@ -84,8 +84,8 @@ pub struct Change {
     pub number: u64,
     pub at: Timestamp,
     pub actor: Actor,
-    /// Set if the request acted as someone else. Holds the token's user, or the token if it has no user. Added in
-    /// format 8.
+    /// Who really made the change, if the request acted on behalf of someone else. This is the token's user, or the
+    /// token itself if it has no user. Added in format 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub made_by: Option<ObjectId>,
     pub action: AuditAction,
@@ -159,7 +159,7 @@ mod tests {
         for number in 2..=300 {
             log.record(Arc::new(change(number, "PBOB001", None)), Quota::PerAuthor(2));
         }
-        // An admin who acts as Ann uses up their own quota.
+        // Changes that an admin makes on Ann's behalf count against the admin's quota.
         for number in 301..=600 {
             log.record(Arc::new(change(number, "PANN001", Some("PADMIN1"))), Quota::PerAuthor(2));
         }

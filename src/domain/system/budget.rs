@@ -1,4 +1,4 @@
-//! Bounds the work that one decision takes on, so that its facts fit into a journal entry.
+//! Limits how much work one decision does, so that its facts fit in a journal entry.
 //!
 //! Any rule whose work grows with the state (due timers, expired claims, a backlog) must run through [`Budget`] and
 //! leave the rest for the next decision. The stage loop measures each entry, and decides again with a smaller
@@ -10,7 +10,8 @@ use crate::notification::limits::BUNDLE_MAX;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Budget {
-    /// Each kind of work stops after the step that reaches this many facts. With 0, only the inputs are decided.
+    /// The fact limit for each kind of work. Work stops after the step that reaches the limit. If it is 0, only the
+    /// inputs are processed.
     pub facts: usize,
     /// Maximum number of notifications in one message.
     pub bundle_max: usize,

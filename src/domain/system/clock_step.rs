@@ -11,8 +11,8 @@ use crate::id::IncidentNumber;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ClockStep {
     pub back_by: Duration,
-    /// Timers started at or before this time are assumed to be correct. [`Timestamp::EPOCH`] if the clock may
-    /// always have been ahead.
+    /// Timers started at or before this time are assumed to be correct. This is [`Timestamp::EPOCH`] if the clock
+    /// may have been ahead from the very start.
     pub correct_until: Timestamp,
 }
 
@@ -20,14 +20,14 @@ pub struct ClockStep {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ClockCorrection {
     pub step: ClockStep,
-    /// Incidents up to this one have been corrected.
+    /// The number of the last incident that has been corrected.
     pub done: IncidentNumber,
-    /// Incidents after this one were opened after the step.
+    /// The number of the last incident to correct. Later incidents were opened after the clock step.
     pub last: IncidentNumber,
 }
 
 impl ClockStep {
-    /// Combines two steps into one that corrects the timers affected by either.
+    /// Merges two consecutive clock steps, so that one correction covers the timers affected by either.
     pub(crate) fn followed_by(self, next: Self) -> Self {
         Self {
             back_by: self.back_by.saturating_add(next.back_by),

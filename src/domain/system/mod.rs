@@ -1,4 +1,4 @@
-//! The installation itself: its activity, audit log, clock and work budget.
+//! Data about the installation itself: its activity records, audit log, clock corrections and work budget.
 
 pub mod activity;
 pub mod audit;

@@ -33,8 +33,8 @@ pub enum Channel {
     Phone,
     /// Push notification.
     Push,
-    /// Like `Webhook`, but for event subscriptions. It has separate limits, so that their receivers cannot delay
-    /// pages.
+    /// Like `Webhook`, but for event subscriptions. This channel has separate limits, so that slow subscribers
+    /// cannot delay pages.
     Subscription,
     /// Push notification through an ntfy server.
     Ntfy,
@@ -52,8 +52,8 @@ pub enum Channel {
     WebPush,
 }
 
-/// The suffix of the failure reason when a push subscription no longer exists. The rules then delete the contact
-/// method.
+/// The suffix of the failure reason that is reported when a push subscription no longer exists. A failure with this
+/// suffix causes the contact method to be deleted.
 pub const PUSH_SUBSCRIPTION_GONE: &str = "the browser has ended its subscription";
 
 /// The properties that differ between channels.
@@ -64,15 +64,15 @@ pub struct ChannelSpec {
     /// The human-readable name, which is also the default label for the channel's contact methods.
     pub label: &'static str,
     pub provider: Provider,
-    /// Whether the receiver deduplicates messages, so that one with an unknown outcome can be sent again.
+    /// Whether the receiver deduplicates messages, which makes it safe to retry a message whose outcome is unknown.
     pub deduplicates: bool,
-    /// Whether messages to one user are bundled when there are many.
+    /// Whether a burst of notifications to one user is bundled into a single message.
     pub bundles: bool,
-    /// Whether a second message fails while the first is being received, as with a phone call. If so, the first
-    /// pages of different services are not sent at the same time.
+    /// Whether a second message fails while the first is being received, as with a phone call. If so, the initial
+    /// pages for different services are not sent simultaneously.
     pub rings: bool,
-    /// Maximum number of messages per hour to one contact method, for channels that cost money or ring. Further
-    /// pages are bundled, for a few minutes if they are urgent and for the rest of the hour otherwise.
+    /// Maximum number of messages per hour to one contact method, for channels that cost money or ring. Beyond this
+    /// limit, pages are held and bundled: urgent pages for a few minutes, and other pages for the rest of the hour.
     pub hourly_max: Option<u32>,
     /// Whether messages are retried for hours, because a late message is still useful.
     pub retries_for_hours: bool,
@@ -85,17 +85,17 @@ pub struct ChannelSpec {
     /// Whether messages include event details.
     pub has_details: bool,
     pub limits: SendLimits,
-    /// How the channel's addresses are protected, or `None` if they are public.
+    /// The category of private data that the channel's addresses belong to, or `None` if they are public.
     pub privacy: Option<PrivateData>,
     /// The field that the channel's contact methods have in addition to the address, if any.
     pub extra: Option<ExtraField>,
     /// Whether a new address must be verified with a code that is sent to it.
     pub needs_code: bool,
-    /// The address used by canaries in drills. No one else has this address, and nothing is sent to it.
+    /// The address used by canaries in drills. It never belongs to a real user, and nothing is sent to it.
     pub canary: Option<&'static str>,
 }
 
-/// Who sends a channel's messages.
+/// The kind of provider that sends a channel's messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Provider {
     /// There is no provider. Contact methods are only stored and displayed.
@@ -105,7 +105,7 @@ pub enum Provider {
     /// One provider for all users. While it is failing, only urgent notifications are claimed, and self-monitoring
     /// reports the failure.
     Shared,
-    /// The server that each address points to.
+    /// Messages go directly to the server that each address points to.
     PerAddress,
 }
 
@@ -123,20 +123,22 @@ pub enum ExtraField {
 pub struct SendLimits {
     /// Maximum number of claimed messages, both in flight and queued, when the provider is slow.
     pub claimed: usize,
-    /// Maximum number of claimed messages when the provider is fast. It equals `claimed` for channels that cannot
-    /// detect duplicates, because the messages that a crashed process had claimed are then abandoned.
+    /// Maximum number of claimed messages when the provider is fast. On channels that cannot deduplicate, this
+    /// equals `claimed`, because any messages that a process has claimed when it crashes are abandoned instead of
+    /// retried.
     pub claimed_max: usize,
     /// Maximum number of messages in flight.
     pub sending: usize,
     /// Maximum number of messages in flight to one destination.
     pub per_destination: usize,
-    /// Maximum number of messages in flight to one contact method, for channels where users enter the URL.
+    /// Maximum number of in-flight messages per contact method. Applies to channels with user-supplied URLs, such
+    /// as webhooks.
     pub per_contact: usize,
     /// Maximum number of claimed messages for one destination, or `None` if one destination may use all of the
     /// channel's claims.
     pub claimed_per_destination: Option<usize>,
-    /// Extra capacity for claims and sends, reserved for destinations with few of them, so that hanging
-    /// destinations cannot use it all.
+    /// Extra capacity for claims and sends that is reserved for destinations with few messages in progress, so that
+    /// unresponsive destinations cannot starve the others.
     pub reserved: usize,
 }
 
@@ -155,8 +157,8 @@ impl SendLimits {
         reserved: 0,
     };
 
-    /// The limits of `FEW`, applied to each destination. A healthy destination still has capacity while seven
-    /// others hang.
+    /// The limits of `FEW`, applied to each destination. A healthy destination still has capacity even if seven
+    /// other destinations are unresponsive.
     const FEW_PER_DESTINATION: Self = Self {
         claimed: 8 * Self::FEW.claimed,
         claimed_max: 8 * Self::FEW.claimed,
@@ -232,7 +234,8 @@ impl Channel {
                 updates: false,
                 for_teams: false,
                 has_details: false,
-                // A terminal accepts pages as fast as they are claimed, so only the number of claims limits them.
+                // A terminal accepts pages as fast as they are claimed, so throughput is limited only by the number
+                // of claims.
                 limits: SendLimits {
                     claimed: 256,
                     claimed_max: 1024,
@@ -325,7 +328,7 @@ impl Channel {
         self.spec().deduplicates && self != Self::Subscription
     }
 
-    /// Returns the spec for a channel whose addresses belong to an account with a single provider.
+    /// Returns the spec for a channel whose addresses are accounts in a single provider's app.
     const fn app(contact_type: &'static str, label: &'static str) -> ChannelSpec {
         ChannelSpec {
             reports: false,
@@ -376,8 +379,8 @@ impl Channel {
         self.spec().provider != Provider::Missing
     }
 
-    /// Whether the state keeps the latest messages sent to each user on this channel. The other channels deliver to
-    /// programs and terminals, without bundling.
+    /// Whether the state keeps the latest messages sent to each user on this channel. It does not for channels that
+    /// deliver to programs and terminals, which do not bundle messages.
     pub fn has_conversations(self) -> bool {
         self.spec().bundles
     }
@@ -420,7 +423,7 @@ pub enum PrivateData {
     Credential,
     /// A phone number, or an email address other than the user's main one.
     Contact,
-    /// The event titles in a calendar feed, which can reveal who is sick. Their owner is the user who supplied the
-    /// feed's URL.
+    /// The event titles in a calendar feed, which can reveal who is sick. The titles belong to the user who
+    /// supplied the feed's URL.
     CalendarDetails,
 }

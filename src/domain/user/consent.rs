@@ -1,6 +1,7 @@
 //! SMS opt-outs: after a user replies STOP, the provider rejects further messages to that phone number.
 //!
-//! Pages are still attempted, because the provider rejects them immediately and `pd` may have missed a START.
+//! Pages to an opted-out number are still attempted. `pd` may have missed a START, and otherwise the provider
+//! rejects the page immediately, so no time is lost.
 
 use std::sync::Arc;
 
@@ -25,8 +26,8 @@ pub struct ConsentChange {
     pub consent: Consent,
 }
 
-/// Identifies the address that a reply came from by its fingerprints, because journals never hold contact data in
-/// plain text.
+/// The address that a reply came from. It is identified by fingerprints, because journals never hold contact data
+/// in plain text.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Address {
     pub channel: Channel,

@@ -26,11 +26,11 @@ pub use self::channel::Channel;
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct User {
     pub id: UserId,
-    /// Seals this user's personal data.
+    /// The key that encrypts this user's personal data.
     pub key: SealedKey,
     /// At most 100 characters.
     pub name: Arc<str>,
-    /// The address used to sign in and to identify the user. Unique by fingerprint.
+    /// The email address that identifies the user and is used to sign in. Uniqueness is checked by fingerprint.
     pub email: Sealed,
     pub role: Role,
     /// An IANA time zone.
@@ -40,9 +40,9 @@ pub struct User {
     /// A color name, used to display the user in schedules.
     pub color: Arc<str>,
     pub created_at: Timestamp,
-    /// In order of creation.
+    /// The user's contact methods, in order of creation.
     pub contact_methods: Vec<ContactMethod>,
-    /// In order of creation.
+    /// The user's notification rules, in order of creation.
     pub notification_rules: Vec<NotificationRule>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub preferences: Preferences,
@@ -93,9 +93,9 @@ pub enum Role {
     Owner,
     /// All permissions.
     Admin,
-    /// "Manager": PagerDuty's default.
+    /// Called "Manager" in PagerDuty, where it is the default role.
     User,
-    /// "Responder".
+    /// Called "Responder" in PagerDuty.
     LimitedUser,
     /// Read only.
     Observer,
@@ -127,15 +127,15 @@ pub struct ContactMethod {
 }
 
 impl ContactMethod {
-    /// Whether the sealed address and secret are too large for a journal entry. Releases before 0.4.0 stored
-    /// addresses of any size, and pages skip such contact methods.
+    /// Whether the encrypted address and secret are too large for a journal entry, in which case pages skip this
+    /// contact method. Releases before 0.4.0 did not limit the size of addresses.
     pub fn is_oversized(&self) -> bool {
         self.address.text.len() + self.secret.as_ref().map_or(0, |secret| secret.text.len())
             > SEALED_BYTES_MAX
     }
 }
 
-/// The delivery status of a contact method. Times are accurate to the hour, except for test times.
+/// The delivery status of a contact method. Timestamps are accurate only to the hour, except for those of tests.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ContactHealth {
     /// When a provider last accepted a message.
@@ -161,7 +161,7 @@ pub struct ContactHealth {
 }
 
 impl ContactHealth {
-    /// Whether the last message definitely was not delivered.
+    /// Whether the last message is known to have failed.
     pub fn has_failed(&self) -> bool {
         self.failure.is_some() && !self.is_unconfirmed
     }
@@ -191,13 +191,13 @@ pub struct NotificationRule {
     pub on: Occasion,
     /// The urgency of the incidents that the rule applies to. Always high for shift rules.
     pub urgency: Urgency,
-    /// The time after the page, or before the shift change.
+    /// How long after the page the notification is sent or, for a shift rule, how long before the shift change.
     pub delay: Duration,
     /// One of the same user's contact methods.
     pub contact_method: ContactMethodId,
 }
 
-/// What a notification rule is for.
+/// The event that triggers a notification rule.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, VariantArray)]
 #[serde(rename_all = "snake_case")]
 pub enum Occasion {
@@ -219,11 +219,11 @@ impl Occasion {
     }
 }
 
-/// Maximum combined size of a sealed address and secret. Leaves room for the longest address and a secret after
-/// encryption.
+/// Maximum combined size of an encrypted address and secret. It fits the longest address plus a secret, including
+/// encryption overhead.
 const SEALED_BYTES_MAX: usize = 16 << 10;
 
-/// The label of the contact method that a new user gets for the account's email.
+/// The label of the contact method that is created automatically for a new user's email address.
 pub const DEFAULT_EMAIL_LABEL: &str = "Default";
 
 /// The address of a console contact method.
@@ -232,7 +232,7 @@ pub const CONSOLE_ADDRESS: &str = "console";
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize, VariantArray)]
 #[serde(rename_all = "lowercase")]
 pub enum Urgency {
-    /// Wakes someone up.
+    /// Urgent enough to wake someone up.
     High,
     /// Can wait.
     Low,

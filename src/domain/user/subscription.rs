@@ -11,7 +11,8 @@ use crate::span::Span;
 
 /// The weekly report is due this long after the start of Monday.
 pub(crate) const DUE_AFTER: Duration = Duration::from_hours(8);
-/// Weeks that end within this time of each other are the same week in different time zones.
+/// Two report weeks whose ends are at most this far apart are treated as the same week, seen from different time
+/// zones.
 pub(crate) const SAME_WEEK: Duration = Duration::from_hours(3 * 24);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]

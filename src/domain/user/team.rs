@@ -23,12 +23,12 @@ pub struct Team {
     /// The parent team. This is informational, and a team inherits nothing from its parent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent: Option<TeamId>,
-    /// In order of joining.
+    /// The members, in the order in which they joined.
     pub members: Vec<Member>,
     /// The policies that the team owns. Services that use them also belong to the team.
     pub policies: Vec<PolicyId>,
     pub schedules: Vec<ScheduleId>,
-    /// How long before each shift its user gets a test page, or `None` to send no test pages.
+    /// How long before each shift the incoming user gets a test page, or `None` to send no test pages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_before_shift: Option<Duration>,
     pub created_at: Timestamp,
@@ -46,7 +46,7 @@ impl Object for Team {
 }
 
 impl Team {
-    /// Everyone except observers, in order of joining.
+    /// Returns all members except observers, in the order in which they joined.
     pub(crate) fn active_members(&self) -> impl Iterator<Item = UserId> {
         self.members.iter().filter(|member| member.role != TeamRole::Observer).map(|member| member.user)
     }
@@ -55,7 +55,7 @@ impl Team {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Member {
     pub user: UserId,
-    /// The member's responsibility in the team. It grants no permissions, which come from the user's account role.
+    /// The member's responsibility in the team. It grants no permissions; those come from the user's account role.
     pub role: TeamRole,
 }
 
@@ -86,9 +86,9 @@ pub struct TeamChange {
     pub join: Option<Member>,
     /// A member to remove.
     pub leave: Option<UserId>,
-    /// A policy, and whether the team owns it.
+    /// A policy to add to the team (`true`) or remove from it (`false`).
     pub policy: Option<(PolicyId, bool)>,
-    /// A schedule, and whether the team owns it.
+    /// A schedule to add to the team (`true`) or remove from it (`false`).
     pub schedule: Option<(ScheduleId, bool)>,
     /// `Some(None)` disables test pages.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]

@@ -1,5 +1,5 @@
-//! Translates escalation chains into policies. A chain is a program whose steps page, wait, restart the chain, or
-//! resolve.
+//! Translates escalation chains into policies. A chain is a sequence of steps, each of which pages someone, waits,
+//! restarts the chain or resolves the alert.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -133,7 +133,7 @@ fn users<'a>(
     out.user_targets(ids)
 }
 
-/// Returns the targets of a round-robin step, which Grafana OnCall orders by username.
+/// Returns the targets of a round-robin step, sorted by username as in Grafana OnCall.
 fn round_robin_targets<'a>(
     out: &mut Builder,
     account: &Account,
@@ -151,7 +151,8 @@ fn service(out: &mut Builder, mut policy: Policy, actions: &[Action]) -> Option<
     let name = policy.name.clone();
     let full_run = Run::simulate(actions, REPEATS);
     let closes = actions.last() == Some(&Action::Resolve);
-    // Auto-resolve needs a wait before it, or the last page might never be sent.
+    // Import auto-resolve only if the chain waits before resolving. Otherwise, the incident might be resolved
+    // before the last page is sent.
     let can_auto_resolve = closes && full_run.last_wait() > 0 && !actions.contains(&Action::Skipped);
     let mut before_pages = actions.iter().take_while(|action| !matches!(action, Action::Page { .. }));
     let is_delay_certain = !before_pages.any(|action| *action == Action::Skipped);
@@ -191,8 +192,8 @@ fn urgency(out: &mut Builder, chain: &str, actions: &[Action]) -> &'static str {
     "high"
 }
 
-/// Returns the steps and the wait after the last one. Repeats become the policy's loops if that is equivalent.
-/// Otherwise, they are unrolled.
+/// Returns the escalation steps and the wait after the last step. Repeat steps become policy loops if that gives
+/// the same behavior, and are unrolled otherwise.
 fn levels(out: &mut Builder, policy: &mut Policy, actions: &[Action]) -> (Vec<Step>, u64) {
     let mut parts = actions.split(|action| *action == Action::Repeat);
     let round = Run::simulate(parts.next().unwrap_or_default(), 0);

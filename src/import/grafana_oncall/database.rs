@@ -1,5 +1,5 @@
-//! Reads the data that only Grafana OnCall's database has: phone numbers, full names, heartbeat intervals, and some
-//! steps and settings.
+//! Reads the data that is available only from Grafana OnCall's database and not from its API: phone numbers, full
+//! names, heartbeat intervals, and some steps and settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

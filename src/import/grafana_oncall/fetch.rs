@@ -99,7 +99,7 @@ impl Account {
     }
 }
 
-/// Fetches the account. `progress` is called with the name of what is being read, the amount done, and the total.
+/// Fetches the account. `progress` is called with the resource being read, the number of items done, and the total.
 ///
 /// # Errors
 /// Returns an error if an API request fails. Rate-limited requests are retried within the client's timeouts.
@@ -192,7 +192,8 @@ async fn alert_groups(
 
 /// Fetches a paginated list, dropping duplicates, and stops after the page that brings the total to `min_items`.
 ///
-/// It counts pages instead of following `next`, because that URL uses the engine's own idea of its address.
+/// Pages are requested by number instead of by following `next`. That URL is built from the address that the
+/// Grafana OnCall engine believes it has, which may be wrong.
 async fn list(
     client: &Client,
     request: Request,

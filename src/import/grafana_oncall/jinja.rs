@@ -6,7 +6,8 @@ use pd_domain::event::expression::CHARS_MAX;
 use super::patterns;
 use crate::json::literal;
 
-/// In Python, these names resolve to a dictionary's method, not to its entry.
+/// In Jinja, `payload.items` resolves to the dict method, not the `items` key. The same applies to all of these
+/// names.
 const METHODS: [&str; 7] = ["items", "keys", "values", "get", "pop", "copy", "update"];
 
 /// Translates a template that evaluates to true or false. `root` is the `pd` name for the template's `payload`.
@@ -33,8 +34,8 @@ pub(super) fn condition(template: &str, root: &str) -> Option<String> {
     parser.rest.trim().is_empty().then(|| expression.guarded(&[]))
 }
 
-/// Translates a grouping key template. If the template would fail in Grafana OnCall, the whole body is used as the
-/// key.
+/// Translates a grouping key template. For a payload on which the template would fail in Grafana OnCall, the
+/// translation falls back to the whole body.
 pub(super) fn key(template: &str, root: &str) -> Option<String> {
     let mut parser = Parser::new(template, root)?;
     let mut key = String::new();
@@ -55,10 +56,10 @@ pub(super) fn key(template: &str, root: &str) -> Option<String> {
 #[derive(Default)]
 struct Expression {
     text: String,
-    /// Preconditions that must hold to avoid such an error.
+    /// Conditions that must hold for the expression to avoid a missing-field error.
     preconditions: Vec<String>,
-    /// Whether such an error can also occur partway through. In that case `text` is false, so it must not be
-    /// negated.
+    /// Whether a missing-field error can also occur partway through the expression. `text` is false in that case,
+    /// so it must not be negated.
     may_fail: bool,
 }
 

@@ -12,8 +12,9 @@ pub(super) fn in_text(regex: &str, subject: &str) -> Option<String> {
 
 /// Builds a condition that searches for `regex` in the JSON of the object that `subject` evaluates to.
 ///
-/// A condition can search only in a different notation, which has sorted keys, single quotes, `True` and `None`,
-/// and no escapes for non-ASCII characters.
+/// A condition cannot search the JSON itself, only the object's Python-style string form, so the pattern is
+/// converted. That form has sorted keys, single quotes, `True` and `None`, and does not escape non-ASCII
+/// characters.
 pub(super) fn in_json(regex: &str, subject: &str) -> Option<String> {
     let spaces = [r"\s*", r"\s+", r"\s?", r"\s", " ?", " *"];
     let regex =
@@ -33,7 +34,8 @@ pub(super) fn in_json(regex: &str, subject: &str) -> Option<String> {
         {
             return None;
         }
-        // The rest of the string determines which kind of quote it is written with, so match either.
+        // The pattern covers only the start of a string value. Whether that value gets single or double quotes
+        // depends on the rest of it, so match either.
         let open = if word.ends_with('"') { "': '" } else { "': ?" };
         let notation = [
             ("\": \"", open),

@@ -39,7 +39,7 @@ pub(super) fn schedule(out: &mut Builder, account: &Account, schedule: &Field) {
         teams: out.team_names(text(&schedule["team_id"])),
         ..Schedule::default()
     };
-    // Anything that the layers do not capture is covered by the fetched shifts.
+    // These fields can be ignored, because the fetched shifts reflect anything that the layers miss.
     schedule.ignore(&[
         "slack",
         "on_call_now",
@@ -155,8 +155,8 @@ fn groups(out: &Builder, shift: &Field, absent: &BTreeSet<String>) -> Vec<Vec<St
     if groups.is_empty() { vec![all] } else { groups }
 }
 
-/// Stacks the levels on top of each other. A level must hide the levels below it in every part, so each part gets
-/// the whole level, with its own share on top.
+/// Stacks the levels on top of each other. A higher level must hide the lower levels in every part. Each part
+/// therefore gets all of the level's layers, with the layers assigned to that part placed on top.
 fn stack(levels: Vec<Vec<Part>>) -> Vec<Part> {
     let mut parts = vec![Part::default(); levels.iter().map(Vec::len).max().unwrap_or_default()];
     for (index, part) in parts.iter_mut().enumerate() {
@@ -176,8 +176,9 @@ fn stack(levels: Vec<Vec<Part>>) -> Vec<Part> {
     parts
 }
 
-/// Gives the user who took a swap overrides for their shifts during it, in the parts that contain the user who gave
-/// it away. `swaps` must be in creation order, because a swap can be passed on to someone else.
+/// Translates shift swaps into overrides for the user who took the shifts. The overrides are added to the parts
+/// that contain the user who gave the shifts away. `swaps` must be in creation order, because a swapped shift can
+/// be swapped again.
 fn add_swaps(out: &mut Builder, swaps: &[Field], schedule: &str, rendered: &[Shift], parts: &mut [Part]) {
     let users_of = |part: &Part| -> BTreeSet<String> {
         let overriding = part.overrides.iter().map(|shift| &shift.user).filter(|_| !part.layers.is_empty());
@@ -207,8 +208,9 @@ fn add_swaps(out: &mut Builder, swaps: &[Field], schedule: &str, rendered: &[Shi
             end: shift.end.min(span.end),
             user: shift.user.clone(),
         });
-        // The taker's own shifts in another part would hide someone in this one. The later comparison with the
-        // fetched shifts adds the correct overrides.
+        // If the taker also has shifts in another part, those would be mistaken for swapped shifts and override
+        // someone in the giver's part. Skip the swap, and let the later comparison with the fetched shifts add the
+        // correct overrides.
         if own.is_empty() && users.iter().any(|users| users.contains(&span.user) && !users.contains(&giver)) {
             continue;
         }

@@ -17,11 +17,12 @@ const WEEKDAYS: [(&str, u64); 7] =
 const OCCURRENCES_MAX: usize = 100_000;
 /// Maximum number of occurrences compared with the fetched shifts to find the current position in the rotation.
 const COMPARED_MAX: usize = 60;
-/// The shortest shift for which each of a day's occurrences gets a separate layer. Shorter shifts would need too
-/// many layers.
+/// The minimum shift length at which each occurrence within a day gets a separate layer. Shorter shifts would need
+/// too many layers.
 const SLOT_MIN: u64 = 4 * HOUR;
 
-/// Where a shift was created. The API does not expose this, but it is almost always where the schedule was created.
+/// Where a shift was created. The API does not expose this, but it is almost always the same as for the shift's
+/// schedule.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Origin {
     /// Created in the web UI. An occurrence that overlaps the rotation's start is truncated.
@@ -124,7 +125,7 @@ impl Series {
         let started = self.occurrences().take_while(|at| self.zone.instant(*at) <= until);
         Some(match started.enumerate().last() {
             Some((index, last)) if index >= groups => end_of(last),
-            // A group's first shift is truncated at `until` anyway.
+            // A group's first shift is an exception: it is truncated at `until` even if it has already started.
             _ => self.zone.instant(self.until?),
         })
     }
@@ -142,7 +143,8 @@ impl Series {
             .filter(|at| self.days.is_empty() || self.days.contains(&weekday(*at)))
     }
 
-    /// Returns layers for each position within the groups, or `None` if layers cannot express the series.
+    /// Returns the layers for the series, with a separate set for each position within a group. Returns `None` if
+    /// layers cannot express the series.
     pub(super) fn layers(&self, groups: &[Vec<String>], rendered: &[Shift]) -> Option<Vec<Layer>> {
         let offset = self.rotation_offset(groups, rendered);
         let seat = |index: usize| {
@@ -158,9 +160,9 @@ impl Series {
         if self.frequency == Frequency::Every(DAY) && !self.days.is_empty() { self.interval } else { 1 }
     }
 
-    /// Returns the rotation's offset from one that begins with the first occurrence. If only some weekdays are
-    /// selected, the offset depends on data that the API does not expose, so it is inferred from the fetched
-    /// shifts.
+    /// Returns how far the rotation is offset from a rotation that begins with the first occurrence. If only some
+    /// weekdays are selected, the offset depends on data that the API does not expose, so it is inferred from the
+    /// fetched shifts.
     fn rotation_offset(&self, groups: &[Vec<String>], rendered: &[Shift]) -> u64 {
         let Some(first) = self.occurrences().next().filter(|_| !self.days.is_empty()) else { return 0 };
         let from = rendered.iter().map(|shift| shift.start).min().unwrap_or(Timestamp::MAX).max(self.begin());

@@ -1,5 +1,5 @@
-//! Translates each integration into a service with its routes, templates and heartbeat, and records who its past
-//! alerts reached.
+//! Translates each integration into a service with its routes, templates and heartbeat, and records who was paged
+//! for the integration's past alerts.
 
 use std::time::Duration;
 
@@ -19,8 +19,8 @@ use crate::json;
 use crate::routes::{Preprocessing, Route};
 use crate::routing::{PastAlert, Reached};
 
-/// The heartbeat interval to use when the real one is unknown, in seconds. It is Grafana OnCall's longest, because
-/// a shorter guess would cause false pages.
+/// The heartbeat interval, in seconds, to use when the real interval is unknown. This is the longest that Grafana
+/// OnCall allows, because a guess that is too short would cause false pages.
 const UNKNOWN_PERIOD: u64 = 24 * 60 * 60;
 /// An alert group that resolved within this time was never escalated.
 const ESCALATES_AFTER: Duration = Duration::from_secs(10);
@@ -61,7 +61,7 @@ pub(super) fn service(
     let templates = templates(out, integration, source, may_resolve);
     let description = non_blank(&integration["description_short"]);
     let address = non_blank(&integration["inbound_email"]);
-    // Neither maintenance mode escalates alerts.
+    // Grafana OnCall has two maintenance modes, and alerts are not escalated in either.
     let maintenance = integration["maintenance_mode"].one_of(&[("maintenance", ()), ("debug", ())]);
     let maintenance_end =
         time(&integration["maintenance_end_at"]).filter(|end| maintenance.is_some() && *end > out.now);
@@ -77,8 +77,8 @@ pub(super) fn service(
         if integration.is_understood() { Preprocessing::Understood } else { Preprocessing::Incomplete };
     let earlier_rules = out.file.event_rules.as_ref().map_or(0, Vec::len);
     let index = out.service(preprocessing, title, default, routes);
-    // Grafana OnCall groups alerts separately for each route, so an alert that gets worse pages again through the
-    // route that it then matches.
+    // Grafana OnCall deduplicates alerts separately for each route, so an alert that gets worse and matches a
+    // different route pages again. Prefix the dedup key with the route number to do the same.
     for (number, rule) in (1..).zip(out.file.event_rules.iter_mut().flatten().skip(earlier_rules)) {
         rule.set.insert("dedup_key".to_owned(), format!("{number}/{{{{ dedup_key }}}}"));
     }
@@ -164,8 +164,9 @@ fn kind(integration: &Field, source: SourceKind) -> IntegrationKind {
     }
 }
 
-/// Translates an integration's templates. Returns `None` if the type in the alert source's URL path is sufficient.
-/// A template that cannot be translated never merges different alerts or resolves any.
+/// Translates an integration's templates. Returns `None` if no templates are needed, because the integration type
+/// in the alert source's URL path is enough. If a template cannot be translated, its fallback never merges
+/// different alerts and never resolves an alert.
 fn templates(
     out: &mut Builder,
     integration: &Field,
@@ -261,7 +262,8 @@ fn condition(route: &Field, source: SourceKind) -> Result<String, &'static str> 
         }
         (_, SourceKind::Email) => None,
         ("regex" | "", _) => patterns::in_json(term, "custom_details"),
-        // An alert group has no such fields, so this may be a legacy integration with no recent alerts.
+        // Alertmanager groups have no top-level labels or annotations, so a route that uses them may belong to a
+        // legacy integration that went undetected because it has no recent alerts.
         ("jinja2", SourceKind::Group)
             if ["payload.labels", "payload.annotations"].iter().any(|path| term.contains(path)) =>
         {

@@ -48,7 +48,7 @@ fn layers_and_overrides_reproduce_fetched_shifts() {
     let mut account = import(recorded(), None);
     let before = account.clone();
     let rehearsal = Rehearsal::settle(&mut account, now()).unwrap();
-    assert_eq!(account, before, "nothing has to be mended");
+    assert_eq!(account, before, "the imported account should need no corrections");
     let differences = rehearsal.shifts(&account).concat();
     assert_eq!(differences.iter().find(|difference| difference.time.start < account.shifts_until), None);
     for name in ["viewer above", "viewer in a group", "swap of a swap", "edited daily 1"] {
@@ -58,7 +58,7 @@ fn layers_and_overrides_reproduce_fetched_shifts() {
 }
 
 #[test]
-fn overrides_and_end_dates_beyond_fetched_shifts_are_kept() {
+fn import_keeps_changes_beyond_the_fetched_period() {
     let account = import(recorded(), None);
     let starts = |name| {
         Vec::from_iter(
@@ -111,7 +111,8 @@ fn chain(steps: &str, has_database: bool) -> TranslatedAccount {
     import(lists, has_database.then_some(&database))
 }
 
-/// Summarizes who is paged after how many minutes, and when the incident is auto-resolved.
+/// Summarizes the escalation: each user who is paged and after how many minutes, and when the incident is
+/// auto-resolved.
 fn timeline(account: &TranslatedAccount) -> String {
     let service = service(account, "receiver / route 1");
     let mut policies = account.configuration.escalation_policies.iter().flatten();
@@ -134,7 +135,7 @@ fn timeline(account: &TranslatedAccount) -> String {
 }
 
 #[test]
-fn chains_page_on_same_timeline_as_grafana_oncall() {
+fn imported_chain_escalates_with_same_timing_as_grafana_oncall() {
     for (steps, expected) in [
         ("bob!, wait 5, turns di cy!", "bob@0 cy@5"),
         ("turns di cy!, wait 10, bob!", "cy@0 bob@10"),
@@ -154,7 +155,7 @@ fn chains_page_on_same_timeline_as_grafana_oncall() {
 }
 
 #[test]
-fn partially_known_chain_never_delays_or_auto_resolves() {
+fn partially_understood_chain_never_delays_first_page_or_auto_resolves() {
     for (steps, has_database, expected, why) in [
         ("bob!, wait 5, turns di cy!", false, "bob@0", "appear to have important round-robin steps"),
         ("turns di cy!, wait 10, bob!", false, "bob@0", "delays and auto-close"),
@@ -224,7 +225,7 @@ fn condition(term: &str) -> Option<String> {
 }
 
 #[test]
-fn routes_match_same_bodies_as_grafana_oncall() {
+fn translated_route_matches_same_payloads_as_grafana_oncall() {
     let bodies = [
         json!({"severity": "critical", "team": "db", "labels": {"env": "prod", "team": "db"}, "n": 5, "message": "Disk isn't fine", "paging": true}),
         json!({"severity": "warning", "labels": {"env": "test"}, "n": 1, "message": "Disk full", "paging": false}),
@@ -242,7 +243,7 @@ fn routes_match_same_bodies_as_grafana_oncall() {
 }
 
 #[test]
-fn conditions_that_might_behave_differently_are_not_translated() {
+fn ambiguous_conditions_are_not_translated() {
     let deep = format!("{{{{ {}", "(".repeat(100_000));
     for term in [
         "null",
@@ -264,7 +265,7 @@ fn conditions_that_might_behave_differently_are_not_translated() {
 }
 
 #[test]
-fn past_alerts_reach_same_targets_or_are_reported_misrouted() {
+fn replaying_past_alerts_detects_misrouting() {
     let mut account = import(recorded(), None);
     let rehearsal = Rehearsal::settle(&mut account, now()).unwrap();
     let paged = account.alerts.iter().filter(|alert| alert.reached != Reached::Nobody);

@@ -119,13 +119,14 @@ fn check(condition: &Field) -> Option<Check> {
 }
 
 impl Check {
-    /// Returns the condition that applies this check to the alert as its source sent it.
+    /// Returns a condition that applies this check to the original alert, before any rewrites.
     pub(super) fn test(&self) -> Test {
         let list =
             |values: Vec<&str>| Vec::from_iter(values.iter().map(|value| format!("'{value}'"))).join(", ");
         Test::of(match self {
             Self::Priority(priorities) if priorities.is_empty() => return Test::NEVER,
-            // An alert without a valid priority has the default.
+            // An alert without a valid priority gets the default priority, so test that it has none of the other
+            // priorities.
             Self::Priority(priorities) if priorities.contains(&DEFAULT_PRIORITY) => {
                 let others = PRIORITIES.into_iter().filter(|priority| !priorities.contains(priority));
                 format!("custom_details.priority not in [{}]", list(others.collect()))
@@ -168,7 +169,7 @@ impl Comparison {
     }
 }
 
-/// An event rule condition, simplified wherever an operand is known to be constant.
+/// An event rule condition. Operands that are known to be constant are folded away.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Test {
     form: Form,
@@ -225,8 +226,8 @@ impl Test {
         self.joined(other, &Self::ALWAYS, |(left, _), (right, _)| Form::Any(format!("{left} or {right}")))
     }
 
-    /// Combines two conditions. If either is `decisive`, that is the result regardless of the other. `join`
-    /// receives each operand's text and whether its outermost operator is `or`.
+    /// Combines two conditions. If either equals `decisive`, the result short-circuits to `decisive`. Otherwise,
+    /// `join` is called with each operand's text and whether its outermost operator is `or`.
     fn joined(
         &self,
         other: &Self,

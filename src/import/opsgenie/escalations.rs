@@ -23,7 +23,7 @@ pub(super) struct Escalations<'a> {
     account: &'a Field,
     /// Unnamed services, keyed by the ID of the escalation, schedule or user that they page.
     services: BTreeMap<String, Option<Service>>,
-    /// The shifts in which another user covers for a user, keyed by the forwarding user's ID.
+    /// The periods during which a user's pages are forwarded to someone else, keyed by the forwarding user's ID.
     forwardings: BTreeMap<String, Vec<Shift>>,
     /// The names of the schedules created for `forwardings`, keyed by the same user IDs.
     forwarding_schedules: BTreeMap<String, String>,
@@ -105,8 +105,8 @@ impl<'a> Escalations<'a> {
             teams: out.team_names(&id(&escalation["ownerTeam"])),
             ..Policy::default()
         };
-        // In Opsgenie, every repeat starts with the first rule's delay. `pd` applies that delay only once, so it is
-        // added to the wait.
+        // In Opsgenie, every repeat starts with the first rule's delay. `pd` applies that delay only once, so add
+        // it to the wait between repeats.
         let first = steps.iter().map(|step| step.after).min().unwrap_or_default();
         let wait = number(&repeat["waitInterval"]).saturating_mul(60).saturating_add(first).max(WAIT_MIN);
         out.policy(head, steps, if count > 0 { wait } else { 0 })
@@ -170,8 +170,8 @@ pub(super) fn members<'a>(team: &'a Field, notify_type: &Field) -> Vec<&'a Field
     items(&team["members"]).filter(is_selected).map(|member| &member["user"]).collect()
 }
 
-/// Converts forwarding rules to shifts, keyed by the forwarding user's ID. Schedules get their forwardings from
-/// their timelines instead, for as long as those extend.
+/// Converts forwarding rules to shifts, keyed by the forwarding user's ID. For schedules, forwarding is read from
+/// the schedule's timeline instead, as far ahead as the timeline extends.
 fn forwardings(out: &mut Builder, account: &Field) -> BTreeMap<String, Vec<Shift>> {
     let mut shifts_by_user = BTreeMap::<_, Vec<_>>::new();
     let span = |rule: &Field| Some((time(&rule["startDate"])?, time(&rule["endDate"])?));

@@ -14,7 +14,8 @@ use crate::routing::{ALERTS_LOOKBACK, ALERTS_MAX};
 
 const PAGE_SIZE: usize = 100;
 const LIST_MAX: usize = 50_000;
-/// A timeline starts at the beginning of the current month, so this covers at least four months ahead.
+/// How many months of each schedule's timeline to fetch. A timeline starts at the beginning of the current month,
+/// so this covers at least four months ahead.
 const TIMELINE_MONTHS: &str = "5";
 
 /// An account as the API returned it. It has a field for each list, and a `refused` field that names the resources
@@ -164,8 +165,8 @@ impl Api<'_> {
         Ok(self.each(&all, |id| format!("/v2/policies/{id}{query}")).await?.into())
     }
 
-    /// Fetches the most recent alerts that were created through the Alert API, with their `recipients`. The
-    /// original request body is unknown for other alerts.
+    /// Fetches the most recent alerts that were created through the Alert API, with their `recipients`. Other
+    /// alerts are skipped, because their original request bodies cannot be reconstructed.
     async fn alerts(
         &self,
         now: Timestamp,

@@ -1,5 +1,5 @@
-//! Collects recent alerts and the users who were notified of them, so that the imported routing can be checked
-//! against them.
+//! Collects recent alerts and the users who were notified, so that the imported routing can be verified against
+//! real traffic.
 
 use serde_json::{Value, json};
 
@@ -8,8 +8,8 @@ use crate::builder::Builder;
 use crate::field::{Field, id, items, text, time};
 use crate::routing::{PastAlert, Reached};
 
-/// Records the account's recent alerts. The API returns an alert only as it was after actions and policies modified
-/// it.
+/// Records the account's recent alerts. The API returns only the final form of each alert, after actions and
+/// policies have modified it.
 pub(super) fn alerts(out: &mut Builder, account: &Field, places: &IntegrationNames) {
     for alert in items(&account["alerts"]) {
         let (Some((service, integration)), Some(at)) =
@@ -36,7 +36,8 @@ fn body(alert: &Field) -> Value {
     let mut body: Value = texts.into_iter().map(|name| (name, text(&alert[name]))).collect();
     body["tags"] = items(&alert["tags"]).map(text).collect();
     body["details"] = alert["details"].entries().map(|(name, detail)| (name, text(detail))).collect();
-    // If there is a team, the other responders may have been added by its routing rules or manually.
+    // If a team is among the responders, keep only the teams. The other responders may have been added later, by
+    // routing rules or manually.
     let has_team = items(&alert["responders"]).any(|responder| responder["type"] == "team");
     let responders = items(&alert["responders"]).filter(|responder| !has_team || responder["type"] == "team");
     body["responders"] =

@@ -16,8 +16,8 @@ use crate::field::{Field, id, items, non_blank, text};
 pub(super) const API_TYPES: [&str; 5] = ["API", "Prometheus", "Grafana", "GrafanaV2", "Zabbix"];
 /// Outgoing-only integration types.
 const OUTGOING_TYPES: [&str; 5] = ["Webhook", "Slack", "SlackApp", "MSTeams", "MSTeamsV2"];
-/// Fields that are not reported as unread: those that the list response also has, and API key permissions, because
-/// a key in `pd` can only access alerts.
+/// Fields that are not reported as unread. Some duplicate fields of the list response. The rest are API key
+/// permissions, which are irrelevant because an integration key in `pd` can only access alerts.
 const IGNORED_FIELDS: [&str; 14] = [
     "type",
     "enabled",
@@ -44,9 +44,9 @@ pub(super) struct Source<'a> {
     pub(super) responder: Option<&'a Field>,
     /// Whether the integration's alerts can name any team as a responder.
     pub(super) is_open: bool,
-    /// An alert after the integration's actions have been applied.
+    /// The symbolic alert that results from applying the integration's actions.
     pub(super) alert: Alert,
-    /// Matches the integration's alerts that page no one.
+    /// A condition that matches the integration's alerts for which no one is paged.
     pub(super) silenced: Test,
 }
 
@@ -62,7 +62,7 @@ pub(super) fn source<'a>(
     let opsgenie_type = text(&integration["type"]);
     let details = &integration["details"];
     let key = keys.remove(&name.to_lowercase());
-    // A maintenance window disables an integration only temporarily.
+    // An integration that is disabled by an active maintenance window is only paused, so it is still imported.
     let windows = items(&account["maintenance"]).filter(|window| window["status"] == "active");
     let is_paused =
         windows.flat_map(|window| items(&window["rules"])).any(|rule| id(&rule["entity"]) == id(integration));
@@ -179,7 +179,7 @@ fn action_filter(action: &Field, is_api: bool) -> Result<Filter, &'static str> {
         .and_then(|filter| if is_api || filter.checks.is_empty() { Ok(filter) } else { Err(UNKNOWN) })
 }
 
-/// Returns a condition for the alerts that the integration's actions are certain to ignore.
+/// Returns a condition that matches the alerts that the integration's actions definitely ignore.
 fn ignored(out: &mut Builder, name: &str, actions: &Field, is_api: bool) -> Test {
     let mut ignored = Test::NEVER;
     for action in enabled(&actions["ignore"]) {
@@ -229,7 +229,8 @@ fn rewrites(
         out.skip(name, "integrations whose settings or actions the API did not return");
         base = Change { sets: base.sets, ..Change::unknown() };
     }
-    // An unread setting may only control what Opsgenie sends back to the tool, but it could also modify alerts.
+    // An unread setting might only control what Opsgenie sends back to the tool. It could also modify alerts,
+    // however, so assume that it does.
     base.is_opaque |= !details.is_understood();
     let mut rewrites = Vec::new();
     for (number, action) in (1..).zip(creates) {

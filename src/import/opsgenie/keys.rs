@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_keys_from_text_csv_and_terraform_state() {
+    fn api_keys_are_parsed_from_every_supported_file_format() {
         let key = "01234567-89ab-cdef-0123-456789abcdef";
         let state = r#"{"resources": [{"instances": [{"attributes": {"name": "A: b", "api_key": "KEY"}}]}]}"#;
         for file in ["# ours\nA: b = KEY\n\n", "Name;Key\r\n\"a: B\";\"KEY\"\r\n;\r\n", state] {

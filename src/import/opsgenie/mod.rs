@@ -73,8 +73,8 @@ fn find<'a>(list: &'a Field, reference: &Field) -> Option<&'a Field> {
     items(list).find(|object| !reference_id.is_empty() && object["id"] == reference_id)
 }
 
-/// Returns the object's description followed by its Opsgenie ID, which alert sources may use to name it as a
-/// responder.
+/// Returns the object's description followed by its Opsgenie ID. The ID is kept because alert sources may use it to
+/// name the object as a responder.
 fn description(object: &Field) -> Option<String> {
     let own =
         non_blank(&object["description"]).map(|own| format!("{}\n\n", ellipsis(&own, DESCRIPTION_CHARS_MAX)));
@@ -90,8 +90,8 @@ fn delay(duration: &Field) -> u64 {
     in_seconds(&duration["timeAmount"], &duration["timeUnit"])
 }
 
-/// Returns the enabled rules in order. Disabled rules are dismissed, because they have no effect in Opsgenie
-/// either.
+/// Returns the enabled rules in order. Disabled rules are dropped without being reported, because they have no
+/// effect in Opsgenie either.
 fn enabled(list: &Field) -> Vec<&Field> {
     let (mut on, off): (Vec<_>, Vec<_>) = items(list).partition(|rule| rule["enabled"] != false);
     off.into_iter().for_each(Field::mark_all_read);

@@ -36,7 +36,7 @@ pub(super) fn user(out: &mut Builder, user: &Field) {
         "admin" => "admin",
         "user" => "user",
         "stakeholder" => "observer",
-        // Not an observer, because observers cannot acknowledge when they are paged.
+        // Do not map a custom role to observer, because observers cannot acknowledge when they are paged.
         _ => {
             out.skip(email, "custom roles (these users become responders)");
             "limited_user"

@@ -1,6 +1,6 @@
 //! Models how integration actions and alert policies modify an alert. Event rules cannot change tags or details, so
-//! `pd` does not rewrite the alert. Instead, each later condition is expressed in terms of the alert as it was
-//! sent.
+//! `pd` does not rewrite the alert. Instead, every condition that runs after a rewrite is translated into a
+//! condition on the original alert.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,8 @@ pub(super) struct Change {
     pub(super) tags: Vec<String>,
     pub(super) clears_tags: bool,
     pub(super) clears_details: bool,
-    /// Whether everything that the change does not set is unknown afterward.
+    /// Whether the change may have other, unknown effects, so that nothing can be assumed about the parts it does
+    /// not set.
     pub(super) is_opaque: bool,
     /// Whether the change may alter the alert's responders.
     pub(super) redirects: bool,
@@ -134,13 +135,13 @@ enum Effect {
 pub(super) struct Alert(Vec<(String, Test, Change)>);
 
 impl Alert {
-    /// Returns an alert about which nothing is known except what `change` sets.
+    /// Returns an alert in which only the parts that `change` sets are known.
     pub(super) fn only(change: Change) -> Self {
         Self(vec![(String::new(), Test::ALWAYS, Change { is_opaque: true, ..change })])
     }
 
-    /// Applies a list of rewrites to the alerts that match `scope`. The first matching rewrite ends the list,
-    /// unless it is set to continue.
+    /// Applies a list of rewrites to the alerts that match `scope`. Processing stops at the first matching rewrite,
+    /// unless that rewrite is set to continue.
     pub(super) fn apply(&mut self, scope: &Test, rewrites: &[Rewrite]) {
         let mut unmatched = scope.clone();
         let mut last = Vec::new();
@@ -150,7 +151,7 @@ impl Alert {
             if rewrite.continues {
                 self.0.push(step);
             } else {
-                // Deferred, because later filters in this list must not see this change.
+                // Apply this change after the loop, because later filters in this list must not see it.
                 last.push(step);
                 unmatched = unmatched.and(&matches.negated());
             }
@@ -224,8 +225,8 @@ pub(super) fn policies(out: &mut Builder, account: &Field, list: &Field) -> Vec<
     enabled(list).into_iter().map(policy).chain(is_denied.then_some(unknown)).collect()
 }
 
-/// Parses a policy's filter. A policy that a maintenance window toggles is an error, because it may be enabled only
-/// temporarily.
+/// Parses a policy's filter. Returns an error if a maintenance window toggles the policy, because the policy may
+/// then be enabled only temporarily.
 pub(super) fn policy_filter(account: &Field, policy: &Field) -> Result<Filter, &'static str> {
     let mut rules = items(&account["maintenance"]).flat_map(|window| items(&window["rules"]));
     let is_toggled =

@@ -102,8 +102,9 @@ fn assign_seats(parts: &mut [Part], seats: &[usize], shifts: &[Shift]) -> Vec<Sh
     shifts.iter().skip(seats.len()).cloned().collect()
 }
 
-/// Adds the overrides that extend beyond the timeline. Returns the shifts that must not replace anyone, because
-/// their rotation shares its part with another or has time restrictions.
+/// Adds the overrides that extend beyond the timeline. Returns the shifts that could not be added without
+/// displacing the wrong user, because their rotation has time restrictions or shares its part with another
+/// rotation.
 fn later_overrides(
     out: &mut Builder,
     account: &Field,

@@ -157,7 +157,8 @@ fn heartbeat(out: &mut Builder, owners: &mut Owners<'_>, heartbeat: &Field) {
     out.file.heartbeats.get_or_insert_default().push(new);
 }
 
-/// Adds a maintenance window that covers only the alerts from its integrations, regardless of their service.
+/// Adds a maintenance window. It covers only alerts from the integrations that the window lists, whichever service
+/// those alerts are routed to.
 fn window(out: &mut Builder, maintenance: &Field, places: &IntegrationNames) {
     let description = non_blank(&maintenance["description"]).unwrap_or_else(|| id(maintenance));
     let start = time(&maintenance["time"]["startDate"]);

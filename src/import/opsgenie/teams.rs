@@ -91,9 +91,9 @@ impl Flow {
         flow
     }
 
-    /// Adds the flow's services and returns the index of the one that receives alerts first. `alert` has already
-    /// passed through the global policies. `scope` matches the alerts that have no other team, which are the only
-    /// ones that a team's policies apply to.
+    /// Adds the flow's services, and returns the index of the service that receives alerts first. `alert` has
+    /// already passed through the global policies. A team's policies apply only to alerts that have no other team,
+    /// and `scope` matches those alerts.
     pub(super) fn services(&self, out: &mut Builder, mut alert: Alert, scope: &Test) -> usize {
         alert.apply(scope, &self.rewrites);
         let (rules, mut auto_closes) = self.policy_rules(out, &alert, scope);
@@ -113,7 +113,8 @@ impl Flow {
             );
         }
         let is_certain = guessed.is_empty() && !self.is_uncertain && !alert.may_be_redirected();
-        // Routes that exist only to auto-close must leave room for routes that page.
+        // The number of event rules is limited, so routes that only auto-close must leave room for routes that
+        // page.
         let has_room = out.file.event_rules.as_ref().map_or(0, Vec::len) < RULES_MAX / 2;
         let is_complete = is_certain && routes.iter().all(|(_, test)| test.is_ok());
         for auto_close in auto_closes
@@ -226,12 +227,13 @@ pub(super) fn one_team() -> Test {
 struct AutoClose<'a> {
     name: &'a str,
     when: Test,
-    /// In seconds.
+    /// The auto-close timeout, in seconds.
     after: u64,
 }
 
-/// Auto-close is a service setting, so the alerts that a policy closes need a separate route, placed before the
-/// route that they match. If the policy closes every alert, the timeout is set on `to` instead.
+/// Returns the extra routes that implement auto-close policies. Auto-close is a service setting in `pd`, so the
+/// alerts that a policy closes need a separate route, placed before the route that they would normally take. If a
+/// policy closes every alert, its timeout is set on `to` instead.
 fn auto_close_routes(
     name: &str,
     matches: &Test,

@@ -12,7 +12,8 @@ use crate::builder::Builder;
 use crate::field::{Field, id, items, text};
 use crate::json;
 
-/// Must be called after users, teams, policies and services have been translated.
+/// Translates business services, dependencies and tags. Must be called after users, teams, policies and services
+/// have been translated.
 pub(super) fn translate(out: &mut Builder, account: &Account, catalog: &Catalog, teams: &Names) {
     let business_names = names(out, Kind::BusinessService, "business service", &account.business_services);
     let mut dependencies = dependencies(out, account, &catalog.services, &business_names);

@@ -13,10 +13,11 @@ use crate::shift_comparison::COMPARISON_PERIOD;
 
 /// Maximum number of items that PagerDuty returns for a list.
 const LIST_MAX: usize = 10_000;
-/// A year of overrides is requested in several spans, because the time range of one request is limited.
+/// The time range of one request for overrides. The API limits the range, so fetching a year takes several
+/// requests.
 const OVERRIDES_SPAN: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 const OVERRIDES_SPANS: u32 = 4;
-/// Lists of objects that act on incidents in the source but are not imported. Only `pd` has `calendars`.
+/// Resources that affect incidents in the source but are not imported. Only a `pd` source has `calendars`.
 const UNIMPORTED_LISTS: [&str; 4] =
     ["webhook_subscriptions", "extensions", "incident_workflows", "calendars"];
 
@@ -167,8 +168,8 @@ impl Account {
         self.optional(name, objects)
     }
 
-    /// Fetches each user's handoff notification rules. This is unnecessary for a `pd` source, which includes them
-    /// in its users.
+    /// Fetches each user's handoff notification rules. This is unnecessary for a `pd` source, whose user objects
+    /// already include these rules.
     async fn read_handoff_rules(
         &mut self,
         client: &Client,
@@ -248,8 +249,8 @@ impl Account {
 
 type Progress<'a> = dyn FnMut(&'static str, u64, u64) + 'a;
 
-/// Fetches escalation policies. Plans without round robin reject a request for assignment strategies, so it is
-/// retried without them.
+/// Fetches escalation policies with their assignment strategies. If the account's pricing plan lacks round robin,
+/// PagerDuty rejects the request, so it is retried without the strategies.
 async fn policies(client: &Client, truncated: &mut Vec<&'static str>) -> Result<Vec<Value>, Error> {
     let plain = Request::get("/escalation_policies");
     let with_strategies = plain.clone().with("include[]", "escalation_rule_assignment_strategies");
@@ -350,7 +351,7 @@ async fn shift_schedule(
     let mut overrides = Vec::new();
     let mut seen = BTreeSet::new();
     for (since, until) in spans(now) {
-        // Do not clip shifts that extend beyond the span, so that a repeated import finds the same ones.
+        // Do not clip shifts that extend beyond the span, so that running the import again yields identical shifts.
         let part = |path: String| {
             Request::get(path).with("since", &since).with("until", &until).with("overflow", "true")
         };

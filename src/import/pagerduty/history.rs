@@ -16,7 +16,7 @@ pub(super) fn alerts(out: &mut Builder, incidents: &[Value], catalog: &Catalog, 
         let Some(name) = catalog.services.get(&service) else { continue };
         let is_disabled =
             out.file.services.iter().flatten().any(|imported| imported.name == *name && imported.disabled);
-        // An alert from another service was merged into this incident.
+        // Skip disabled services, and alerts that were merged into this incident from another service.
         if is_disabled || id(&alert["service"]) != service {
             continue;
         }
@@ -51,7 +51,7 @@ fn reached(incident: &Value, catalog: &Catalog) -> Option<Reached> {
 }
 
 /// Returns the service and integration that received an alert, if there is only one candidate. An alert without an
-/// integration arrived through an orchestration or a ruleset, but does not record which one.
+/// integration arrived through an orchestration or a ruleset, but PagerDuty does not record which one.
 fn find_entry_point(
     out: &mut Builder,
     service: &str,

@@ -1,7 +1,8 @@
 //! Reads an account through PagerDuty's REST API and translates it to configuration files.
 //!
 //! [`fetch()`] sends the requests, and [`translate()`] is pure. Because `pd` implements the same API, the source
-//! may also be another `pd` server. In that case, its configuration export supplies what the API does not expose.
+//! may also be another `pd` server. In that case, settings that the API does not expose are read from that server's
+//! configuration export.
 
 mod catalog;
 mod fetch;
@@ -29,7 +30,7 @@ use serde_json::Value;
 use crate::builder::Builder;
 use crate::field::{Field, id, items, text};
 
-/// Names in `pd`, keyed by ID in the source account.
+/// Maps IDs in the source account to names in `pd`.
 type Names = BTreeMap<String, String>;
 
 /// Metadata fields that any object can have, at any depth. They do not configure anything.
@@ -52,8 +53,8 @@ fn read<T>(
     translated
 }
 
-/// Returns the ID that a reference points to. The reference's other fields only describe that object, so they are
-/// dismissed.
+/// Returns the ID that a reference points to. The reference's other fields only describe the target object, so they
+/// are marked as read.
 fn target(reference: &Field) -> String {
     reference.mark_all_read();
     id(reference)
@@ -101,7 +102,7 @@ fn schedule_name(out: &Builder, id: &str) -> String {
 /// Translates a layer-based or shift-based schedule, without its layers.
 fn schedule_head(out: &mut Builder, schedule: &Field) -> Schedule {
     schedule.ignore(&["type", "name", "users", "escalation_policies", "http_cal_url", "web_cal_url"]);
-    // These fields are read when the imported shifts are verified.
+    // These fields are used later, to verify the imported shifts.
     schedule.ignore(&["final_schedule", "overrides_subschedule"]);
     let name = schedule_name(out, &id(schedule));
     Schedule {

@@ -20,7 +20,8 @@ pub(super) fn translate(path: &Value, priorities: &Names) -> Option<Orchestratio
     if !accepts_orchestration(&orchestration) {
         return None;
     }
-    // The remaining unsupported actions are unset or have no effect in `pd`, and TOML cannot represent null.
+    // Drop the remaining unsupported actions. They are either null, which TOML cannot represent, or have no effect
+    // in `pd`.
     all_actions(&mut orchestration).for_each(|actions| actions.unsupported.clear());
     orchestration
         .sets
@@ -38,8 +39,8 @@ pub(super) fn translate(path: &Value, priorities: &Names) -> Option<Orchestratio
     Some(orchestration)
 }
 
-/// Removes the actions that could prevent a page, and returns whether there were any. A low severity counts,
-/// because it may result in low urgency.
+/// Removes the actions that could prevent a page, and returns whether there were any. Setting a low severity counts
+/// as such an action, because it may result in low urgency.
 pub(super) fn take_silence(orchestration: &mut Orchestration) -> bool {
     let mut had_any = false;
     for actions in all_actions(orchestration) {

@@ -1,4 +1,5 @@
-//! Translates event orchestrations to event rules. Rulesets and legacy service event rules are only reported.
+//! Translates event orchestrations to event rules. Rulesets and legacy service event rules are reported but not
+//! translated.
 //!
 //! The keys of each orchestration or ruleset are added to a dedicated service, and global rules route events from
 //! there. Events that match no rule page an administrator, unless PagerDuty is known to have suppressed them.
@@ -33,7 +34,8 @@ pub(super) struct EntryPoint {
     pub(super) routes_anywhere: bool,
 }
 
-/// Must be called after services have been translated.
+/// Translates the account's orchestrations and returns their entry points. Must be called after services have been
+/// translated.
 pub(super) fn translate(out: &mut Builder, account: &Account, names: &Names) -> Vec<EntryPoint> {
     let priorities: Names = account
         .priorities
@@ -60,8 +62,8 @@ pub(super) fn translate(out: &mut Builder, account: &Account, names: &Names) -> 
     entry_points
 }
 
-/// Removes suppression, delays and auto-resolve from a service that may receive alerts in `pd` that it never
-/// received in the source.
+/// Removes suppression, delays and auto-resolve from a service. This is needed if `pd` may route alerts to the
+/// service that the source never sent there.
 pub(super) fn unsilence(out: &mut Builder, service: &mut Service) {
     let mut had_any = service.auto_resolve_timeout.take().is_some() | service.auto_pause.take().is_some();
     for rule in service.event_rules.iter_mut().flatten() {
@@ -73,8 +75,8 @@ pub(super) fn unsilence(out: &mut Builder, service: &mut Service) {
     }
 }
 
-/// Removes the actions that could silence an alert, and returns whether there were any. A low severity counts,
-/// because it may result in low urgency, which does not wake anyone.
+/// Removes the actions that could silence an alert, and returns whether there were any. Setting a low severity
+/// counts as such an action, because it may result in a low-urgency incident, which does not wake anyone.
 fn take_silence(rule: &mut Rule) -> bool {
     let had_any = std::mem::take(&mut rule.suppress)
         | std::mem::take(&mut rule.drop)
@@ -121,7 +123,8 @@ fn service_rules(out: &mut Builder, raw: &Value, service: &mut Service, prioriti
     if json::items(&raw["rules"]).next().is_some() {
         out.skip(&service.name, "legacy service event rules (pd pages for their alerts)");
     }
-    // For other integration types, `pd` populates the fields that conditions read differently than PagerDuty does.
+    // Conditions behave the same only for Events API v2. For other integration types, `pd` and PagerDuty populate
+    // the event fields differently.
     let is_events_v2_only = service
         .integrations
         .iter()
@@ -178,7 +181,7 @@ fn actions(actions: &Field, priorities: &Names) -> Rule {
     let priority =
         |id: &Value| priorities.get(id.as_str()?).filter(|name| PRIORITIES.contains(&name.as_str()));
     let pause = |value: &Value| value.as_u64().filter(|seconds| (1..=PAUSE_MAX.as_secs()).contains(seconds));
-    // `pd` would interpret braces as a template.
+    // Reject notes with braces, which `pd` would interpret as a template.
     let note =
         |value: &Value| json::non_blank(value).filter(|note| !note.contains('{') && note.len() <= CHARS_MAX);
     Rule {

@@ -8,8 +8,8 @@ use super::orchestrations::unsilence;
 use crate::builder::Builder;
 use crate::layers::seconds;
 
-/// Parses the source's export. Returns `None` if the source is not a `pd` server, or if the export is unreadable
-/// because it is from a newer release. The latter is reported.
+/// Parses the source's export. Returns `None` if the source is not a `pd` server. If the export cannot be parsed,
+/// as happens when it is from a newer release, reports the problem and returns `None`.
 pub(super) fn export(out: &mut Builder, account: &Account) -> Option<Configuration> {
     let unreadable = |error| {
         let reason = format!(

@@ -83,7 +83,7 @@ fn notification_rules(user: &Field) -> impl Iterator<Item = (&Field, Notificatio
 }
 
 fn contact_method(method: &Field) -> Result<ContactMethod, String> {
-    // Delivery status in the source, not configuration.
+    // These fields describe delivery status in the source, and are not configuration.
     method.ignore(&[
         "enabled",
         "unverified",

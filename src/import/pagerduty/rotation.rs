@@ -287,7 +287,8 @@ mod tests {
                 "ab",
                 &["ab 168h mon 09:00+8 tue 09:00+8 wed 09:00+8 thu 09:00+8 fri 09:00+8"],
             ),
-            // One user has Monday, Wednesday and Friday, and the other has them the next week.
+            // One user takes Monday, Wednesday and Friday, and the other takes Tuesday and Thursday. They swap each
+            // week.
             (
                 workdays,
                 office,

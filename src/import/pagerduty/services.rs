@@ -43,7 +43,8 @@ pub(super) fn services(out: &mut Builder, account: &Account, catalog: &mut Catal
     let mut services = Vec::new();
     for raw in &account.services {
         let found = read(out, "services", raw, |out, field| {
-            // A `pd` source pauses every alert, not just transient ones, and its export has the duration.
+            // Report auto-pause as skipped unless the source is `pd`. Unlike PagerDuty, a `pd` source pauses every
+            // alert rather than just transient ones, so the setting is imported from its export.
             let pause = &field["auto_pause_notifications_parameters"];
             if pause["enabled"] == true && account.export.is_none() {
                 let reason = "auto-pause for transient alerts (pd pages immediately for all alerts)";
@@ -156,8 +157,8 @@ fn scheduled_urgency(service: &Field, edge: &str) -> Option<String> {
 /// Translates alert grouping. An alert that joins an existing incident pages no one, so `pd` must never group
 /// alerts that PagerDuty might have kept apart.
 ///
-/// `timeout` parses the time-based grouping timeout, whose unit is the only difference between a service's
-/// parameters and a grouping setting.
+/// `timeout` parses the timeout for time-based grouping. It is a parameter because a service's grouping parameters
+/// and a standalone grouping setting use different units, and are otherwise identical.
 fn grouping(
     out: &mut Builder,
     what: &str,

@@ -1,6 +1,6 @@
 //! Translates shift-based schedules. These can have several users on call at the same time and a different time
 //! zone for each rotation, whereas a `pd` schedule has one on-call user and one time zone. A shift-based schedule
-//! may therefore be split into several schedules, all of which its policies page.
+//! may therefore be split into several schedules. Policies that used the original then page all of them.
 
 use std::collections::BTreeSet;
 
@@ -147,7 +147,7 @@ fn layer_groups(
     Ok(found)
 }
 
-/// Adds layers to the first schedule in this time zone that has no overlapping layers.
+/// Adds layers to the first schedule that is in this time zone and whose existing layers do not overlap them.
 fn add_layers(
     parts: &mut Vec<Part>,
     origins: &mut Vec<Origin>,

@@ -1,5 +1,5 @@
-//! Imports fictional accounts in the format of PagerDuty's OpenAPI specification, and checks who their alerts reach
-//! in `pd`.
+//! Tests that import fictional accounts in the format of PagerDuty's OpenAPI specification, and check who `pd`
+//! pages for their alerts.
 #![allow(clippy::unwrap_used, reason = "a test may fail")]
 
 use pd_base::time::Timestamp;
@@ -197,7 +197,7 @@ fn team_responders_get_a_role_that_can_acknowledge() {
 }
 
 #[test]
-fn unsupported_pause_grouping_and_maintenance_do_not_suppress() {
+fn unsupported_noise_reduction_setting_never_suppresses_alerts() {
     let found = translate_with(|account| {
         account.services[0]["auto_pause_notifications_parameters"] = json!({"enabled": true, "timeout": 300});
         let config = json!({"aggregate": "all", "fields": ["source"], "time_window": 0});
@@ -270,7 +270,7 @@ fn conditions_are_translated_exactly_or_skipped() {
 }
 
 #[test]
-fn service_rules_do_not_suppress_after_an_unsupported_rule() {
+fn unsupported_rule_disables_suppression_in_later_rules() {
     let outcomes = |first: Value, listed: &[&str]| {
         let rules = json!([
             first,
@@ -301,7 +301,7 @@ fn service_rules_do_not_suppress_after_an_unsupported_rule() {
 }
 
 #[test]
-fn orchestration_routing_key_keeps_working() {
+fn events_sent_to_orchestration_key_are_still_routed() {
     let outcomes = |change: &dyn Fn(&mut Value), listed: &[&str]| {
         let found = translate_with(|account| {
             let routes = ["web", "db"]
@@ -392,7 +392,7 @@ fn replay_finds_past_alerts_that_would_be_misrouted() {
 }
 
 #[test]
-fn hidden_or_unsupported_parts_of_pd_export_are_reported() {
+fn importing_pd_export_warns_about_redacted_and_unsupported_parts() {
     let with_export = |export: Value| {
         translate_with(|account| (account.export, account.orchestrations) = (Some(export), Vec::new()))
     };
@@ -413,7 +413,7 @@ fn hidden_or_unsupported_parts_of_pd_export_are_reported() {
 
     let found = translate_with(|account| account.others = vec![("calendars", "leave".to_owned())]);
     assert_skipped(&found, &["calendars: `leave`"]);
-    assert_eq!(found.shifts_until, NOW, "absences must not make overrides of layers");
+    assert_eq!(found.shifts_until, NOW, "time off should not cause layers to be imported as overrides");
 }
 
 fn with_teams(team: Value, team_refs: Value) -> Account {
@@ -454,7 +454,7 @@ fn teams_are_imported_with_members_schedules_and_policies() {
             assert!(found.skipped.iter().any(|line| line.contains(words)), "{words}: {:?}", found.skipped);
         }
     };
-    // The duplicate name is always reported.
+    // Every case also reports the duplicate team name, which `check` accounts for.
     let both = json!([{"id": "T1"}, {"id": "T2"}]);
     let ann = ("ann@example.org", "responder");
     check(json!([member("U1", "responder")]), both, &[ann], &["web", "WEB (2)"], &[]);
@@ -477,7 +477,7 @@ fn teams_are_imported_with_members_schedules_and_policies() {
 }
 
 #[test]
-fn a_fully_supported_orchestration_stays_an_orchestration() {
+fn fully_supported_orchestration_is_imported_unchanged() {
     let found = translate_with(|account| {
         let route =
             rule("event.source == 'db-1'", json!({"route_to": "db", "priority": "first", "variables": []}));

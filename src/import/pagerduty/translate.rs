@@ -37,7 +37,7 @@ pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
     let services = names(out, Kind::Service, "service", &account.services);
     let export = pd_export::export(out, account);
 
-    // A kind with no objects is written as an empty list instead of being omitted.
+    // If there are no objects of a kind, write an empty list instead of omitting the list.
     out.file.teams = Some(Vec::new());
     out.file.schedules = Some(Vec::new());
     out.file.users = Some(account.users.iter().map(|raw| read(out, "users", raw, people::user)).collect());
@@ -66,7 +66,8 @@ pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
     super::catalog::translate(out, account, &catalog, &teams);
     history::alerts(out, &account.incidents, &catalog, &entry_points);
 
-    // Time off from calendars would make the layers look wrong, and they would be replaced with overrides.
+    // Skip the shift comparison if the source has calendars. Calendars are not imported, so their time off would
+    // make the layers look wrong, and the layers would be replaced with overrides.
     let has_absences = account.others.iter().any(|(kind, _)| *kind == "calendars");
     if has_absences {
         out.shifts_until = now;
@@ -127,8 +128,8 @@ pub(super) fn names<'a>(
     objects.into_iter().map(named).collect()
 }
 
-/// Adds an empty schedule when only its name is known, so that the policies that use it, and their services, stay
-/// valid.
+/// Adds an empty placeholder for a schedule that is known only by name. This keeps the policies that use the
+/// schedule valid, along with their services.
 fn empty_schedule(out: &mut Builder, schedule: &Value) {
     let name = schedule_name(out, &json::id(schedule));
     let reason = "the API did not return this schedule, so it is created empty, with nobody on call";

@@ -61,7 +61,8 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
     if tentative > 0 {
         builder.notes.insert(format!("tentative events that count as shifts: {tentative}"));
     }
-    // Confluence uses the duty as every shift's title, and names the person only as an attendee.
+    // Confluence gives every shift the same title, which is the name of the duty, and lists the person only as an
+    // attendee.
     let has_one_title = events.iter().all(|event| fold(&event.title) == fold(&events[0].title));
     let is_duty_calendar = has_one_title || options.title_filter.is_some();
     for event in events {
@@ -103,7 +104,7 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
     Ok(())
 }
 
-/// Returns how long after midnight an all-day event starts and ends. This is zero for other events.
+/// Returns the handoff time of an all-day event, as an offset from midnight. Returns zero for other events.
 fn handoff(event: &ShiftEvent, builder: &Builder<'_>) -> Duration {
     Duration::from_secs(builder.options.handoff.filter(|_| event.is_all_day).unwrap_or(0).into())
 }
@@ -151,7 +152,7 @@ fn interpret_title(
         ([_], _, _) if others.iter().any(|part| changes_shift(part, builder)) => Err(format!(
             "{title} may not be a whole shift; correct or remove the event, or leave it out with --match TEXT"
         )),
-        // `Ann: dentist` is not a shift.
+        // A title with extra text, such as `Ann: dentist`, may not be a shift.
         ([_], [other, ..], _) if builder.options.title_filter.is_none() => Err(format!(
             "{title} may not be a shift because it says {}; select the events to import with --match TEXT",
             quote(other)

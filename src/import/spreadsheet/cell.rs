@@ -6,8 +6,8 @@ use jiff::civil::Weekday;
 use super::dates::{WrittenDate, from_serial, parse_date};
 use super::times::{Clocks, Hours, Notation, TimeOfDay, split_offset};
 
-/// Maximum length of a cell that is parsed. No real range is this long, and parsing time is quadratic in the
-/// length.
+/// Maximum length of a cell that is parsed. The limit is needed because parsing time is quadratic in the length,
+/// and no real range is this long.
 const TEXT_BYTES_MAX: usize = 120;
 const RANGE_SEPARATORS: [&str; 12] =
     ["-", "–", "—", "~", "→", "->", " to ", " until ", " till ", " through ", " thru ", " bis "];
@@ -29,7 +29,8 @@ impl WrittenTime {
         self.date.is_some() || self.weekday.is_some()
     }
 
-    /// Whether the date has no month. The `10` in `Feb 4-10` is meaningless without the other half of the range.
+    /// Whether the date has no month, like the `10` in `Feb 4-10`. Such a date is meaningful only with the other
+    /// half of the range.
     fn lacks_month(&self) -> bool {
         self.date.is_some_and(|date| !date.has_month())
     }
@@ -76,7 +77,8 @@ pub(super) fn readings(text: &str) -> Vec<Reading> {
         for (index, _) in text.match_indices(separator) {
             let left = &text[..index];
             let right = &text[index + separator.len()..];
-            // If the text has other hyphens, this one is part of a date, unless it separates two times.
+            // If the text has several hyphens, treat an unspaced hyphen as part of a date, unless it separates two
+            // times.
             let is_spaced = left.ends_with(' ') || right.starts_with(' ');
             let only_hours = separator == "-" && !is_spaced && text.matches('-').count() > 1;
             if only_hours && left.rsplit_once(' ').is_none_or(|(_, time)| time.contains('-')) {
@@ -95,8 +97,8 @@ pub(super) fn readings(text: &str) -> Vec<Reading> {
     found
 }
 
-/// Whether a minus sign after the time starts a UTC offset rather than a range. Only machine-generated timestamps
-/// and offsets are written in these forms.
+/// Whether the text is a timestamp in which a minus sign after the time starts a UTC offset rather than a range.
+/// This recognizes only forms that are specific to machine-generated timestamps and offsets.
 fn is_timestamp(text: &str) -> bool {
     let Some((time, offset)) = text.rsplit_once('-') else { return false };
     let has_iso_separator =
@@ -145,7 +147,7 @@ fn halves(text: &str) -> Vec<Half> {
         let day = day.trim_end_matches(" at").trim_end_matches(" @");
         let Some((date, weekday)) = parse_date(day) else { continue };
         let is_number = clock.bytes().all(|byte| byte.is_ascii_digit());
-        // In `4 Jan 2027`, the year is not 20:27.
+        // Do not read the year in `4 Jan 2027` as the time 20:27.
         if is_number && clock.len() == 4 && date.is_some_and(|date| !date.has_year()) {
             continue;
         }

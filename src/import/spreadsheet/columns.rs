@@ -39,7 +39,8 @@ pub(super) struct PersonColumn {
 }
 
 enum PersonCells {
-    /// Email and name columns. The first one that has a value is used.
+    /// Separate columns for the email address, the full name and the parts of the name. The email address is
+    /// preferred if the row has one.
     Named {
         email: Option<usize>,
         name: Option<usize>,
@@ -137,7 +138,8 @@ impl<'t> Columns<'t> {
                 .any(|people| matches!(people.cells, PersonCells::Single(index) if index == column.index)),
         };
         let mut unused = table.unused_columns(&header, is_read);
-        // If there is a column for each schedule, an email column is only contact information.
+        // If there is a column for each schedule, an email column does not identify who is on call, so treat it as
+        // notes.
         for column in unused.iter_mut().filter(|column| column.field == Some(Field::Email)) {
             column.field = Some(Field::Notes);
         }
@@ -185,7 +187,7 @@ fn with_fields_from_values(table: &Table, builder: &Builder<'_>) -> Header {
     let has_date =
         [Field::Date, Field::Week, Field::WeekEnding, Field::Start].iter().any(|field| header.has(*field));
     let has_weekday = header.has(Field::Weekday);
-    // Next to `Week ending`, `Week` may hold only numbers.
+    // If the table also has a `Week ending` column, `Week` may hold week numbers instead of start dates.
     let has_start = header.columns.iter().any(|column| {
         matches!(column.field, Some(Field::Week | Field::Start))
             && table.values(column.index).any(|value| value.len() > 3)
@@ -203,10 +205,10 @@ fn with_fields_from_values(table: &Table, builder: &Builder<'_>) -> Header {
                 > table.values(column.index).count()
         };
         column.field = match column.field {
-            // Alongside `Night`, a `Day` column holds people instead of weekdays.
+            // In a table with `Day` and `Night` columns, `Day` holds people instead of weekdays.
             Some(Field::Weekday | Field::Shift) if most(&|value| builder.directory.knows(value)) => None,
             Some(Field::Date) if has_word(&column.name, &["weekend"]) && !most(&is_date) => None,
-            // For example, `Week #` alongside `Week commencing`.
+            // The column holds week numbers, such as `Week #` in a table that also has `Week commencing`.
             Some(Field::Week) if has_start && most(&|value| value.len() <= 2) => Some(Field::Notes),
             Some(Field::WeekEnding) if has_start => Some(Field::End),
             Some(Field::WeekEnding) if table.header.has(Field::Date) => Some(Field::Notes),
@@ -227,7 +229,7 @@ fn with_fields_from_values(table: &Table, builder: &Builder<'_>) -> Header {
             Some(Field::Hours) if has_end && !most(&|value| value.contains(['-', '–'])) => {
                 Some(Field::Notes)
             }
-            // For example, `On call (day)` and `On call (night)`.
+            // Each name column covers a different shift, such as `On call (day)` and `On call (night)`.
             Some(Field::Name) if name_columns > 1 && !column.remark.is_empty() => None,
             field => field,
         };
@@ -235,7 +237,7 @@ fn with_fields_from_values(table: &Table, builder: &Builder<'_>) -> Header {
     header
 }
 
-/// Whether each cell is the date on which a weekend starts.
+/// Whether each cell in the column is the start date of a weekend.
 fn holds_weekends(table: &Table, column: &Column) -> bool {
     let is_single_date =
         |value| readings(value).iter().all(|reading| reading.end.is_none() && reading.start.time.is_none());

@@ -1,4 +1,4 @@
-//! Infers from all the dates in a file whether the day or the month comes first.
+//! Infers a file's date order (day, month or year first) by examining all of its dates.
 
 use std::collections::BTreeSet;
 
@@ -54,7 +54,8 @@ fn read(written: WrittenTime, order: DateOrder, this_year: i16) -> Option<(Date,
     let mut years = date.year.map_or(this_year - 1..=this_year + 2, |year| year..=year);
     let matches_weekday = |date: &Date| written.weekday.is_none_or(|weekday| date.weekday() == weekday);
     let found = years.find_map(|year| date.in_year(year).filter(matches_weekday))?;
-    // Do not read 04/01/27 as a shift in 2004.
+    // Accept the year-first order only for years near the current one, so that 04/01/27 is not read as a date in
+    // 2004.
     let is_plausible = order != DateOrder::YearFirst || (found.year() - this_year).abs() <= 2;
     is_plausible.then_some((found, date.year.is_some()))
 }
@@ -77,8 +78,9 @@ fn best_orders(dates: &[Boundary<'_>], this_year: i16) -> Vec<DateOrder> {
     orders
 }
 
-/// Reports a file in which only some dates were converted to date cells. A spreadsheet that expects the opposite
-/// order converts 04/01 to the wrong date, and leaves 13/01 as text.
+/// Reports a problem if only some of the file's dates were converted to date cells. This happens when the
+/// spreadsheet application expects the opposite date order: it converts 04/01 to the wrong date, and leaves 13/01
+/// as text.
 pub(super) fn check_half_converted(
     periods: &[WrittenPeriod<'_>],
     is_workbook: bool,

@@ -1,4 +1,4 @@
-//! Parses dates as people and spreadsheets write them. Text is a date only if all of it matches one of the known
+//! Parses dates in the formats that people and spreadsheets use. The whole text must match one of the known
 //! patterns.
 
 use jiff::ToSpan as _;
@@ -94,7 +94,8 @@ impl From<Date> for PartialDate {
 pub(super) enum WrittenDate {
     /// A date whose format shows which number is the day.
     Ordered(PartialDate),
-    /// A date cell that was saved as a number, which does not distinguish a whole day from that day's midnight.
+    /// A date cell that was saved as a serial number. The number can mean either the whole day or midnight on that
+    /// day.
     Serial(Date),
     Numbers {
         first: i16,
@@ -166,7 +167,7 @@ pub(super) fn parse_date(text: &str) -> Option<(Option<WrittenDate>, Option<Week
         return Some((Some(WrittenDate::Ordered(monday.into())), None));
     }
     let tokens = tokenize(text)?;
-    // `mar` is Tuesday in French and Spanish, but it is read that way only if the text also has a month.
+    // `mar` can mean March or, in French and Spanish, Tuesday. Read it as Tuesday only if another token is a month.
     let months = tokens.iter().filter(|token| token.month().is_some()).count();
     let weekday_of =
         |token: &Token<'_>| weekday(token.text, 2).filter(|_| token.month().is_none() || months > 1);
@@ -193,7 +194,7 @@ fn match_pattern(tokens: &[Token<'_>], ends_with_dot: bool) -> Option<WrittenDat
         [day, year] if year.text.len() == 4 && year.separator == ' ' => {
             ordered(Some(year.number(&[4])?), None, day.day()?)
         }
-        // `4-10` is a range, and `4.10` is a time.
+        // Do not read `4-10` or `4.10` as a date: the first is a range, and the second is a time.
         [first, second] if second.separator == '/' || (second.separator == '.' && ends_with_dot) => {
             let is_dotted = second.separator == '.';
             Some(WrittenDate::Numbers { first: first.day()?, second: second.day()?, third: None, is_dotted })

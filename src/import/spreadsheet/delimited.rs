@@ -8,10 +8,10 @@ use super::problems::{Place, Problems};
 use super::table::{CELLS_MAX, COLUMNS_MAX, ROWS_MAX, Row, clean, too_many_cells};
 
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
-/// How much of a file is examined to find its separator.
+/// The number of bytes that are examined to detect a file's separator.
 const SAMPLE_BYTES: usize = 64 << 10;
-/// A sentinel that is appended as the last line to detect an unclosed quote, which would swallow it along with all
-/// the rows in between.
+/// A sentinel that is appended as the last line to detect an unclosed quote. If a quote is never closed, the rest
+/// of the file, including the sentinel, is parsed as a single cell.
 const END_MARK: &str = "\0";
 
 pub(super) fn read(

@@ -15,7 +15,7 @@ const NOBODY: [&str; 12] =
 
 pub(super) struct Directory<'a> {
     users: &'a [KnownUser],
-    /// Every way to refer to a user, mapped to the indexes of all the users that it matches.
+    /// Maps each way of writing a name or email address to the indexes of the users that it matches.
     spellings: BTreeMap<String, BTreeSet<usize>>,
 }
 
@@ -45,7 +45,7 @@ impl<'a> Directory<'a> {
         self.users.get(*found.first()?)
     }
 
-    /// Returns the user whose name is closest to the text, in case it is misspelled. This is slow.
+    /// Returns the user whose name is most similar to the text, which may be misspelled. This is slow.
     pub(super) fn similar(&self, text: &str) -> Option<&'a KnownUser> {
         let typed: String = key(text).chars().take(100).collect();
         self.find(nearest(&typed, self.spellings.keys().map(String::as_str))?)
@@ -95,7 +95,7 @@ fn spellings_of(user: &KnownUser) -> Vec<String> {
             format!("{}. {last}", initial(first)),
         ]);
     }
-    // A display name must not make someone else's address ambiguous.
+    // Skip a display name that looks like an email address, because it could make another user's address ambiguous.
     if !name.contains('@') {
         spellings.push(name);
     }

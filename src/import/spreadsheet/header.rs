@@ -9,7 +9,7 @@ use super::unused::how_to_ignore;
 /// Maximum number of non-empty rows that are searched for the header.
 pub(super) const TITLE_ROWS_MAX: usize = 30;
 
-/// What a column holds.
+/// The kind of data in a column.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Field {
     Name,
@@ -197,8 +197,9 @@ pub(super) struct Header {
 }
 
 impl Header {
-    /// Returns the row with the most recognized headers, preferring the earliest. One match is not enough, because
-    /// a title row may also contain one, as in `Date: | 4 Jan`.
+    /// Returns the row with the most recognized headers, or the earliest such row if there is a tie. Taking the
+    /// first row with any match would be wrong, because a title row such as `Date: | 4 Jan` can also contain a
+    /// recognized header.
     pub(super) fn find(rows: &[Row], vocabulary: &Vocabulary, options: &TableOptions) -> Option<Self> {
         let candidates = rows.iter().take(TITLE_ROWS_MAX).map(|row| Self::from_row(row, vocabulary, options));
         let candidates =

@@ -20,7 +20,7 @@ use super::unused::{self, Stated};
 use super::years::DateResolver;
 use super::{Problems, date_order, fold};
 
-/// The rows that have the same value in the schedule column, if there is one.
+/// The rows that share a value in the schedule column, or all rows if the table has no such column.
 struct Group<'t> {
     label: Option<&'t str>,
     periods: Vec<WrittenPeriod<'t>>,
@@ -120,7 +120,7 @@ fn stated(periods: &[WrittenPeriod<'_>], columns: &Columns<'_>, builder: &Builde
     }
 }
 
-/// Checks only the names, for when the dates cannot be read and no shifts can be built.
+/// Checks that the names in the rows match users. Used when the dates cannot be read, so no shifts can be built.
 fn check_people(periods: &[WrittenPeriod<'_>], columns: &Columns<'_>, builder: &mut Builder<'_>) {
     for period in periods {
         for people in &columns.people {
@@ -154,8 +154,8 @@ fn group_by_schedule<'t>(
     groups
 }
 
-/// Reports ambiguous weekday columns. In a week that starts on Monday, a leading `Sun` column could be the day
-/// before the week or its last day.
+/// Reports a problem if the order of the weekday columns is ambiguous. In a week that starts on Monday, a leading
+/// `Sun` column could be either the day before the week or the last day of the week.
 fn check_weekday_order(period: &Period<'_>, columns: &Columns<'_>, builder: &mut Builder<'_>) {
     let first_day = period.start.civil.weekday();
     let mut offsets = columns.people.iter().filter_map(|people| match people.slot.days[..] {
@@ -249,8 +249,8 @@ fn zones(row: &Row, columns: &Columns<'_>, schedule_zone: &Zone) -> Result<(Zone
         }
         None => None,
     };
-    // A zone in a header, as in `Start (UTC)`, takes precedence, because the time zone column then describes the
-    // person.
+    // A time zone in a header, as in `Start (UTC)`, takes precedence over the time zone column. If both are
+    // present, the column describes where the person is, not the times in the row.
     let start = columns.in_headers.start_zone.as_ref();
     let end = columns.in_headers.end_zone.as_ref();
     let default = in_row.as_ref().unwrap_or(schedule_zone);
@@ -261,8 +261,8 @@ fn instant(time: LocalTime, zone: &Zone) -> Timestamp {
     time.offset.and_then(Zone::fixed).as_ref().unwrap_or(zone).instant(time.civil)
 }
 
-/// The email address determines who is on call, so a row whose name and address belong to different users is
-/// rejected.
+/// Rejects a row whose name and email address belong to different users. Otherwise, the address alone would
+/// silently determine who is on call.
 fn check_agreement(people: &PersonColumn, row: &Row, builder: &Builder<'_>) -> Result<(), (usize, String)> {
     let (person, person_column) = people.read(row);
     let display_name = person.split_once('<').map(|(name, _)| (name.trim().to_owned(), person_column));

@@ -1,15 +1,15 @@
 //! Reads people and rotas from CSV, xlsx and iCalendar files.
 //!
 //! Every part of a file is either used or reported. Anything ambiguous is added to [`Problems`], along with the
-//! option that resolves it.
+//! option that would resolve the ambiguity.
 //!
 //! `delimited` and `workbook` turn a file into a `table` of text cells, in which `header` finds the columns. `people`
 //! reads a row at a time. A rota takes several steps, which `layout` runs in this order:
 //!
 //! 1. `columns` decides what each column holds, from its header (`remarks`, `slot`) and its values.
-//! 2. `cell` lists the readings of each cell, and `row_period` accepts a row if each of its cells has exactly one.
-//! 3. `unused` accounts for the columns and rows that are left.
-//! 4. `date_order`, `years` and `periods` complete each row from the other rows.
+//! 2. `cell` lists the possible readings of each cell, and `row_period` accepts a row if each cell has just one.
+//! 3. `unused` checks the remaining columns and rows, so that none is silently ignored.
+//! 4. `date_order`, `years` and `periods` infer each row's missing details from the other rows.
 //! 5. `rota` collects the shifts, and `plausibility` checks them as a whole.
 
 mod calendar;
@@ -54,8 +54,8 @@ pub const FILE_BYTES_MAX: usize = 32 << 20;
 pub struct TableOptions {
     /// The worksheet to read, if there are several candidates.
     pub sheet: Option<String>,
-    /// Pairs of a header, schedule name or team name in the file and the name to use instead. An empty replacement
-    /// means that it is ignored.
+    /// Renames as `(from, to)` pairs, where `from` is a header, schedule name or team name in the file. If `to` is
+    /// empty, the column, schedule or team is ignored.
     pub renames: Vec<(String, String)>,
 }
 
@@ -66,7 +66,7 @@ impl TableOptions {
     }
 }
 
-/// The form in which names are compared: lowercase and normalized, with single spaces and plain apostrophes.
+/// Normalizes a name for comparison: lowercase and Unicode-normalized, with single spaces and plain apostrophes.
 fn fold(name: &str) -> String {
     let name: String = if name.is_ascii() { name.to_owned() } else { name.nfkc().collect() };
     name.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase().replace('’', "'")

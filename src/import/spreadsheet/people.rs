@@ -29,7 +29,8 @@ const ROLES: [(&str, &[&str]); 8] = [
 ];
 
 const TEAM_ROLES: [&str; 3] = ["manager", "responder", "observer"];
-/// Header remarks that do not suggest that the address belongs to someone else.
+/// Header remarks that are safe to ignore, because they do not suggest that the column holds someone else's contact
+/// details.
 const HARMLESS_REMARKS: [&str; 14] = [
     "required",
     "optional",
@@ -162,8 +163,8 @@ pub fn read(bytes: &[u8], options: &Options) -> Result<People, Problems> {
     problems.into_result(People { people, notes })
 }
 
-/// Returns a note if two people have the same phone number. A team may share an on-call phone, but more often a row
-/// was copied.
+/// Returns a note if two people have the same phone number. A team may share an on-call phone, but a duplicate is
+/// more often a copy-and-paste mistake.
 fn shared_phone_note(people: &[Person]) -> Option<String> {
     let mut owners: BTreeMap<&str, &str> = BTreeMap::new();
     people.iter().find_map(|person| {
@@ -187,7 +188,7 @@ fn with_fields_from_values(table: &Table) -> Header {
             Some(Field::Login) if !has_email => Some(Field::Email),
             Some(Field::Login) if !has_name && !values.any(|value| value.contains('@')) => Some(Field::Name),
             Some(Field::Login) => Some(Field::Notes),
-            // `phone` and `sms` often hold the same number.
+            // Ignore a column that duplicates an earlier phone column, as `phone` and `sms` often do.
             Some(Field::Phone)
                 if table.header.columns.iter().any(|first| first.field == column.field && is_copy(first)) =>
             {
@@ -202,8 +203,8 @@ fn with_fields_from_values(table: &Table) -> Header {
     header
 }
 
-/// Checks whether an unread column appears to affect who can be paged or how. If so, returns a description of its
-/// contents and the column name to map it to, if any.
+/// Checks whether an unused column appears to affect who can be paged or how. If so, returns a description of its
+/// contents and, where possible, the column name that it could be mapped to.
 fn influence(
     column: &Column,
     values: &[&str],

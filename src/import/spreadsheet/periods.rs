@@ -13,7 +13,7 @@ use super::table::Row;
 use super::times::{Clocks, DAY_SECONDS, Hours, Notation, explain_ambiguous};
 use super::years::Dated;
 
-/// How long a row without an end lasts.
+/// The duration of a row that does not specify an end.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RowLength {
     Day,
@@ -86,7 +86,8 @@ pub(super) fn check_clocks(periods: &[WrittenPeriod<'_>], problems: &mut Problem
     }
 }
 
-/// Resolves the periods of rows that belong to the same schedules. Any assumptions are added to `notes`.
+/// Resolves the period of each row. All the rows must belong to the same schedule or set of schedules. Any
+/// assumptions are added to `notes`.
 pub(super) fn resolve<'a>(
     rows: &[Dated<'a>],
     conventions: Conventions,
@@ -253,8 +254,8 @@ impl Resolver {
 
     fn day_after_last(&mut self, row: &Dated<'_>, end: Date) -> Result<Date, Error> {
         let boundary = row.period.end.unwrap_or(row.period.start);
-        // Both a Monday-to-Monday range and an explicit midnight suggest that the shift ends at the start of that
-        // day.
+        // A range that starts and ends on the same weekday, or that ends at an explicit midnight, may mean that the
+        // shift ends at the start of the end date.
         let is_ambiguous = end.weekday() == row.start.weekday()
             || boundary.written.time.is_some_and(|time| time.seconds == 0);
         match self.conventions.end_date.or(self.end_date) {
@@ -330,8 +331,9 @@ impl Resolver {
     }
 }
 
-/// Infers whether end dates are included. Monday to Sunday includes the end date. Monday to Monday does not, which
-/// is evident because the next row starts on that day.
+/// Infers whether shifts include their end dates. If the next row starts the day after a row ends (Monday to
+/// Sunday), the end date is included. If the next row starts on the same day (Monday to Monday), the end date is
+/// excluded.
 fn infer_end_date(rows: &[Dated<'_>], starts: &BTreeSet<Date>) -> Option<EndDate> {
     let ranges = || rows.iter().filter_map(|row| Some((row.start, row.end?)));
     let continues_that_day = ranges().filter(|(_, end)| starts.contains(end)).count();
@@ -348,7 +350,7 @@ fn spacing(dates: &BTreeSet<Date>) -> Spacing {
     let gaps: Vec<i32> =
         dates.iter().zip(dates.iter().skip(1)).map(|(date, next)| (*next - *date).get_days()).collect();
     let Some((first, shortest)) = dates.first().zip(gaps.iter().min()) else { return Spacing::Daily };
-    // Some rows may be missing.
+    // Accept any multiple of seven days, because some weeks may be missing.
     let is_same_weekday = gaps.iter().all(|days| days % 7 == 0);
     let is_regular = gaps.len() > 1 && *shortest > 1 && gaps.iter().all(|days| days == shortest);
     // A single mistyped date must not make weekly rows look daily.

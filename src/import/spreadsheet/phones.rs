@@ -7,17 +7,17 @@ use super::problems::quote;
 /// The source of a national number's country code.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum CountryCode {
-    /// From a cell or header, so it is specific to this number.
+    /// The code comes from a cell or header, so it is specific to this number.
     InFile(u16),
-    /// From `--country-code`, which may not be right for every row.
+    /// The code comes from `--country-code`, which may not be right for every row.
     Assumed(u16),
 }
 
 /// The calling codes of countries that span several time zones.
 const CODES_WITH_SEVERAL_ZONES: [u16; 6] = [1, 7, 52, 55, 61, 62];
 
-/// The time zone of the first person whose number relied on `--country-code`. Used to detect people in different
-/// countries, which one code cannot cover.
+/// The time zone of the first person whose number relied on `--country-code`. Used to detect when the flag is
+/// applied to people in different countries.
 #[derive(Debug, Default)]
 pub(super) struct AssumedCodeZone(Option<String>);
 
@@ -81,7 +81,7 @@ pub(super) fn phone(cell: &str, country_code: Option<CountryCode>) -> Result<Str
     if may_be_international && !digits.starts_with('0') {
         return Err(format!("{quoted} may be an international number that lost its +; {FIX}"));
     }
-    // Only North American numbers are written `(415) 555-0100`, and they never start with a zero.
+    // The format `(415) 555-0100` is used only for North American numbers, which never start with a zero.
     let is_north_american = digits.len() == 10 && !digits.starts_with('0');
     let is_written_as_north_american = cell.find(')') == Some(4)
         || (matches!(country_code, Some(CountryCode::Assumed(_)))

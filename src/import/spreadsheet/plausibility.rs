@@ -11,11 +11,12 @@ use super::rota::Shift;
 
 /// A gap between two shifts that is longer than this produces a note.
 const USUAL_DAYS: u64 = 90;
-/// A distance longer than this suggests a wrong year, which moves a shift by about 365 days.
+/// A gap or shift longer than this suggests a mistyped year, which moves a date by about 365 days.
 const FAR_DAYS: u64 = 300;
 const YEAR: Duration = Duration::from_hours(365 * 24);
 
-/// The period that a row or event covers in a schedule, even if it has ended or names no one.
+/// The period that a row or event covers in a schedule. It is recorded even if the shift has ended or is
+/// unassigned.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Covered {
     pub(super) start: Timestamp,
@@ -60,8 +61,8 @@ pub(super) fn without_overlaps(mut shifts: Vec<Shift>, zone: &Zone, problems: &m
     kept
 }
 
-/// Checks for unusually long gaps and shifts. A gap matters because the import would replace every override between
-/// two shifts, however far apart they are.
+/// Checks for unusually long gaps and shifts. A long gap is risky because the import replaces every override
+/// between two shifts, however far apart they are.
 pub(super) fn check_distances(shifts: &[Shift], problems: &mut Problems, notes: &mut BTreeSet<String>) {
     for (earlier, later) in shifts.iter().zip(shifts.iter().skip(1)) {
         let days = days(earlier.end, later.start);
@@ -119,11 +120,11 @@ pub(super) fn check_first_shift(
     }
 }
 
-/// Returns the range in which the file replaces overrides. Rows that have ended are included, so that the range has
-/// no hole if the current row was removed.
+/// Returns the time range in which the import replaces existing overrides. Rows that have ended are included, so
+/// that the range still covers the current shift if that shift's row was removed from the file.
 pub(super) fn range(rows: &[Covered]) -> (Timestamp, Timestamp) {
-    // A monthly grid leaves the days of adjacent months empty in its first and last week. Those days belong to
-    // other files.
+    // In a monthly grid, the first and last weeks have empty cells for the days of the adjacent months. Exclude
+    // those days, because they belong to other files.
     let filled = || rows.iter().filter(|cell| !cell.is_empty);
     let filled_rows: BTreeSet<usize> = filled().filter_map(Covered::row).collect();
     let filled_months: BTreeSet<_> = filled().map(|cell| (cell.row(), cell.month)).collect();
@@ -137,8 +138,8 @@ pub(super) fn range(rows: &[Covered]) -> (Timestamp, Timestamp) {
     (start, end)
 }
 
-/// Reports an outlier in an otherwise sorted file. A row with a mistyped month would stretch the range over another
-/// file's shifts and remove them.
+/// Reports an outlier in an otherwise sorted file. A row with a mistyped month would extend the imported range, and
+/// the import would then remove shifts that came from another file.
 pub(super) fn check_stray_row(cells: &[Covered], now: Timestamp, problems: &mut Problems) {
     let rows: Vec<Covered> = cells
         .chunk_by(|cell, next| cell.row() == next.row())
@@ -160,7 +161,7 @@ pub(super) fn check_stray_row(cells: &[Covered], now: Timestamp, problems: &mut 
         if !others.is_sorted_by_key(|other| other.start) {
             continue;
         }
-        // Past shifts never change, so only upcoming time counts.
+        // The import never changes past shifts, so measure only the part of the distance that lies in the future.
         let distance = first.start.since(row.end.max(now)).max(row.start.since(last.end));
         let gaps = others.windows(2).map(|pair| pair[1].start.since(pair[0].end));
         if gaps.max().is_some_and(|usual| distance > usual) {
@@ -180,7 +181,8 @@ pub(super) fn check_ended_rows(rows: &[Covered], now: Timestamp, problems: &mut 
         let intended = row.start.plus(YEAR);
         let is_next_to_neighbor =
             days(intended.min(neighbor.start), intended.max(neighbor.start)) <= 366 - FAR_DAYS;
-        // Rows that are sorted by name also jump back in time, but leave no gap.
+        // In a file sorted by name, the dates also jump backward. In that case another row already starts on the
+        // same date a year later, so there is no gap to report.
         let is_taken = starts.range(intended..=intended.plus(Duration::from_hours(24))).next().is_some();
         if row.end <= now && row.end.plus(YEAR) > now && is_next_to_neighbor && !is_taken {
             let message = format!(

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// Maximum number of problems that are listed; the rest are counted.
+/// Maximum number of problems to list. Further problems are only counted.
 const LISTED_MAX: usize = 20;
 const QUOTED_CHARS_MAX: usize = 60;
 
@@ -63,8 +63,8 @@ impl Problems {
         }
     }
 
-    /// Adds a problem unless the same message is already listed. Use this when many rows share a cause that one
-    /// change would fix.
+    /// Adds a problem unless the same message is already listed. Use this for a problem that affects many rows but
+    /// has a single fix.
     pub(super) fn add_once(&mut self, place: Place, message: String) {
         if self.listed.iter().all(|(_, listed)| *listed != message) {
             self.add(place, message);
@@ -80,7 +80,7 @@ impl Problems {
         result.map_err(|error| self.add(place, error)).ok()
     }
 
-    /// Whether further messages would only be counted.
+    /// Whether the list is full, in which case further problems are only counted.
     pub(super) fn is_full(&self) -> bool {
         self.listed.len() >= LISTED_MAX
     }

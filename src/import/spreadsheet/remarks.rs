@@ -10,7 +10,7 @@ use super::periods::EndDate;
 use super::problems::quote;
 use super::times::Clocks;
 
-/// Remarks that add nothing to what the cells already show.
+/// Remarks that are safe to ignore, because they do not affect how the cells are read.
 const HARMLESS: [&str; 20] = [
     "local",
     "local time",
@@ -60,7 +60,8 @@ impl Remarks {
             if remarks.add(part) {
                 continue;
             }
-            // `9am Europe/Berlin` and `dd/mm/yyyy hh:mm` have two parts.
+            // Try splitting at a space, because a remark such as `9am Europe/Berlin` or `dd/mm/yyyy hh:mm` has two
+            // parts.
             let both = part.match_indices(' ').take(10).find_map(|(index, _)| {
                 let mut both = remarks.clone();
                 (both.add(&part[..index]) && both.add(&part[index + 1..])).then_some(both)

@@ -55,12 +55,13 @@ pub struct Account {
 #[derive(Clone, Debug, Default)]
 pub struct Options {
     pub table: TableOptions,
-    /// The schedule to use if the file names none, or in place of the only one that it names.
+    /// The schedule to import into. It is used if the file names no schedule, and it overrides the name if the file
+    /// names exactly one.
     pub schedule: Option<String>,
     /// The time zone of the file's times. Overrides each schedule's time zone.
     pub zone: Option<Zone>,
     pub date_order: Option<DateOrder>,
-    /// When shifts without a time start, in seconds after midnight.
+    /// The start time for shifts that do not specify one, in seconds after midnight.
     pub handoff: Option<u32>,
     pub row_length: Option<RowLength>,
     pub end_date: Option<EndDate>,
@@ -68,7 +69,7 @@ pub struct Options {
     pub year: Option<i16>,
     /// The daily hours of each named shift. An entry without a name applies to all other rows.
     pub hours: Vec<(Option<String>, Hours)>,
-    /// Only calendar events whose title contains this text are shifts.
+    /// If set, only calendar events whose title contains this text are treated as shifts.
     pub title_filter: Option<String>,
 }
 
@@ -80,11 +81,11 @@ pub struct Rota {
     pub ended: usize,
     /// Notes about what was assumed or ignored.
     pub notes: Vec<String>,
-    /// The first rows that have not ended.
+    /// The first few rows that have not ended, as examples of how the file was read.
     pub examples: Vec<Example>,
 }
 
-/// A row or event, and the shifts that it was read as.
+/// A row or event, and the shifts that were parsed from it.
 #[derive(Clone, Debug)]
 pub struct Example {
     /// The location in the file, such as `row 2`.
@@ -109,7 +110,7 @@ pub struct ScheduleShifts {
     pub name: String,
     /// The zone in which the file's times were read.
     pub zone: Zone,
-    /// The range that the file covers, including rows that name no one.
+    /// The start of the range that the file covers, including unassigned rows.
     pub start: Timestamp,
     pub end: Timestamp,
     /// The shifts in chronological order, without overlaps.
@@ -179,7 +180,8 @@ pub(super) struct Builder<'a> {
     pub(super) notes: BTreeSet<String>,
     /// Notes about the parts of the file that were skipped.
     pub(super) skipped: BTreeSet<String>,
-    /// Whether `--schedule` applies only to shifts without a label, as with the columns `On call` and `Backup`.
+    /// Whether `--schedule` applies only to shifts without a label. For example, with the columns `On call` and
+    /// `Backup`, it applies only to `On call`.
     pub(super) keeps_labels: bool,
     schedules: Vec<ScheduleShifts>,
     /// The periods covered in each schedule, in file order, keyed by index in `schedules`.
@@ -219,8 +221,8 @@ impl<'a> Builder<'a> {
         (!slot.label.is_empty()).then(|| self.options.table.renamed(&slot.label).to_owned())
     }
 
-    /// Returns the index of the schedule whose name after renaming is `label`, or `None` if it is ignored or a
-    /// problem was reported.
+    /// Returns the index of the schedule for `label`, which is the name after renaming. Returns `None` if the
+    /// schedule is ignored or a problem was reported.
     pub(super) fn schedule(&mut self, label: Option<&str>) -> Option<usize> {
         let key = label.map(fold);
         if let Some(known) = self.labels.get(&key) {
@@ -284,7 +286,8 @@ impl<'a> Builder<'a> {
     pub(super) fn add(&mut self, schedule: usize, entry: Entry<'_>) {
         let Entry { start, end, person, place, .. } = entry;
         let covered = self.covered.entry(schedule).or_default();
-        // One row can expand to a shift on each of many days, so the row limit alone does not bound this.
+        // Limit the number of shifts as well as the number of rows, because one row can expand to a shift on each
+        // of many days.
         if covered.len() == ROWS_MAX {
             return self
                 .problems
@@ -418,7 +421,7 @@ impl<'a> Builder<'a> {
             (0, _, None) => "all shifts have ended; check that this is the current calendar".to_owned(),
             _ => "no upcoming shift names a person; fill in the names".to_owned(),
         };
-        // The skipped parts of the file are often the cause.
+        // Mention the parts of the file that were skipped, because they are often the cause.
         for note in &self.skipped {
             message = format!("{message}; {note}");
         }

@@ -16,8 +16,8 @@ pub(super) struct TimeColumn<'a> {
     pub(super) header: &'a str,
     /// The days or times in the header, which apply to every row, as in `Week (Mon-Fri)`.
     pub(super) in_header: Option<Reading>,
-    /// Whether an ambiguous cell such as `2027-01-04 18:00-08:00` is a range, or `None` if the rest of the table
-    /// does not show this.
+    /// Whether an ambiguous cell such as `2027-01-04 18:00-08:00` is a range rather than a time with a UTC offset.
+    /// `None` if this cannot be inferred from the rest of the table.
     pub(super) has_ranges: Option<bool>,
 }
 
@@ -25,7 +25,7 @@ pub(super) struct TimeColumn<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Boundary<'a> {
     pub(super) written: WrittenTime,
-    /// The cell that has the date, or else the first cell.
+    /// The location of the cell that has the date, or of the first cell if none has a date.
     pub(super) place: Place,
     pub(super) text: &'a str,
     /// The location and text of the cell that has the time.
@@ -110,7 +110,7 @@ impl<'a> WrittenPeriod<'a> {
 }
 
 impl TimeColumn<'_> {
-    /// Returns the reading of this column's cell, or an error unless exactly one is plausible.
+    /// Parses this column's cell in the row. Returns an error unless there is exactly one plausible reading.
     fn read(&self, row: &Row, has_date: bool) -> Result<Reading, Error> {
         let text = row.cell(self.index);
         let is_number = text.len() <= 3 && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -149,7 +149,7 @@ impl TimeColumn<'_> {
 /// Returns `Some(true)` if a column's unambiguous cells are all ranges, `Some(false)` if they are all times with a
 /// UTC offset, and `None` otherwise.
 pub(super) fn has_ranges(rows: &[Row], column: usize) -> Option<bool> {
-    // Only a date followed by a time and a dash has both readings.
+    // A cell can be ambiguous only if it has a date followed by a time and a dash.
     let cells = || rows.iter().map(|row| row.cell(column));
     if !cells().any(|text| text.contains(' ') && text.contains('-')) {
         return None;

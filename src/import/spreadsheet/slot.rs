@@ -57,7 +57,8 @@ const FILLERS: [&str; 9] = ["shift", "on", "call", "on-call", "oncall", "duty", 
 /// Words that invert the meaning of a header's days or hours.
 const NEGATIONS: [&str; 11] =
     ["no", "not", "non", "except", "excl", "excluding", "outside", "without", "but", "before", "after"];
-/// Minimum number of consecutive weekday headers for abbreviations as short as `M`, `T`, `W` to count as days.
+/// Minimum number of consecutive weekday headers that are needed before abbreviations as short as `M`, `T` and `W`
+/// are read as days.
 const WEEKDAY_RUN_MIN: usize = 5;
 /// A shift that starts before this time of day belongs to the previous night.
 const NIGHT_END: u32 = 4 * 3600;
@@ -163,8 +164,9 @@ impl Slot {
         Ok(slot)
     }
 
-    /// Moves the hours to the next date if they continue the previous slot past midnight, and returns whether they
-    /// do. For example, after `Evening (16:00-00:00)`, `Night (00:00-08:00)` falls on the next date.
+    /// Moves this slot's hours to the next date if they continue the previous slot past midnight, and returns
+    /// whether they were moved. For example, after `Evening (16:00-00:00)`, `Night (00:00-08:00)` falls on the next
+    /// date.
     pub(super) fn continue_after_midnight(&mut self, previous: &Self) -> bool {
         let (SlotHours::Known(hours), SlotHours::Known(before)) = (&mut self.hours, &previous.hours) else {
             return false;
@@ -284,7 +286,7 @@ struct Words<'a> {
 }
 
 impl<'a> Words<'a> {
-    /// Classifies the words in `text`. `has_days` is true if the hours already specified their days.
+    /// Classifies the words in `text`. `has_days` is true if the days were already parsed along with the hours.
     fn classify(text: &'a str, has_days: bool) -> Self {
         let mut classified = Self::default();
         // In `Weekend (Fri-Sat)`, the explicit days override the usual meaning of `Weekend`.
@@ -384,7 +386,8 @@ fn parse_days(text: &str) -> Option<Vec<Weekday>> {
     if let Some((first, last)) = range {
         return Some(from_to(first, last));
     }
-    // Require three letters, because two are just as likely to be a country or a team.
+    // Require at least three letters, because a two-letter word is just as likely to be a country code or a team
+    // name.
     text.split(['/', '&', '+']).map(|word| weekday(word.trim().trim_end_matches('.'), 3)).collect()
 }
 

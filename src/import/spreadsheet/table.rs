@@ -66,7 +66,7 @@ impl Table {
         if bytes.starts_with(b"PK\x03\x04") {
             return Self::from_workbook(bytes, vocabulary, options);
         }
-        // The signature of Microsoft's compound files.
+        // The magic number of the Microsoft compound file format.
         if bytes.starts_with(b"\xd0\xcf\x11\xe0") {
             return Err(Problems::of_file(
                 "this is an .xls or password-protected workbook; save it as .xlsx or CSV without a password",
@@ -179,6 +179,6 @@ pub(super) fn clean(cell: &str) -> String {
     if cell.is_ascii() {
         return cell.to_owned();
     }
-    // macOS may store `ö` as two characters.
+    // Normalize to NFC, because macOS may store `ö` as two code points.
     cell.replace(['\u{a0}', '\u{202f}'], " ").nfc().collect()
 }

@@ -49,7 +49,8 @@ impl TeamNames {
     }
 }
 
-/// Compares word by word, because team names often differ only in a short word, as `web-eu` and `web-us` do.
+/// Whether `name` looks like a misspelling of `other`. The names are compared word by word, because distinct teams
+/// often differ only in a short word, as `web-eu` and `web-us` do.
 fn is_typo_of(name: &str, other: &str) -> bool {
     let words = |text: &str| -> Vec<String> {
         fold(text).split(|c: char| !c.is_alphanumeric()).map(str::to_owned).collect()

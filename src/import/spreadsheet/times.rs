@@ -1,13 +1,14 @@
-//! Times of day, UTC offsets and daily hours, as people write them.
+//! Parses times of day, UTC offsets and daily hours in the formats that people use.
 
 use super::problems::quote;
 
 pub(super) const DAY_SECONDS: u32 = 86_400;
 const HALF_DAY_SECONDS: u32 = DAY_SECONDS / 2;
-/// An earlier time that is written without a leading zero is more likely to mean the afternoon than the night.
+/// A time before this one that is written without a leading zero, such as `5:00`, is more likely to be p.m. than
+/// a.m.
 const MORNING_SECONDS: u32 = 7 * 3600;
 
-/// How a time was written, which determines whether its half of the day is known.
+/// How a time was written. Some notations do not distinguish a.m. from p.m.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Notation {
     /// `18:00`, `06:00`, `0600` or `6h`.

@@ -1,5 +1,5 @@
-//! Accounts for the parts of a table that are not read. Each one is listed in a note, or rejected if it could
-//! change the result.
+//! Checks the parts of a table that are not imported. Each part is listed in a note, or reported as a problem if it
+//! could change the result.
 
 use pd_base::encoding::shell_quote;
 
@@ -15,9 +15,9 @@ use super::table::{Row, Table};
 /// Headers of columns that give a shift's length.
 const LENGTHS: [&str; 8] = ["duration", "length", "days", "nights", "weeks", "hours", "hrs", "dauer"];
 const RECURRENCE: [&str; 6] = ["repeat", "repeats", "recurrence", "recurring", "frequency", "rrule"];
-/// Headers of flag columns that may mark a row as not counting.
+/// Headers of flag columns that may mark a row as inactive.
 const FLAGS: [&str; 7] = ["active", "enabled", "confirmed", "approved", "canceled", "cancelled", "deleted"];
-/// Values that may mark a row as not counting.
+/// Values that may mark a row as inactive.
 const INACTIVE: [&str; 16] = [
     "canceled",
     "cancelled",
@@ -95,7 +95,7 @@ const QUOTED_ROWS_MAX: usize = 5;
 /// Maximum number of title and caption rows that are checked, because searching a row for a city name is slow.
 const CHECKED_ROWS_MAX: usize = 500;
 
-/// The information that the columns being read provide for every row.
+/// Describes which details the imported columns provide for every row.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stated {
     pub(super) has_schedule_columns: bool,
@@ -121,7 +121,7 @@ pub(super) fn explain_not_on_call(column: &Column) -> Option<String> {
     })
 }
 
-/// Checks a rota's unread columns.
+/// Checks the columns of a rota that are not imported.
 pub(super) fn check_columns(table: &Table, unused: &[Column], stated: Stated, builder: &mut Builder<'_>) {
     for column in unused.iter().filter(|column| matches!(column.field, None | Some(Field::Notes))) {
         check_notes(table, column, builder);
@@ -145,8 +145,7 @@ pub(super) fn check_columns(table: &Table, unused: &[Column], stated: Stated, bu
     }
 }
 
-/// Reports a note that may change its row, such as `swapped with Bob` or `handover at 14:00`. One such note is
-/// enough.
+/// Reports the first note in the column that may change a shift, such as `swapped with Bob` or `handover at 14:00`.
 fn check_notes(table: &Table, column: &Column, builder: &mut Builder<'_>) {
     let changes_shift = |note: &str| {
         let names_user =
@@ -166,8 +165,8 @@ fn check_notes(table: &Table, column: &Column, builder: &mut Builder<'_>) {
     builder.problems.add(row.place(column.index), message);
 }
 
-/// Checks whether an unread column appears to affect who is on call when. If so, returns a description of its
-/// contents and the column name to map it to, if any.
+/// Checks whether an unused column appears to affect who is on call when. If so, returns a description of its
+/// contents and, where possible, the column name that it could be mapped to.
 fn influence(
     header: &str,
     values: &[&str],
@@ -227,7 +226,7 @@ fn holds_unknown_people(column: &Column, values: &[&str], stated: Stated, builde
         && (stated.has_schedule_columns || is_misspelled())
 }
 
-/// Returns the error message for an unread column that appears to hold `content` and could be mapped to `field`.
+/// Returns the error message for an unused column that appears to hold `content` and could be mapped to `field`.
 pub(super) fn explain_influence(column: &Column, content: &str, field: Option<&str>) -> String {
     if column.header.is_empty() {
         return format!(
@@ -271,8 +270,8 @@ pub(super) fn most(values: &[&str], predicate: impl Fn(&str) -> bool) -> bool {
     values.iter().filter(|value| predicate(value)).count() * 2 >= values.len()
 }
 
-/// Reports headings that may start another team's table. A heading above a repeated header starts either that or
-/// another month.
+/// Reports headings that may start another team's table. A heading above a repeated header row introduces either
+/// another team or another month, and only a month is accepted.
 pub(super) fn check_headings(table: &Table, captions: &[&Row], builder: &mut Builder<'_>) {
     for row in captions.iter().filter(|row| table.before_headers.contains(&row.number)) {
         let text = row.text();

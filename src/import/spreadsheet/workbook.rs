@@ -50,8 +50,8 @@ pub(super) fn read(bytes: &[u8], requested: Option<&str>) -> Result<Vec<(String,
     Ok(found)
 }
 
-/// Limits the decompressed size by actually decompressing, because calamine has no limit and an archive's declared
-/// sizes may be false.
+/// Rejects a workbook that is too large after decompression. The size is measured by decompressing the archive,
+/// because its declared sizes may be false and calamine enforces no limit.
 fn check_unpacked_size(bytes: &[u8]) -> Result<(), String> {
     let mut archive = zip::ZipArchive::new(Cursor::new(bytes)).map_err(unreadable)?;
     let too_large = || {
@@ -81,8 +81,8 @@ fn damaged(error: impl std::fmt::Display) -> String {
     format!("cannot be read ({error}); save the workbook again")
 }
 
-/// The remaining allowance of cells and bytes. Shared strings and merged cells use more space in memory than in the
-/// file.
+/// The number of cells and bytes that may still be read. The file size alone does not bound memory use, because
+/// shared strings and merged cells expand when they are read.
 struct Budget {
     cells: usize,
     bytes: usize,
@@ -148,7 +148,8 @@ fn read_formatting(
     Ok(found)
 }
 
-/// Reads cell by cell, because a whole range would be allocated at the size that the sheet declares.
+/// Reads the rows of a sheet. Cells are read one at a time, because reading a whole range would allocate memory for
+/// whatever size the sheet declares.
 fn read_sheet(workbook: &mut Workbook<'_>, name: &str, budget: &mut Budget) -> Result<Vec<Row>, String> {
     let epoch = if workbook.has_1904_epoch() { EPOCH_1904 } else { 0.0 };
     let formatting = read_formatting(workbook, name)?;
@@ -163,8 +164,8 @@ fn read_sheet(workbook: &mut Workbook<'_>, name: &str, budget: &mut Budget) -> R
         if text.is_empty() {
             continue;
         }
-        // A crossed-out name must not be put on call. Dates are left unmarked, because people also cross out weeks
-        // that are over.
+        // Mark crossed-out names, so that those people are not put on call. Dates are left unmarked, because people
+        // also cross out weeks that are over.
         if formatting.is_struck_through && (text.contains('@') || !text.contains(char::is_numeric)) {
             text = format!("{STRUCK_THROUGH}{text}");
         }
@@ -181,8 +182,8 @@ fn read_sheet(workbook: &mut Workbook<'_>, name: &str, budget: &mut Budget) -> R
     Ok(rows.into_iter().map(|(index, cells)| Row { number: index as usize + 1, cells }).collect())
 }
 
-/// Copies a merged cell's text to every cell in its range. A name that spans a week of rows is stored only in the
-/// first row.
+/// Copies a merged cell's text to every cell in its range. The file stores the text only in the first cell, even
+/// if, for example, a name spans a week of rows.
 fn fill_merged(
     rows: &mut BTreeMap<u32, Vec<String>>,
     merged: Dimensions,

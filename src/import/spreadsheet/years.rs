@@ -10,8 +10,8 @@ use super::row_period::{Boundary, WrittenPeriod};
 
 /// A date without a year is assumed to follow the previous row only if it is within this many days.
 const STEP_DAYS_MAX: i32 = 92;
-/// Maximum span of dates without a year. If this were much more than a year, rows that are sorted by name would be
-/// spread over several years.
+/// Maximum number of days that a sequence of dates without a year may span. If the limit were much more than a
+/// year, the rows of a file sorted by name would be wrongly spread over several years.
 const SPAN_DAYS_MAX: i32 = 390;
 
 /// A row with its resolved dates.
@@ -57,7 +57,8 @@ impl DateResolver {
                         end,
                     ));
                 }
-                // If the first year is unknown, every row would report the same problem.
+                // If the year of the first date is unknown, stop here, because every later row would report the
+                // same problem.
                 Err((place, message)) if self.first.is_none() && !period.has_year() => {
                     problems.add(place, message);
                     break;
@@ -126,7 +127,8 @@ impl DateResolver {
         if let Some(year) = following.map(Date::year).or(self.year.filter(|_| self.first.is_none())) {
             return Ok(year);
         }
-        // A date falls on a different weekday in each of three consecutive years.
+        // A date falls on a different weekday in each of three consecutive years, so the weekday identifies the
+        // year.
         if let Some(weekday) = boundary.written.weekday {
             let found = around(self.today.year()).find(|date| date.weekday() == weekday);
             return found
@@ -152,8 +154,9 @@ fn share_month(from: &mut PartialDate, to: &mut PartialDate) {
     to.month = to.month.or(from.month.map(|month| (month - 1 + step) % 12 + 1));
 }
 
-/// Returns 1 if the range crosses into the next year, as `28 Dec - 3 Jan` does, and otherwise 0. A range that would
-/// last most of a year is more likely a mistake, and is rejected later.
+/// Returns 1 if the range crosses into the next year, as `28 Dec - 3 Jan` does, and otherwise 0. If crossing into
+/// the next year would make the range last most of a year, it is more likely a mistake, so this returns 0 and the
+/// range is rejected later.
 fn years_between(from: PartialDate, to: PartialDate) -> i16 {
     i16::from(from.month.zip(to.month).is_some_and(|(from, to)| from - to >= 6))
 }

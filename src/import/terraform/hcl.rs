@@ -74,7 +74,8 @@ pub(super) fn quoted(text: &str) -> String {
             '"' | '\\' => quoted.extend(['\\', c]),
             '\n' => quoted += "\\n",
             '$' | '%' if text[at + 1..].starts_with('{') => quoted.extend([c, c]),
-            // An extra `$` or `%` before a doubled one would be parsed as part of that escape sequence.
+            // In a run of `$` or `%`, use a Unicode escape for all but the last character. Otherwise, the run could
+            // be misparsed as the `$${` or `%%{` escape sequence.
             _ if c.is_control() || matches!(c, '$' | '%') && text[at + 1..].starts_with(c) => {
                 quoted += &format!("\\u{:04x}", u32::from(c));
             }

@@ -89,8 +89,8 @@ pub(super) fn check_policy(policy: &Policy) -> Result<(), &'static str> {
     require(policy.levels.iter().all(|level| minutes(&level.delay) > Some(0)), "delays with seconds")
 }
 
-/// The provider requires characters that are printable according to Go's Unicode tables. This check accepts a
-/// subset of those.
+/// Checks that the provider accepts the name. The provider allows only characters that are printable according to
+/// Go's Unicode tables, and this check accepts a subset of those characters.
 pub(super) fn check_name(name: &str) -> Result<(), &'static str> {
     let is_printable = |c: char| c == ' ' || c.is_ascii_graphic() || c.escape_debug().len() == 1;
     require(name.chars().all(is_printable), "its name")

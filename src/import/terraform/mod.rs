@@ -104,8 +104,8 @@ pub fn terraform(mut file: Configuration) -> (String, Configuration) {
     (out.text, file)
 }
 
-/// Rewrites values into the equivalent form that the provider uses. The files for `pd apply` need the same form, or
-/// applying them would overwrite what Terraform has set.
+/// Rewrites values into the equivalent form that the provider uses. The files for `pd apply` must use the same
+/// form, or applying them would overwrite the values that Terraform set.
 fn normalize_for_provider(file: &mut Configuration) {
     let zones = file.users.iter_mut().flatten().filter_map(|user| user.time_zone.as_mut());
     let zones = zones.chain(file.schedules.iter_mut().flatten().map(|schedule| &mut schedule.time_zone));
@@ -125,8 +125,8 @@ fn normalize_for_provider(file: &mut Configuration) {
     names.filter(is_built_in).for_each(|name| name.make_ascii_lowercase());
 }
 
-/// Retains the needed items. Unsets the list if none remain, because an empty list would declare that no such
-/// objects exist.
+/// Retains the items for which `is_needed` returns true. Unsets the list if no items remain, because an empty list
+/// would declare that no such objects exist.
 fn retain_or_unset<T>(list: &mut Option<Vec<T>>, is_needed: impl FnMut(&T) -> bool) {
     list.get_or_insert_default().retain(is_needed);
     list.take_if(|list| list.is_empty());
@@ -273,8 +273,8 @@ fn write_layer(out: &mut Writer, layer: &Layer) {
     }
 }
 
-/// Writes a placeholder schedule for policies to refer to. The provider requires at least one layer, so this uses a
-/// layer that ended long enough ago for the server to drop it.
+/// Writes a placeholder schedule for policies to refer to. The provider requires at least one layer, so the
+/// placeholder has a layer that ended so long ago that the server discards it.
 fn write_placeholder_schedule(out: &mut Writer, schedule: &Schedule, any_user: &str) {
     out.resource("schedule", &schedule.name, |out| {
         out.text("name", schedule.name.trim());

@@ -38,7 +38,7 @@ fn account_with(path: &str, value: Value) -> Value {
 }
 
 #[test]
-fn output_uses_provider_formats_and_imports_existing_resources() {
+fn generated_terraform_uses_provider_formats_and_imports_existing_resources() {
     let (main, rest) = write(account());
     for part in [
         "  contact_method {\n",
@@ -58,12 +58,12 @@ fn output_uses_provider_formats_and_imports_existing_resources() {
     assert_eq!(
         rest.users.unwrap()[0].time_zone.as_deref(),
         Some("Etc/UTC"),
-        "the file must not change it back"
+        "the config file should not revert the user's time zone"
     );
 }
 
 #[test]
-fn unsupported_schedule_gets_placeholder_and_stays_in_file() {
+fn unsupported_schedule_is_exported_as_placeholder_and_config_file() {
     for (path, value, reason) in [
         ("time_zone", json!("Europe/Oslo"), Some("its time zone")),
         ("time_zone", json!("America/Argentina/Buenos_Aires"), None),
@@ -78,12 +78,15 @@ fn unsupported_schedule_gets_placeholder_and_stays_in_file() {
         let (main, rest) = write(account_with(&format!("/schedules/0/{path}"), value));
         assert!(main.contains(reason.unwrap_or("name = \"week\"")), "{path}: {main}");
         assert_eq!([main.contains("ignore_changes = all"), rest.schedules.is_some()], [reason.is_some(); 2]);
-        assert!(main.contains("id = pagerduty_schedule.primary.id"), "its policy stays: {main}");
+        assert!(
+            main.contains("id = pagerduty_schedule.primary.id"),
+            "the escalation policy should still reference the schedule: {main}"
+        );
     }
 }
 
 #[test]
-fn unsupported_policy_and_its_services_stay_in_files() {
+fn unsupported_policy_and_its_services_stay_in_config_files() {
     for (path, value, is_written, is_in_file) in [
         ("name", json!("Dev & Ops"), false, true),
         ("name", json!("no\u{a0}break"), false, true),
@@ -104,7 +107,7 @@ fn unsupported_policy_and_its_services_stay_in_files() {
 }
 
 #[test]
-fn settings_rejected_by_provider_are_omitted() {
+fn settings_that_provider_would_reject_are_omitted() {
     for (path, value, absent) in [
         ("/users/0/time_zone", json!("Europe/Oslo"), "Oslo"),
         ("/users/0/contact_methods/0/address", json!("+49 030 23125000"), "user_contact_method"),
@@ -118,7 +121,7 @@ fn settings_rejected_by_provider_are_omitted() {
 }
 
 #[test]
-fn quoted_escapes_interpolation_and_control_characters() {
+fn interpolation_and_control_characters_are_escaped_in_strings() {
     for (text, expected) in [
         ("${a} %{b} $5 100%", r#""$${a} %%{b} $5 100%""#),
         ("$${a}", r#""\u0024$${a}""#),

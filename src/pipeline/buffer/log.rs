@@ -1,4 +1,5 @@
-//! The log of one outage: batches of events, and notes about their replay and about outage pages.
+//! The buffer's log for one outage. It holds batches of events, and notes that record replay progress and outage
+//! pages.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +41,8 @@ pub(crate) struct Attempt {
     pub(crate) events: u64,
 }
 
-/// A record of replay progress or of an outage page. Notes are stored, so the meaning of a name must never change.
+/// A record of replay progress or of an outage page. Notes are persisted, so the meaning of a variant or field must
+/// never change.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Note {
@@ -49,13 +51,13 @@ pub(crate) enum Note {
         entry: Uuid,
         slot: Slot,
     },
-    /// Written before the append.
+    /// A replay attempt is starting. Written before the append to the shared store.
     Replaying(Attempt),
     /// The pipeline has processed these events.
     Replayed(Attempt),
     /// All events have been replayed. Later events go to a new log.
     Drained,
-    /// Written before the page is sent. A page with many items has several notes.
+    /// Records an outage page before it is sent. A page with many items is split across several notes.
     Page {
         id: NotificationId,
         page: OutagePage,
@@ -65,7 +67,7 @@ pub(crate) enum Note {
         id: NotificationId,
         outcome: NotifyOutcome,
     },
-    /// Written before the all-clear is sent.
+    /// Records an all-clear before it is sent.
     AllClear {
         user: UserId,
     },
@@ -219,7 +221,8 @@ pub(super) async fn load_all(disk: &dyn JournalStore) -> Result<Vec<Log>, Error>
         }
         logs.push(log);
     }
-    // IDs are ordered by the clock, which may have been set back. The log that still accepts events must be last.
+    // The log that still accepts events must be last. Sorting by ID does not guarantee this, because IDs are
+    // time-based and the clock may have been set back.
     logs.sort_by_key(|log| !log.is_drained);
     Ok(logs)
 }

@@ -1,8 +1,8 @@
 //! The outage buffer, which keeps events on the local disk while the shared store is unavailable. [`crate::outage`]
-//! sends pages for them and replays them.
+//! sends pages for these events and later replays them.
 //!
-//! Suggested reading order: `log` and `shares`, which define what is stored, then this file, which writes it, then
-//! `saved_state`.
+//! Suggested reading order: `log` and `shares` define what is stored, and this file writes it. Read `saved_state`
+//! last.
 
 mod log;
 mod saved_state;
@@ -59,7 +59,7 @@ struct Shared {
     saved_state: Option<SavedState>,
     /// Held during an append, so that the logs have one writer at a time.
     appending: tokio::sync::Mutex<()>,
-    /// Oldest first. All but the last have been replayed and are waiting to be reported.
+    /// The logs, oldest first. All but the last have been replayed and are waiting to be reported.
     logs: Mutex<Vec<Log>>,
     observed: Mutex<Observed>,
 }
@@ -67,7 +67,7 @@ struct Shared {
 /// Values that background tasks publish for the status report.
 #[derive(Default)]
 struct Observed {
-    /// Why the writer is using the buffer.
+    /// Why the intake writer is using the buffer, or `None` if it is not.
     outage: Option<String>,
     /// Why the last write to the local disk failed.
     disk_error: Option<String>,
@@ -178,13 +178,14 @@ impl Buffer {
 
     pub(crate) fn set_outage(&self, reason: Option<String>) {
         let mut observed = self.0.observed.lock();
-        // Clear the error here, because no write will show that the disk has recovered until the next outage.
+        // Clear the disk error here. Only a successful write would otherwise clear it, and there may be no write
+        // until the next outage.
         observed.disk_error = None;
         observed.outage = reason;
     }
 
-    /// Durably stores the requests that fit, and returns for each request whether it was stored. `unconfirmed` is
-    /// the slot in which the shared store may already have them.
+    /// Durably stores the requests that fit in the buffer, and returns whether each request was stored.
+    /// `unconfirmed` is the slot in the shared store that may already contain these requests.
     pub(crate) async fn append(
         &self,
         incoming: &[Incoming<'_>],
@@ -225,8 +226,8 @@ impl Buffer {
         log::read(&*self.0.disk, log, from).await
     }
 
-    /// Marks a log as drained and returns its number of events. Returns `None` if some have not been replayed,
-    /// which happens if the store has failed again in the meantime.
+    /// Marks a log as drained and returns its number of events. Returns `None` if some events have not been
+    /// replayed, which happens if the store has failed again in the meantime.
     pub(crate) async fn mark_drained(&self, log: Uuid) -> Result<Option<u64>, Error> {
         let _appending = self.0.appending.lock().await;
         let Some((0, events)) = self.with_log(log, |log| (log.waiting(), log.events)) else {
@@ -253,7 +254,7 @@ impl Buffer {
         self.0.observed.lock().outage_pages += 1;
     }
 
-    /// Sets the alerts that the status lists, and the number of alerts that it omits.
+    /// Sets the alerts to list in the status, and the number of further alerts that are not listed.
     pub(crate) fn publish_alerts(&self, alerts: Vec<wire::BufferedAlert>, more: u64) {
         let mut observed = self.0.observed.lock();
         observed.alerts = alerts;
@@ -285,7 +286,7 @@ impl Buffer {
         }
     }
 
-    /// Reads all logs, oldest first.
+    /// Calls `read` with all logs, oldest first.
     pub(crate) fn with_logs<T>(&self, read: impl FnOnce(&[Log]) -> T) -> T {
         read(&self.0.logs.lock())
     }

@@ -25,7 +25,7 @@ const INTERVAL_MIN: Duration = Duration::from_secs(2);
 const TIME_SHARE: u32 = 200;
 const INTERVAL_MAX: Duration = Duration::from_secs(60);
 
-/// An unchanged copy is renewed, so that its age shows how long the server has been down.
+/// How often an unchanged copy is rewritten, so that the copy's age shows how long the server has been down.
 const RENEW_AFTER: Duration = Duration::from_secs(10 * 60);
 /// Tokens in a copy older than this are ignored, because they may have been revoked while the server was down.
 const TOKENS_VALID_FOR: Duration = Duration::from_secs(60 * 60);
@@ -65,8 +65,8 @@ pub(super) async fn keep_current(buffer: &Buffer) {
     loop {
         clock.sleep(CHECK_EVERY).await;
         let began = clock.monotonic();
-        // Skip the pause during an outage: the state has stopped changing, and a restart would need an up-to-date
-        // copy.
+        // Bypass the minimum interval during an outage. The state has stopped changing, and a restart would need an
+        // up-to-date copy.
         if began < not_before && (buffer.outage().is_none() || saved.is_none()) {
             continue;
         }

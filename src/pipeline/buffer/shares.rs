@@ -12,9 +12,9 @@ use crate::overload::SourceId;
 pub(super) struct Shares(BTreeMap<SourceId, u64>);
 
 impl Shares {
-    /// Decides which requests fit, and adds them to their source's share. A source never gets more space than
-    /// remains free, so one flooding source takes half of the buffer, two take a third each, and there is always
-    /// room for a quiet source.
+    /// Decides which requests fit, and adds their size to their source's share. A source's share can never exceed
+    /// the space that remains free. As a result, a single flooding source gets half of the buffer, two flooding
+    /// sources get a third each, and there is always room for a quiet source.
     pub(super) fn admit(&mut self, incoming: &[Incoming<'_>], mut free: u64) -> Vec<bool> {
         let admit = |request: &Incoming<'_>| {
             let bytes = request.records.len() as u64;
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn floods_leave_room_for_a_quiet_source() {
+    fn flooding_sources_leave_buffer_space_for_low_volume_source() {
         let request = |key: u8| Incoming {
             source: Some(SourceId::Known(RoutingKey::from_random([key; 16]))),
             records: &[0; 10],

@@ -155,7 +155,7 @@ fn percentiles(mut times: Vec<Duration>) -> Option<Percentiles> {
     Some(Percentiles { median: millis(at(50)?), p99: millis(at(99)?), max: millis(times.last()?) })
 }
 
-/// Checks the canary summaries of a drill's phases. Returns the reason as an error if the drill failed.
+/// Checks the canary summaries of a drill's phases. If the drill failed, returns an error with the reason.
 pub(crate) fn check_results(phases: &[&CanarySummary]) -> Result<(), String> {
     let sum = |count: fn(&CanarySummary) -> u64| phases.iter().map(|canaries| count(canaries)).sum::<u64>();
     let counts = [
@@ -180,7 +180,8 @@ mod tests {
         Duration::from_secs(secs)
     }
 
-    /// Returns the status of a canary that was delivered in this many messages. All but the first are duplicates.
+    /// Returns the status of a canary that was delivered `messages` times. Every delivery after the first is a
+    /// duplicate.
     fn delivered(messages: u64) -> CanaryStatus {
         CanaryStatus {
             incident: Some(IncidentNumber::new(7)),
@@ -190,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn canaries_are_counted_in_the_phase_they_were_sent() {
+    fn canary_is_counted_in_the_phase_in_which_it_was_sent() {
         let mut results = CanaryResults::default();
         let [on_time, late, lost, rejected, silent, twice] =
             [1, 2, 3, 4, 5, 6].map(|at| results.record_sent(Phase::During, secs(at)));
@@ -211,7 +212,7 @@ mod tests {
             results.update(secs(400), |n, _| if n == late { delivered(1) } else { CanaryStatus::default() }),
             [late]
         );
-        assert!(!results.is_settled(), "{silent} has no answer");
+        assert!(!results.is_settled(), "results should not be settled while canary {silent} has no outcome");
         let running = results.summary(Phase::During, secs(400), false);
         assert_eq!((running.lost, running.late, running.refused), (0, 2, 1));
         let over = results.summary(Phase::During, secs(400), true);
@@ -226,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn the_incident_of_a_canary_is_remembered() {
+    fn canary_incident_number_is_kept_between_updates() {
         let mut results = CanaryResults::default();
         let n = results.record_sent(Phase::Before, secs(0));
         results.record_response(n, true, secs(1));

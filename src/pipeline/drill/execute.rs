@@ -20,8 +20,8 @@ use super::{DrillHost, Guard};
 const CHECK_EVERY: Duration = Duration::from_millis(100);
 /// Number of canaries sent before the failure is injected, and again after it is removed.
 const SURROUNDING_CANARIES: u32 = 5;
-/// Timeout for the canaries sent before the failure, so that nothing is injected into a pipeline that is already
-/// slow. It allows for emails, which are bundled for 30 seconds.
+/// Timeout for the baseline canaries, which are sent first so that no failure is injected into a pipeline that is
+/// already slow. The timeout is long enough for emails, which are batched for 30 seconds.
 const BASELINE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Timeout for all other requests to this process.
 const STEP_MAX: Duration = Duration::from_secs(30);
@@ -85,7 +85,8 @@ impl<'a> RunningDrill<'a> {
         self.task.deps.clock.monotonic()
     }
 
-    /// Opens the incident that announces the drill, so that everyone can see the drill before anything is injected.
+    /// Opens the incident that announces the drill, so that everyone knows about the drill before the failure is
+    /// injected.
     async fn announce(&mut self) -> Result<(), String> {
         let host = self.host();
         let clock = Arc::clone(&self.task.deps.clock);
@@ -320,8 +321,8 @@ impl<'a> RunningDrill<'a> {
         let key = alert_key(&self.drill.id);
         let resolved = async {
             while self.pending_sends.next().await.is_some() {}
-            // Wait until the resolves are visible, because the next drill is rejected while this one's announcement
-            // is open.
+            // Wait until the alerts show as resolved, because a new drill is rejected while the previous drill's
+            // announcement is still open.
             while !host.open_alerts(&key).is_empty() {
                 host.wait_for_change(CHECK_EVERY).await;
             }

@@ -1,5 +1,5 @@
-//! Drills inject a failure on one node, send canary events through the whole pipeline while it lasts, and report
-//! what happened to them.
+//! Drills inject a failure on one node, send canary events through the whole pipeline while the failure is active,
+//! and report what happened to the canaries.
 //!
 //! An injected failure exists only in this process's memory, behind a guard. It ends when its planned duration has
 //! elapsed, when a user stops it, when it endangers the delivery of pages, or when the process exits. A drill is
@@ -38,7 +38,7 @@ pub struct CanaryStatus {
     pub incident: Option<IncidentNumber>,
     /// Number of messages about the canary that were delivered.
     pub delivered: u64,
-    /// Number of delivered messages that were duplicates on the same contact method.
+    /// Number of delivered messages that duplicated an earlier message to the same contact method.
     pub repeated: u64,
 }
 
@@ -59,12 +59,13 @@ pub trait DrillHost: Send + Sync + 'static {
     /// Returns the keys of the open drill alerts that start with `prefix`.
     fn open_alerts(&self, prefix: &str) -> Vec<String>;
 
-    /// Returns the status of the alert with this key. Once `number` is known, it is used to look up the incident.
+    /// Returns the status of the canary with this alert key. If `number` is given, it is used to look up the
+    /// incident.
     fn canary_status(&self, key: &str, number: Option<IncidentNumber>) -> CanaryStatus;
 
     /// Injects the failure until the guard is dropped.
     fn inject(&self, effect: &InjectedFault) -> Guard;
 
-    /// Waits until a status may have changed, but no longer than `limit`.
+    /// Waits until a canary's status may have changed, or until `limit` has elapsed.
     fn wait_for_change(&self, limit: Duration) -> BoxFuture<'_, ()>;
 }

@@ -19,7 +19,8 @@ const DATABASE_OUTAGE_MAX: Duration = Duration::from_secs(60);
 
 /// Default latency added to store operations.
 const LATENCY_DEFAULT: Duration = Duration::from_millis(500);
-/// Maximum added latency. With more, a stage's append would take longer than its clients are willing to wait.
+/// Maximum added latency. Any higher latency would make a stage's append take longer than its clients are willing
+/// to wait.
 const LATENCY_MAX: Duration = Duration::from_secs(2);
 
 /// Default clock skew in milliseconds. It exceeds the skew that is tolerated between nodes.
@@ -234,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_request_is_rejected_with_expected_values() {
+    fn error_for_invalid_request_includes_valid_values() {
         let check = |change: fn(&mut NewDrill), expected: &str| {
             let mut request = NewDrill { kind: "clock".to_owned(), seconds: 60, ..NewDrill::default() };
             change(&mut request);

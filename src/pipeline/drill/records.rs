@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn records_round_trip_and_oldest_are_dropped() {
+    fn only_newest_drill_records_survive_round_trip() {
         let folder = tempfile::tempdir().unwrap();
         let records = Records::at(&folder.path().join("drills.json"));
         assert_eq!(records.read().unwrap(), Vec::new());

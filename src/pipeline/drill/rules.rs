@@ -30,7 +30,7 @@ pub struct SystemHealth {
     pub healthy_peers: usize,
     /// Age of the oldest pending work.
     pub backlog_age: Duration,
-    /// The reason if the process is unhealthy: either it is not ready, or a store is not accepting appends.
+    /// Why the process is unhealthy, if it is: either it is not ready, or a store is not accepting appends.
     pub failing: Option<String>,
     /// The quorum margin: how many more store nodes can fail before a store becomes unavailable, as seen by this
     /// process. This is the minimum across its stores, and is negative if one is already unavailable.
@@ -109,7 +109,7 @@ fn margin_problem(fault: &InjectedFault, health: &SystemHealth) -> Option<String
 pub(crate) struct CanaryProgress {
     /// How long the oldest accepted canary has been waiting.
     pub waiting: Duration,
-    /// Number of consecutive canaries that have been rejected, up to the latest one.
+    /// Number of canaries that have been rejected since the last accepted one.
     pub rejected_in_a_row: u64,
 }
 
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn drill_is_aborted_when_failures_exceed_the_plan() {
+    fn drill_is_aborted_when_impact_is_worse_than_planned() {
         let check = |fault: &InjectedFault,
                      change: fn(&mut SystemHealth, &mut CanaryProgress),
                      aborted: Option<&str>| {
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn drill_is_not_aborted_when_store_has_no_quorum_margin() {
+    fn drill_continues_when_quorum_margin_is_unknown() {
         let alone = SystemHealth::default();
         assert_eq!(abort_reason(&InjectedFault::Node, &alone, &alone, &CanaryProgress::default()), None);
     }

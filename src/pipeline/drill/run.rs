@@ -53,7 +53,7 @@ impl Drills {
         Arc::clone(&self.known.borrow())
     }
 
-    /// Returns every kind of drill, along with the reason if it cannot be started right now.
+    /// Returns every kind of drill. Each kind that cannot be started right now includes the reason.
     pub async fn kinds(&self) -> Result<Vec<DrillKind>, DrillError> {
         let (reply, result) = oneshot::channel();
         self.request(DrillRequest::Kinds(reply)).await?;
@@ -85,12 +85,12 @@ fn shutting_down() -> DrillError {
 
 pub struct Deps {
     pub host: Arc<dyn DrillHost>,
-    /// Durations are measured with this clock's monotonic time, which drills never change.
+    /// The clock. Durations are measured with its monotonic time, which drills never change.
     pub clock: SharedClock,
     pub ids: SharedIds,
     pub node: String,
     pub records: Records,
-    /// A drill that is still running at shutdown is closed at the next startup.
+    /// Stops the task. A drill that is still running at shutdown is closed at the next startup.
     pub shutdown: CancellationToken,
 }
 
@@ -258,7 +258,7 @@ impl Task {
     }
 }
 
-/// The key of the alert that announces a drill, and the prefix of its canaries' keys.
+/// Returns the key of the alert that announces a drill. It is also the prefix of the keys of the drill's canaries.
 pub(super) fn alert_key(id: &str) -> String {
     format!("drill/{id}")
 }

@@ -52,7 +52,8 @@ pub async fn load_keys(store: &dyn JournalStore) -> Option<State> {
     }
 }
 
-/// A quick substring check. Searching is many times faster than parsing, and few entries change the configuration.
+/// Whether the entry may affect routing keys, based on a substring search. Searching is many times faster than
+/// parsing, and few entries change the configuration.
 fn may_concern_keys(entry: &Entry) -> bool {
     FACTS.iter().any(|name| memchr::memmem::find(&entry.body, name.as_bytes()).is_some())
 }

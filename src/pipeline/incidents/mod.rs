@@ -1,6 +1,6 @@
-//! The incidents stage: turns events, commands and the outcomes of pages into incidents.
+//! The incidents stage, which turns events, commands and delivery outcomes into incidents.
 //!
-//! The rules are in [`pd_domain::decide`]. This module feeds them their inputs, in order.
+//! The rules are in [`pd_domain::decide`]. This module passes the inputs to those rules, in order.
 
 mod keys;
 mod read;
@@ -33,7 +33,7 @@ pub struct Incidents {
 }
 
 impl Incidents {
-    /// `notify` is used to wake the notify stage whenever this stage appends new facts.
+    /// Creates the stage. `notify` wakes the notify stage whenever this stage appends new facts.
     pub fn new(notify: Wakeup) -> Self {
         Self { notify_wakeup: notify }
     }
@@ -74,8 +74,8 @@ impl Stage for Incidents {
         JournalName::incidents()
     }
 
-    /// Returns the journals to read: the intake index, the intakes' commands, the outcomes of pages, and the
-    /// intakes' events.
+    /// Returns the journals to read: the intake index, each intake's commands, the delivery outcomes, and each
+    /// intake's events.
     fn sources(&self, state: &State) -> Vec<JournalName> {
         let intake_journals =
             |log: fn(Uuid) -> JournalName| state.intakes.keys().map(move |intake| log(*intake));
@@ -141,7 +141,7 @@ impl Stage for Incidents {
         Some(Input::ClockSetBack(step))
     }
 
-    /// An intake is drained once both of its journals are closed.
+    /// Returns an input for each intake that is drained, meaning that both of its journals are closed.
     fn drained(&self, state: &State, closed: &[JournalName]) -> Vec<Input> {
         state
             .intakes

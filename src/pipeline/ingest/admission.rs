@@ -1,8 +1,8 @@
-//! Admission control: decides which requests may queue for the next append, and when the others should retry.
+//! Admission control: decides which requests may queue for the next append, and when rejected clients should retry.
 //!
 //! Applies the rules in [`crate::overload`] to all of the process's requests. A request is rejected as early as
-//! possible: before its body is read if the queue is full or its source is already known, and otherwise before the
-//! body is parsed.
+//! possible. If the queue is full or the request's alert source is already known, the decision is made before the
+//! body is read. Otherwise, it is made before the body is parsed.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -21,8 +21,8 @@ use crate::overload::{
 /// Limits on queued requests.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// Maximum total size of the queued inputs, in bytes. Bodies that are still being read may use the same amount
-    /// again, or 16 MiB if that is larger.
+    /// Maximum total size of the queued inputs, in bytes. Bodies that are still being read have a separate budget
+    /// of the same size, or 16 MiB if that is larger.
     pub waiting_bytes: usize,
     /// Maximum number of queued inputs.
     pub waiting_events: usize,
@@ -65,15 +65,16 @@ impl Limits {
     }
 }
 
-/// The lowest that the limit can go, however slow the store is. It fits the current batch, the next one, and a
+/// The minimum queue limit, however slow the store is. It leaves room for the current batch, the next batch, and a
 /// large event.
 const BOUND_MIN: Bound = Bound { bytes: 1 << 20, inputs: 4096 };
 
-/// Lower bound on the memory available to bodies that are being read, in bytes. Their sources are not known yet.
+/// Minimum memory budget for bodies that are being read, in bytes. The alert sources of these bodies are not known
+/// yet.
 const READING_MIN: usize = 16 << 20;
 
-/// Maximum total size of the oversized bodies, which are truncated before they are stored. It fits three bodies of
-/// the maximum size. Parsing one briefly uses about four times its size.
+/// Memory budget for oversized bodies, which are truncated before they are stored. It fits three bodies of the
+/// maximum size. Parsing such a body briefly uses about four times its size.
 const LONG_BYTES: usize = 24 << 20;
 
 /// Number of bytes per semaphore permit. Counting in these units keeps sizes within a semaphore's range.
@@ -86,7 +87,8 @@ const PROGRESS_EVERY: Duration = Duration::from_millis(50);
 #[derive(Clone)]
 pub struct Admission {
     clock: SharedClock,
-    // A lock rather than a task: it is held for a few lookups, and never across an await.
+    // This state uses a lock instead of a dedicated task, because the lock is held only for a few lookups, and
+    // never across an await.
     gate: Arc<Mutex<AdmissionState>>,
     reading: Arc<Semaphore>,
     long: Arc<Semaphore>,
@@ -102,7 +104,7 @@ struct AdmissionState {
     limit: Limit,
     quota: SourceQuota,
     throughput: Throughput,
-    /// The inputs that are stored in this intake but that the stages have not processed yet.
+    /// The current intake's ID, and the inputs that it has stored but the stages have not processed yet.
     backlog: Option<(Uuid, Backlog)>,
     progress_checked_at: Option<Duration>,
     rejected_at: Option<Duration>,
@@ -124,7 +126,7 @@ pub struct Gauge {
     pub sources: usize,
     /// Number of stored inputs that the stages have not processed yet, or 0 if this is not measured.
     pub backlog: usize,
-    /// Current limit on that number, or 0 if it is not measured.
+    /// Current limit on `backlog`, or 0 if the backlog is not measured.
     pub backlog_max: usize,
     /// Number of inputs stored per second, measured while the queue is not empty.
     pub per_second: f64,
@@ -203,7 +205,7 @@ impl Admission {
         permit
     }
 
-    /// Grows a body permit to this size. Returns `false` if there is not enough memory left.
+    /// Grows `permit` to cover `bytes` bytes. Returns `false` if the memory budget is exhausted.
     pub(super) fn extend_body_permit(&self, permit: &mut OwnedSemaphorePermit, bytes: usize) -> bool {
         let missing = (bytes / UNIT + 1).saturating_sub(permit.num_permits());
         let more =
@@ -248,7 +250,7 @@ impl Admission {
         Some(QueuePermit { gate: Arc::clone(&self.gate), source, bytes })
     }
 
-    /// Returns a permit to delay a rejection, or `None` if the maximum number are already being delayed.
+    /// Returns a permit to delay a rejection, or `None` if too many rejections are already being delayed.
     pub(crate) fn delay_rejection(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.rejections).try_acquire_owned().ok()
     }
@@ -321,7 +323,8 @@ impl Admission {
         }
     }
 
-    /// Called by the writer when it abandons its intake. That intake's backlog is irrelevant to the outage buffer.
+    /// Called by the writer when it abandons its intake and switches to the outage buffer. Clears the backlog,
+    /// which should not limit what the buffer accepts.
     pub(super) fn intake_abandoned(&self) {
         self.gate().backlog = None;
     }
@@ -360,8 +363,8 @@ impl AdmissionState {
 
     fn check(&mut self, source: Option<SourceId>, bytes: usize, now: Duration) -> bool {
         let backlog = self.backlog.as_mut().filter(|_| !mutants::is(Mutant::BacklogWithoutBound));
-        // If the routing key is in the body, it is not known yet. It may belong to a quiet source, so the backlog
-        // is only checked once the body has been read.
+        // If the routing key is in the body, the source is not known yet. The request may come from a quiet source,
+        // so the backlog limit is checked only after the body has been read.
         let backlog = backlog.zip(source).map_or(Ok(()), |((_, backlog), source)| backlog.check(now, source));
         let checked = backlog.and_then(|()| self.quota.check(self.limit.bound(), source, bytes));
         match checked {
@@ -379,7 +382,8 @@ impl AdmissionState {
     }
 }
 
-/// Ignores lock poisoning. Every change is a single call, so the state is consistent even after a panic.
+/// Locks the state, ignoring poisoning. Every change is a single call, so the state is consistent even after a
+/// panic.
 fn lock(gate: &Mutex<AdmissionState>) -> MutexGuard<'_, AdmissionState> {
     gate.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -396,15 +400,15 @@ mod tests {
     }
 
     #[test]
-    fn limits_are_enforced_and_dropped_permits_free_capacity() {
+    fn full_queue_rejects_events_until_a_permit_is_released() {
         let limits = Limits { waiting_bytes: 1024, waiting_events: 3, ..Limits::default() };
         let admission = Admission::new(&limits, Arc::new(SystemClock::new()));
         let first = admission.enter(None, 500);
         assert!(first.is_some());
-        assert!(admission.enter(None, 600).is_none(), "too many bytes");
+        assert!(admission.enter(None, 600).is_none(), "an event over the byte limit should be rejected");
         let small = [admission.enter(None, 10), admission.enter(None, 10)];
         assert!(small.iter().all(Option::is_some));
-        assert!(admission.enter(None, 10).is_none(), "too many events");
+        assert!(admission.enter(None, 10).is_none(), "an event over the count limit should be rejected");
         assert_eq!(admission.pressure(Duration::ZERO), Pressure::Overloaded);
         assert_eq!((admission.gauge().waiting, admission.gauge().rejected), (3, 2));
         drop(first);
@@ -418,14 +422,17 @@ mod tests {
         let mut silent: Vec<_> = (0..1_000).filter_map(|_| admission.permit_body(None, 4_000)).collect();
         assert_eq!(silent.len(), 1_000);
         assert!(admission.extend_body_permit(&mut silent[0], 500_000));
-        assert!(admission.extend_body_permit(&mut silent[0], 400_000), "it has that already");
+        assert!(
+            admission.extend_body_permit(&mut silent[0], 400_000),
+            "extending a permit to less than its current size should succeed"
+        );
         assert!(silent[1..].iter_mut().any(|permit| !admission.extend_body_permit(permit, 500_000)));
         drop(silent);
         assert!(admission.permit_body(None, READING_MIN - UNIT).is_some());
     }
 
     #[test]
-    fn noisy_source_is_throttled_early_and_leaves_room_for_others() {
+    fn noisy_source_is_throttled_before_queue_is_full() {
         let limits = Limits { waiting_bytes: 1 << 20, waiting_events: 30, ..Limits::default() };
         let admission = Admission::new(&limits, Arc::new(SystemClock::new()));
         let noisy: Vec<_> = std::iter::from_fn(|| admission.enter(key(1), 10)).take(100).collect();
@@ -433,6 +440,10 @@ mod tests {
         assert!(admission.permit_body(key(1), 10).is_none());
         assert!(admission.permit_body(key(2), 10).is_some());
         assert!(admission.enter(key(2), 10).is_some());
-        assert_eq!(admission.pressure(Duration::ZERO), Pressure::Busy, "others are still let in");
+        assert_eq!(
+            admission.pressure(Duration::ZERO),
+            Pressure::Busy,
+            "pressure should only be Busy while other sources are still admitted"
+        );
     }
 }

@@ -58,7 +58,8 @@ impl CommandIntake {
         idempotency_key: Option<Arc<str>>,
         operation: Operation,
     ) -> Result<CommandResult, SubmitError> {
-        // Checked before the command is stored, because a server of the previous release may be the one that decides it.
+        // Check the required format before storing the command, because the server that decides the command may be
+        // running the previous release.
         let required_format = operation.min_format();
         if !format::is_legacy(required_format) {
             self.wait_for_migration().await?;
@@ -85,9 +86,11 @@ impl CommandIntake {
             .ok_or(SubmitError::Pending { id })
     }
 
-    /// Migrates legacy data once the state is loaded. Like loading, this waits as long as the store is unavailable.
+    /// Migrates legacy data once the state is loaded. Like loading the state, this keeps waiting while the store is
+    /// unavailable.
     ///
-    /// This server's first decision would migrate it too, but a standby server may not make one for a long time.
+    /// This server's first decision would also trigger the migration, but a standby server may not make a decision
+    /// for a long time.
     pub async fn migrate_legacy_data(&self) {
         let mut backoff = MIGRATION_RETRY;
         while self.deps.state.borrow().needs_migration() {
@@ -122,7 +125,8 @@ async fn wait_for_result(state: &mut watch::Receiver<Arc<State>>, id: Uuid) -> O
     state.command_results.get(&id).cloned()
 }
 
-/// Not inlined, or each crate that submits commands would compile the serializer again.
+/// Serializes a command as one line of JSON. This is never inlined, so that the serializer is not compiled again in
+/// each crate that submits commands.
 #[inline(never)]
 fn encode(command: &Command) -> Vec<u8> {
     let mut record = serde_json::to_vec(command).expect("commands have string keys");

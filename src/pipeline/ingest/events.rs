@@ -40,7 +40,7 @@ pub struct IncomingEvent {
     pub idempotency_key: Option<String>,
 }
 
-/// The response that explains why an event will never be accepted.
+/// The error response for an event that is invalid and should not be retried.
 #[derive(Clone, PartialEq, Debug)]
 pub struct InvalidEvent {
     pub(super) status: StatusCode,
@@ -78,7 +78,7 @@ impl RejectReason {
         }
     }
 
-    /// Returns a human-readable description of the reasons.
+    /// Returns a human-readable description of why the event was rejected.
     pub fn text(&self) -> String {
         match self {
             Self::Invalid(invalid) => invalid.response.errors.join("; "),
@@ -223,10 +223,11 @@ impl EventIntake {
         }
     }
 
-    /// Returns the latest state if it confirms that `has` is false, meaning that the input should be rejected.
+    /// Checks the condition `has`. Returns `None` if it holds, or the latest state if it does not, in which case
+    /// the caller should reject the input.
     ///
-    /// Something that this process does not know about may have just been created, so the latest state is checked
-    /// as well. If that is unavailable, this returns `None` and the input is accepted.
+    /// If `has` is false for this process's state, the object may have just been created, so the latest state is
+    /// checked as well. If the latest state is unavailable, this returns `None` so that the input is accepted.
     pub(super) async fn latest_without(&self, has: impl Fn(&State) -> bool + Send) -> Option<Arc<State>> {
         if has(&self.state()) {
             return None;
@@ -234,8 +235,8 @@ impl EventIntake {
         self.deps.latest.latest().await.filter(|state| !has(state))
     }
 
-    /// Rejects the key of an integration that has a signing secret. Otherwise the key alone would be enough to send
-    /// events through another endpoint.
+    /// Rejects the routing key of an integration that has a signing secret. Otherwise, anyone with the key could
+    /// bypass the signature check by sending events to another endpoint.
     pub fn check_unsigned(&self, key: RoutingKey) -> Result<(), RejectReason> {
         if self.state().integration_with_key(key).is_some_and(|(_, integration)| integration.secret.is_some())
         {
@@ -268,8 +269,8 @@ impl EventIntake {
         let Some(key) = parsed.routing_key.or(external_key) else { return Ok(()) };
         match self.latest_without(|state| state.routing_keys.contains_key(&key)).await {
             None => self.check_not_expired(key).and_then(|()| self.check_unsigned(key)),
-            // A cluster is set up some time after it starts, and clients may already be using its first key. Let
-            // them retry.
+            // A cluster is set up some time after it starts, and clients may already be sending events with its
+            // first routing key. Return a temporary error so that they retry.
             Some(state) if state.account.is_none() => {
                 Err(IngestError::Store("this installation is not set up yet".into()).into())
             }
@@ -323,7 +324,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn event_id_matches_only_for_retries_of_the_same_event() {
+    fn only_retries_of_the_same_event_share_an_id() {
         let id_of = |sent_as: &str, body: &str| {
             let (parsed, _) = events_v2::read(body.as_bytes(), None, true).expect("it is an event");
             event_id(sent_as, None, &parsed)
@@ -362,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn routing_key_is_guessed_without_parsing() {
+    fn routing_key_is_extracted_without_parsing_json() {
         const KEY: &str = "0123456789abcdef0123456789abcdef";
         for (body, is_found) in [
             (format!("{{\"routing_key\":\"{KEY}\"}}"), true),

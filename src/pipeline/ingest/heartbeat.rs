@@ -21,8 +21,8 @@ use super::http::{charset, json_response};
 use super::ingest_records::{Origin, Stored, VIA_HEARTBEAT};
 use crate::intake_journal::{Head, PingHead};
 
-/// Number of characters kept from a ping's body, split between its start and its end. A long body is truncated so
-/// that it never causes the ping to fail.
+/// Number of characters kept from a ping's body, split between its start and its end. A longer body is truncated
+/// instead of rejected, so the ping is still recorded.
 const CHARS_KEPT: usize = 4_000;
 /// Number of bytes kept from each end of a body while it is being read.
 const BYTES_HELD: usize = 32 << 10;
@@ -117,15 +117,16 @@ impl EventIntake {
             written,
             Stored::Ping,
         );
-        // The heartbeat may be checked before a long replay reaches this ping.
+        // If the replay takes a long time, the heartbeat's deadline may pass before this buffered ping reaches the
+        // store.
         if is_success && written.is_buffered() {
             self.postpone_deadline(key);
         }
         Ok(())
     }
 
-    /// Postpones the heartbeat's deadline. The job is alive even though its ping is not in the store, so the
-    /// heartbeat must not alert.
+    /// Postpones the heartbeat's deadline. The monitored job is alive even though its ping is not in the store yet,
+    /// so the heartbeat must not alert.
     fn postpone_deadline(&self, key: RoutingKey) {
         if let Some(heartbeat) = self.state().heartbeat_keys.get(&key) {
             self.tally().count_rejected_ping(*heartbeat, self.deps.clock.now());

@@ -74,7 +74,7 @@ impl EventIntake {
             .receive(routing_key, &head.headers, body)
             .await
             .inspect_err(|reason| record_rejection(routing_key, reason))?;
-        // An unreadable idempotency key is ignored, because it does not justify rejecting the event.
+        // Ignore a malformed idempotency key instead of rejecting the event.
         let sent_as = head.headers.get("idempotency-key").and_then(|id| id.to_str().ok());
         let sent_as = sent_as.map(str::trim).filter(|id| !id.is_empty()).map(str::to_owned);
         self.accept(&IncomingEvent {

@@ -1,7 +1,7 @@
-//! Ingest records: what this process received recently, and what became of it.
+//! Ingest records, which list the inputs that this process received recently and the result of each.
 //!
-//! The records are kept in memory, because a rejection must not cost a write. The state separately tracks the
-//! events that any process accepted but that had no effect.
+//! The records are kept in memory, so that a rejection does not cause a write to the store. Separately, the state
+//! tracks events that were accepted by any process but had no effect.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -171,8 +171,9 @@ impl EventIntake {
         new.iter().map_while(|record| self.describe(record, now)).collect()
     }
 
-    /// Returns the inputs that this process received since `since`, along with the events that had no effect on any
-    /// process, oldest first. If `service` is set, records for other services are omitted.
+    /// Returns the inputs that this process received since `since`, oldest first. The list also includes events
+    /// that were accepted by any process but had no effect. If `service` is set, records for other services are
+    /// omitted.
     pub fn ingest_records_since(&self, since: Timestamp, service: Option<&str>) -> Vec<wire::Arrival> {
         let state = self.state();
         let now = self.deps.clock.now();
@@ -300,7 +301,7 @@ fn effect(
     let address = address(written);
     let describe_alert = |(incident, alert): (&Arc<Incident>, &Alert)| {
         let is_first = match stored {
-            // An edit replaces the first event.
+            // Compare times instead of addresses, because editing an alert replaces its first event.
             Stored::Request { action, .. } => &**action == "Create" && alert.created_at == at,
             _ => alert.first == address,
         };
@@ -341,8 +342,8 @@ fn effect(
     }
 }
 
-/// Finds the alert that has this event as its first or latest event. Falls back to the newest alert with the same
-/// key that is older than the event.
+/// Finds the alert whose first or latest event is at `address`. Falls back to the newest alert that has the same
+/// key and was created before the event.
 fn find_alert<'s>(
     state: &'s State,
     integration: IntegrationId,

@@ -62,7 +62,7 @@ pub enum IngestError {
     ShuttingDown,
 }
 
-/// Access to a newer state than this process has seen.
+/// Provides access to state that is newer than the state this process has seen.
 pub trait LatestState: Send + Sync + 'static {
     /// Returns the state after applying all entries that are currently in the incidents journal, or `None` on
     /// timeout.
@@ -86,7 +86,7 @@ pub struct Deps {
     pub wakeup: Wakeup,
     /// The latest state that this process has seen.
     pub state: watch::Receiver<Arc<State>>,
-    /// Consulted before an unknown routing key is rejected.
+    /// Provides the latest state, which is checked before an unknown routing key is rejected.
     pub latest: Arc<dyn LatestState>,
     /// The reason why events are currently being rejected, or `None` if they are accepted.
     pub closed: watch::Receiver<Option<String>>,

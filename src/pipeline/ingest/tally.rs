@@ -19,9 +19,9 @@ use super::ingest_records::TEXT_CHARS_MAX;
 pub struct Tally {
     accepted: AtomicU64,
     rejected: AtomicU64,
-    /// The rejections since they were last taken, by cause.
+    /// The rejections that have not been taken yet, by cause.
     rejections: Mutex<BTreeMap<RejectionCause, Rejections>>,
-    /// The time of each heartbeat's latest rejected ping, since these were last taken.
+    /// The time of each heartbeat's latest rejected ping. Entries are removed when they are taken.
     rejected_pings: Mutex<BTreeMap<HeartbeatId, Timestamp>>,
 }
 
@@ -48,7 +48,7 @@ impl Tally {
         disruptions(std::mem::take(&mut *self.rejections.lock()), node)
     }
 
-    /// Returns what [`take_disruptions`](Self::take_disruptions) would, without clearing anything.
+    /// Like [`take_disruptions`](Self::take_disruptions), but does not clear the rejections.
     pub fn pending_disruptions(&self, node: &str) -> Vec<Disruption> {
         disruptions(self.rejections.lock().clone(), node)
     }

@@ -22,7 +22,8 @@ use crate::intake_journal::{self, Head};
 
 /// How long a read waits for previously accepted inputs to be decided.
 const DECISION_TIMEOUT: Duration = Duration::from_secs(5);
-/// Polling is needed because an input that has no effect does not change the state.
+/// How often to check whether inputs have been decided. Waiting for a state change is not enough, because an input
+/// that has no effect does not change the state.
 const DECISION_POLL: Duration = Duration::from_millis(20);
 /// A placeholder event that carries an ignored input through the intake.
 const NO_EVENT: &[u8] = br#"{"event_action":"resolve","dedup_key":"pd/ignored"}"#;
@@ -48,7 +49,8 @@ pub enum Content {
 }
 
 impl EventIntake {
-    /// Returns the last known state. After a restart during a database outage, this is the saved configuration.
+    /// Returns the last known state. If the server restarted during a database outage, this is the configuration
+    /// that the outage buffer saved to disk.
     pub fn state(&self) -> Arc<State> {
         match &self.deps.buffer {
             Some(buffer) => buffer.last_known_state(),
@@ -56,10 +58,11 @@ impl EventIntake {
         }
     }
 
-    /// Looks something up in the state. Returns `None` only if the latest state does not have it either.
+    /// Searches this process's state with `find`, and then the latest state. Returns `None` only if both searches
+    /// fail.
     ///
-    /// If the latest state is unavailable, the alert source has to retry, because nothing can be translated without
-    /// its integration.
+    /// If the latest state is unavailable, returns an error that makes the alert source retry, because an input
+    /// cannot be translated without its integration.
     pub async fn look_up<T>(&self, find: impl Fn(&State) -> Option<T>) -> Result<Option<T>, RejectReason> {
         if let Some(found) = find(&self.state()) {
             return Ok(Some(found));
@@ -116,7 +119,8 @@ impl EventIntake {
                 "the request is too large: send fewer alerts at a time",
             )
         })?;
-        // Count the request as at most one maximum-size event, which fits in even the smallest share.
+        // Cap the request's size at that of one maximum-size event, so that the request fits even in the smallest
+        // share of the queue.
         let bytes = records.len().min(events_v2::EVENT_BYTES_MAX);
         let _permit = self.admission.enter(Some(source), bytes).ok_or(IngestError::Overloaded)?;
         let first = self.writer.write_all(Some(source), records, count, self.limits.response_timeout).await?;

@@ -18,13 +18,14 @@ use crate::intake_journal;
 use crate::overload::{RetryBudget, SourceId, Ticket};
 use crate::stage::WakeReason;
 
-/// Target size of a batch. Inputs are never split, so the largest one fills a whole entry.
+/// Target size of a batch. Inputs are never split, so an oversized input gets its own batch.
 const BATCH_BYTES: usize = 256 << 10;
 
 /// Maximum number of inputs in one entry.
 const BATCH_INPUTS: usize = 4096;
 
-/// Capacity of the task's queue. In practice admission control, which also limits bytes, applies first.
+/// Capacity of the task's queue. In practice, the admission control limits, which also count bytes, are reached
+/// first.
 const QUEUE: usize = 32 * 1024;
 
 /// How long a failed append is retried before its callers get an error.
@@ -43,7 +44,7 @@ pub struct Written {
 }
 
 impl Written {
-    /// The input is in the outage buffer, and has no address yet.
+    /// The position of an input that is in the outage buffer and has no address yet.
     const BUFFERED: Self = Self { intake: Uuid::nil(), seq: Seq::FIRST, index: 0 };
 
     pub fn is_buffered(&self) -> bool {
@@ -62,7 +63,7 @@ struct Input {
     reply: oneshot::Sender<Result<Written, IngestError>>,
 }
 
-/// Held by a waiting caller. Dropping it cancels the input, unless its append has already started.
+/// A guard held by a waiting caller. Dropping it cancels the input, unless the input's append has already started.
 struct CancelOnDrop(Ticket);
 
 impl Drop for CancelOnDrop {
@@ -315,7 +316,8 @@ impl Task {
                     self.deps.wake(WakeReason::Intakes);
                     let mut index = 0;
                     for input in waiting.drain(..) {
-                        // If the client has stopped waiting, it will retry with the same key.
+                        // Ignore a send error. It means that the client has stopped waiting, and will retry with
+                        // the same key.
                         let _ = input.reply.send(Ok(Written { intake, seq, index }));
                         index += input.count;
                     }
@@ -405,8 +407,8 @@ impl Task {
 
     /// Determines whether an append with an unknown outcome succeeded, after its slot turned out to be sealed.
     async fn resolve_unknown(&self, log: &JournalName) -> Result<AppendResult, Error> {
-        // This task is the journal's only writer, so an entry before the end must be ours. The end is known even if
-        // the journal has already been closed, consumed and deleted.
+        // This task is the journal's only writer, so if the journal ends after the slot, the entry in the slot must
+        // be ours. The end is known even if the journal has already been closed, consumed and deleted.
         let landed =
             self.deps.latest.consumed(log) > self.next || self.deps.store.extent(log).await?.next > self.next;
         Ok(if landed { AppendResult::Appended } else { AppendResult::Sealed })

@@ -1,4 +1,4 @@
-//! Looks up events in the form in which they were received, wherever they are currently stored.
+//! Looks up raw events, as they were received, in the intake journals or the archive.
 
 use std::sync::Arc;
 

@@ -44,7 +44,7 @@ pub struct Head {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct PingHead {
     pub kind: PingKind,
-    /// When the client created the ping, if it reported that.
+    /// When the client created the ping, if the client reported a time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub made_at: Option<Timestamp>,
 }

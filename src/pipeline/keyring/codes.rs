@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn code_is_bound_to_its_address_and_expires() {
+    fn verification_code_is_valid_only_for_its_address_until_expiry() {
         let ring = Keyring::new([7; 32]);
         let sent = Timestamp::from_millis(1_767_225_600_000);
         let [ann, bob] = ["PANN001", "PBOB001"].map(|id| id.parse::<ContactMethodId>().unwrap());

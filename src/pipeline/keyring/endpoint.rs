@@ -17,7 +17,7 @@ const TEXT_MAX: usize = 4_096;
 pub struct EndpointChange {
     /// A valid URL.
     pub address: Option<String>,
-    /// The complete list of headers. A header without a value keeps its current one.
+    /// The complete list of headers. A header whose value is `None` keeps its current value.
     pub headers: Option<Vec<(String, Option<String>)>>,
     pub secret: Option<String>,
     pub active: Option<bool>,
@@ -102,7 +102,7 @@ mod tests {
     use pd_base::ids::SystemIds;
 
     #[test]
-    fn unchanged_values_keep_their_sealed_form() {
+    fn unchanged_values_are_not_re_encrypted() {
         let keyring = Keyring::new([7; 32]);
         let header = |name: &str, value: Option<&str>| (name.to_owned(), value.map(str::to_owned));
         let edit = |old, change| keyring.endpoint(old, change, &SystemIds);

@@ -21,7 +21,7 @@ use pd_base::time::Timestamp;
 
 use super::{Error, KEY_BYTES, Keyring, Keys, mac};
 
-/// Maximum number of old keys. Further rotations deliberately drop the oldest.
+/// Maximum number of old keys. Once the limit is reached, each rotation intentionally drops the oldest key.
 const OLD_MAX: usize = 16;
 
 type Key = [u8; KEY_BYTES];
@@ -46,8 +46,8 @@ pub enum RotationResult {
 
 /// Performs one step of a key rotation.
 ///
-/// If other processes have copies of the file, a rotation takes two steps: the first only adds the next key, and
-/// the finishing step makes it current. Fails if the steps are run out of order.
+/// If other processes have copies of the file, a rotation takes two steps. The first step only adds the next key,
+/// and the second step (`finish`) makes that key current. Fails if the steps are run out of order.
 pub fn rotate(
     path: &Path,
     has_other_processes: bool,
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn old_data_can_be_opened_and_resealed_after_rotation() {
+    fn old_data_can_be_decrypted_and_re_encrypted_after_key_rotation() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("key");
         let before = Keyring::create(&path, &SystemIds).unwrap();
@@ -179,12 +179,16 @@ mod tests {
         let after = Keyring::load(&path).unwrap();
         assert_ne!(after.current.id, before.current.id);
         assert_eq!(after.open(&user, &sealed).unwrap(), "ann@example.org");
-        assert_eq!(after.fingerprint("ann@example.org"), sealed.fingerprint, "an address is known again");
+        assert_eq!(
+            after.fingerprint("ann@example.org"),
+            sealed.fingerprint,
+            "an address should keep its fingerprint after key rotation"
+        );
         assert!(after.read_link(IncidentNumber::new(1), &link).is_some());
         let resealed = after.reseal(&user, &SystemIds).unwrap().unwrap();
         assert_eq!(after.reseal(&resealed, &SystemIds).unwrap(), None);
 
-        // This still holds after a second rotation, and resealed data does not need the original key.
+        // Old data can still be opened after a second rotation, and resealed data does not need the original key.
         rotate(&path, false, false, NOW, &SystemIds).unwrap();
         let last = Keyring::load(&path).unwrap();
         assert_eq!(last.open(&user, &sealed).unwrap(), "ann@example.org");
@@ -201,14 +205,24 @@ mod tests {
         let path = folder.path().join("key");
         let first = Keyring::create(&path, &SystemIds).unwrap();
         let step = |finish| rotate(&path, true, finish, NOW, &SystemIds);
-        assert!(matches!(step(true), Err(Error::Rotation(_))), "nothing has begun");
+        assert!(
+            matches!(step(true), Err(Error::Rotation(_))),
+            "finishing a rotation that has not started should fail"
+        );
         assert_eq!(step(false).unwrap(), RotationResult::Prepared);
-        assert!(matches!(step(false), Err(Error::Rotation(_))), "it has begun");
+        assert!(
+            matches!(step(false), Err(Error::Rotation(_))),
+            "starting a rotation that is already in progress should fail"
+        );
         let announced = Keyring::load(&path).unwrap();
-        assert_eq!(announced.current.id, first.current.id, "the next one seals nothing yet");
+        assert_eq!(
+            announced.current.id, first.current.id,
+            "the next key should not be used for encryption yet"
+        );
         assert_eq!(step(true).unwrap(), RotationResult::Done);
         let last = Keyring::load(&path).unwrap();
-        // A process with either of the last two versions of the file can open what the others seal.
+        // A process that has either of the last two versions of the file can open data that the other processes
+        // sealed.
         for (sealer, opener) in [(&announced, &last), (&last, &announced), (&first, &last)] {
             let user = sealer.new_user_key(&SystemIds);
             let sealed = sealer.seal(&user, "x", &SystemIds).unwrap();

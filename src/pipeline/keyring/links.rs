@@ -1,5 +1,5 @@
-//! Signs links to incident pages and to the contact card. A link grants access by itself, so it carries an expiry
-//! time.
+//! Signs links to incident pages and to the contact card. A link grants access without a sign-in, so it carries an
+//! expiry time.
 
 use std::time::Duration;
 
@@ -11,8 +11,8 @@ use subtle::ConstantTimeEq as _;
 
 use super::{Keyring, Keys, mac};
 
-/// How long a link in a message is valid. It is long enough for a user who was absent for three weeks to read what
-/// happened, but short enough that an old mailbox grants no access.
+/// How long a link in a message is valid. This is long enough for a user who was absent for three weeks to read
+/// what happened, but short enough that old messages in a mailbox grant no access.
 pub const LINK_LIFETIME: Duration = Duration::from_secs(28 * DAY);
 const DAY: u64 = 24 * 60 * 60;
 
@@ -37,10 +37,10 @@ impl LinkGrant {
         Self { expires_at, revoked_at: revoked_at.whole_second(), archived, retired_at: None }
     }
 
-    /// Whether revoking all links at `revoked_at` invalidates this one.
+    /// Whether this link is invalidated by a revocation of all links at `revoked_at`.
     ///
-    /// Anyone who has a retired key could put any time into a link, so a revocation after a key's retirement
-    /// invalidates every link signed with that key.
+    /// Anyone who has a retired key could forge a link with any timestamp. A revocation after a key's retirement
+    /// therefore invalidates every link signed with that key.
     pub fn is_revoked(&self, revoked_at: Timestamp) -> bool {
         revoked_at.whole_second() > self.revoked_at
             || self.retired_at.is_some_and(|retired_at| retired_at < revoked_at)
@@ -69,7 +69,7 @@ impl LinkGrant {
 
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 
-/// What a link opens.
+/// The page that a link opens.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum LinkTarget {
     Incident(IncidentNumber),
@@ -132,7 +132,7 @@ mod tests {
     const ONE: IncidentNumber = IncidentNumber::new(1);
 
     #[test]
-    fn link_is_bound_to_one_incident_and_expires() {
+    fn signed_link_is_valid_only_for_its_incident_until_expiry() {
         let ring = Keyring::new([7; 32]);
         let grant = LinkGrant::new(NOW, Timestamp::EPOCH, false);
         let link = ring.sign_link(ONE, &grant);
@@ -159,7 +159,7 @@ mod tests {
 
     #[test]
     fn links_from_the_first_release_are_accepted() {
-        // The link below was signed by that release with this key.
+        // The first release signed this link with the key below.
         let ring = Keyring::new([7; 32]);
         let grant = ring.read_link(ONE, "jGLn54TEiwFvRtsVFmReGA").unwrap();
         assert_eq!((grant.expires_at, grant.archived), (None, false));

@@ -1,8 +1,9 @@
-//! Everything that needs the installation's key file: seals (encrypts) and opens (decrypts) contact data and
-//! secrets, and signs links.
+//! The keyring, which uses the installation's key file to seal (encrypt) and open (decrypt) contact data and
+//! secrets, and to sign links.
 //!
-//! The key file holds one random key, from which the others are derived. Each user's data is sealed with a per-user
-//! key, which is itself sealed. Removing a user also removes that key, which makes the data unrecoverable.
+//! The key file holds one random key, from which all other installation keys are derived. Each user's data is
+//! sealed with a per-user key, which is itself sealed. Removing a user also removes the per-user key, which makes
+//! the user's data unrecoverable.
 //!
 //! After a rotation, the file also holds the old keys. They can still open existing data, but are never used for
 //! sealing.
@@ -132,7 +133,7 @@ impl Keyring {
         String::from_utf8(unseal(&key, &sealed.text)?).map_err(|_| Error::Damaged)
     }
 
-    /// Returns a keyed hash that is equal for equal texts, ignoring case and surrounding whitespace.
+    /// Returns a keyed hash of the text, ignoring case and surrounding whitespace.
     pub fn fingerprint(&self, plain: &str) -> Arc<str> {
         let folded = plain.trim().to_lowercase();
         Arc::from(hex(&mac(&self.fingerprints, folded.as_bytes())[..16]))
@@ -141,11 +142,13 @@ impl Keyring {
     /// Returns the private key that identifies this installation to push services, in URL-safe base64. Browser
     /// subscriptions are permanently tied to this key, so a rotation does not change it.
     pub fn push_key(&self) -> String {
-        // 0xff never occurs in UTF-8, so no text's fingerprint can reveal anything about this key.
+        // The byte 0xff never occurs in UTF-8, so this input cannot collide with a text. Fingerprints therefore
+        // reveal nothing about this key.
         URL_SAFE_NO_PAD.encode(mac(&mac(&self.fingerprints, &[0xff]), b"pd push key"))
     }
 
-    /// Reseals a user's key with the current key. Returns `None` if it is already sealed with that key.
+    /// Reseals a user's key with the current installation key. Returns `None` if it is already sealed with the
+    /// current key.
     pub fn reseal(&self, user: &SealedKey, ids: &dyn Ids) -> Result<Option<SealedKey>, Error> {
         if user.as_str().split_once('.').is_some_and(|(id, _)| id == self.current.id) {
             return Ok(None);
@@ -183,8 +186,8 @@ impl Fingerprinter for Keyring {
     }
 }
 
-/// Decrypts the output of [`Keyring::envelope`]. The ID before the dot identifies the key that was current when it
-/// was sealed.
+/// Decrypts the output of [`Keyring::envelope`]. The ID before the dot identifies the key that was current when the
+/// data was sealed.
 fn unseal(key: &LessSafeKey, envelope: &str) -> Result<Vec<u8>, Error> {
     let (_, text) = envelope.split_once('.').ok_or(Error::Damaged)?;
     let bytes = STANDARD_NO_PAD.decode(text).map_err(|_| Error::Damaged)?;
@@ -218,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seals_and_opens_with_the_users_key_only() {
+    fn data_can_be_decrypted_only_with_matching_user_key() {
         let ring = Keyring::new([7; 32]);
         let ann = ring.new_user_key(&SystemIds);
         let bob = ring.new_user_key(&SystemIds);

@@ -17,7 +17,8 @@ use super::{Keyring, Keys, mac};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MAC_BYTES: usize = 16;
-/// Maximum number of long words in a text that are checked for tokens. Even an email for a full bundle has fewer.
+/// Maximum number of long words in a text that are checked for tokens. Even the email for a full bundle has fewer
+/// long words than this.
 const CHECKED_MAX: usize = 1_000;
 /// Maximum number of incidents in a token. A bundle never has more.
 pub const INCIDENTS_MAX: usize = 200;
@@ -87,8 +88,8 @@ impl Keyring {
             if is_match { Some(keys) } else { found }
         })?;
         let grant = decode(grant)?;
-        // Anyone who has a retired key could put any time into a token, but no genuine token was signed after the
-        // key was retired.
+        // Anyone who has a retired key could forge a token with any timestamp. Reject a token that is dated after
+        // the key's retirement, because it cannot be genuine.
         let is_genuine = keys.retired_at.is_none_or(|retired_at| grant.sent_at <= retired_at.plus(SECOND));
         is_genuine.then_some(grant)
     }
@@ -97,8 +98,8 @@ impl Keyring {
     pub fn without_tokens<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let words =
             text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| word.len() >= TOKEN_CHARS_MIN);
-        // In a URL nested inside another URL, a token can follow `%2F` or `%2B`, so also try skipping two
-        // characters.
+        // In a URL that is nested inside another URL, a token can follow `%2F` or `%2B`, so the word starts with
+        // `2F` or `2B`. Also try each word without its first two characters.
         let candidates = words.take(CHECKED_MAX).flat_map(|word| [word, &word[2..]]);
         let tokens = candidates.filter(|word| self.read_reply_token(word).is_some());
         tokens.fold(Cow::Borrowed(text), |text, token| Cow::Owned(text.replace(token, "REMOVED")))
@@ -150,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn token_tolerates_case_and_suffixes_but_not_tampering() {
+    fn token_survives_case_change_and_suffix_but_not_tampering() {
         let ring = Keyring::new([7; 32]);
         let grant = grant("PZZZZZZ", &[7, 12_345]);
         let token = ring.sign_reply_token(&grant);

@@ -19,7 +19,8 @@ impl Keyring {
             return Err(format!("the secret must be at most {SECRET_BYTES_MAX} bytes"));
         }
         let key = self.new_user_key(ids);
-        // Hex-encode the secret first, because fingerprints ignore case.
+        // Hex-encode the secret first. Fingerprints ignore case, so secrets that differ only in case would
+        // otherwise look identical.
         let text = self.seal(&key, &hex(plain.as_bytes()), ids).map_err(|error| error.to_string())?;
         Ok((!plain.is_empty()).then_some(SigningSecret { key, text }))
     }

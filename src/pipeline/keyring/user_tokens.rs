@@ -1,5 +1,5 @@
-//! Link tokens that authorize one user to perform one action, and sign-in codes. The state determines whether the
-//! action is still possible.
+//! Sign-in codes, and link tokens that authorize one user to perform one action. Whether the action is still
+//! possible is checked against the state.
 //!
 //! Like reply tokens, these tokens contain only lowercase letters and digits.
 
@@ -88,8 +88,8 @@ impl Keyring {
         ))
     }
 
-    /// Returns the code that the CLI displays when signing in. It is derived from the CLI's secret, so nothing is
-    /// stored until a user authorizes it.
+    /// Returns the code that the CLI displays when signing in. The code is derived from the CLI's secret, so
+    /// nothing needs to be stored until a user authorizes the CLI.
     pub fn terminal_code(&self, secret: &str) -> ShortCode {
         ShortCode::from_signature(signature(&self.current, b"terminal", secret.as_bytes()))
     }

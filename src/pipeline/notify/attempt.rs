@@ -1,5 +1,5 @@
-//! One attempt to send a claim: waits for a concurrency permit, checks which notifications are still needed, and
-//! sends once.
+//! One attempt to send a claim's notifications. It waits for a concurrency permit, checks which notifications are
+//! still needed, and sends them once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,7 +40,8 @@ pub(super) struct ClaimResult {
 }
 
 impl ClaimResult {
-    /// Gives the whole claim a single outcome, without contacting a provider.
+    /// Returns a result with the same outcome for all of the claim's notifications, for when no provider was
+    /// contacted.
     pub(super) fn without_sending(claim: Claim, permit: SendPermit, outcome: AttemptOutcome) -> Self {
         let outcomes = vec![(claim.ids().collect(), outcome)];
         Self { claim, permit, outcomes, destination: None, was_suspended: false, retry: None }
@@ -77,7 +78,7 @@ pub(super) async fn attempt(
     };
     let began = deps.clock.monotonic();
     let outcomes = compose_and_send(claim, deps, transport, events).await;
-    // No attempt outlasts its timeouts, unless the process itself was not running.
+    // An attempt can outlast all of its timeouts only if the process was suspended.
     let longest = events::WAIT_MAX + send_timeout(transport) + GRACE;
     AttemptResult { outcomes, was_suspended: deps.clock.monotonic().saturating_sub(began) > longest }
 }
@@ -120,8 +121,8 @@ async fn compose_and_send(
 }
 
 /// Acquires a permit from each of `queues` in order, or returns `None` if the claim's deadline passes first. The
-/// narrowest queue comes first, so that waiting for a slow destination does not hold a permit that others could
-/// use.
+/// most specific queue comes first, so that an attempt that is waiting for a slow destination does not hold a
+/// shared permit that other attempts could use.
 async fn acquire_permits(
     claim: &Claim,
     deps: &Deps,

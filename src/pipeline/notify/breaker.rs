@@ -11,13 +11,13 @@ pub(crate) const PAUSE_FIRST: Duration = Duration::from_secs(5);
 /// Maximum time that the circuit stays open.
 pub(crate) const PAUSE_CAP: Duration = Duration::from_secs(60);
 
-/// Maximum time that the circuit stays open for an urgent page, which must arrive soon after its receiver recovers.
+/// Maximum time that an open circuit delays an urgent page, which must arrive soon after its receiver recovers.
 pub(crate) const URGENT_PAUSE_CAP: Duration = Duration::from_secs(20);
 
 /// How long other messages wait while a probe is being sent.
 pub(crate) const PROBE_PAUSE: Duration = Duration::from_secs(1);
 
-/// If a probe has no result after this long, another one is admitted.
+/// If a probe has no result after this long, another probe is admitted.
 pub(crate) const PROBE_MAX: Duration = Duration::from_secs(60);
 
 /// A circuit breaker for one destination. All times come from [`pd_base::clock::Clock::monotonic`].
@@ -34,7 +34,7 @@ enum State {
     Closed,
     /// No message is admitted before `until`. After that, one is admitted as a probe.
     Open { until: Duration, pause: Duration },
-    /// A probe is being sent. If it has no result by `until`, another one is admitted.
+    /// A probe is being sent. If it has no result by `until`, another probe is admitted.
     Probing { until: Duration, pause: Duration },
 }
 
@@ -92,7 +92,7 @@ impl Breaker {
     }
 
     /// Returns the time until which no messages are admitted, or `None` if the circuit is closed. A time in the
-    /// past, or zero while a probe is in flight, means that messages are admitted one at a time.
+    /// past means that messages are admitted one at a time, as probes. The time is zero while a probe is in flight.
     pub(crate) fn open_until(&self) -> Option<Duration> {
         match self.state {
             State::Closed => None,
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn circuit_opens_probes_and_closes() {
+    fn circuit_opens_after_failures_and_closes_after_successful_probe() {
         let mut breaker = Breaker::default();
         for _ in 0..FAILURES_MAX {
             assert_eq!(breaker.admit(secs(1)), Ok(()));
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn pause_is_capped() {
+    fn open_circuit_duration_is_capped() {
         let mut breaker = Breaker::default();
         let mut now = secs(0);
         for _ in 0..FAILURES_MAX + 10 {

@@ -60,8 +60,8 @@ impl Links {
     }
 }
 
-/// Whether the state includes the claim's pages. Until it does, it cannot be used to conclude that they are no
-/// longer needed.
+/// Whether the state has caught up with the claim's pages. A state that has not caught up cannot be used to
+/// conclude that the pages are no longer needed.
 pub(super) fn includes_pages(state: &State, claim: &Claim) -> bool {
     claim.ids().all(|id| (state.epoch(), state.pages_total) >= (id.page().epoch(), id.page().n()))
 }
@@ -69,14 +69,15 @@ pub(super) fn includes_pages(state: &State, claim: &Claim) -> bool {
 /// A notification that is still needed.
 pub(super) struct Needed {
     pub(super) id: NotificationId,
-    /// The incident, or `None` for a notification that is not about one, such as a test or a shift notice.
+    /// The incident, or `None` if the notification is not about an incident, as with a test or a shift notice.
     pub(super) incident: Option<Arc<Incident>>,
     pub(super) purpose: Purpose,
 }
 
 #[derive(Default)]
 pub(super) struct Recheck {
-    /// The notifications to send. Those that ask for a reply come first, and each group is ordered by importance.
+    /// The notifications to send. Those that ask for a reply come before informational ones, and each of the two
+    /// groups is ordered by importance.
     pub(super) needed: Vec<Needed>,
     pub(super) not_needed: Vec<(CancelReason, Vec<NotificationId>)>,
 }
@@ -183,14 +184,15 @@ pub(super) fn message(
     at: Timestamp,
 ) -> Option<Message> {
     state.account.as_ref()?;
-    // The message takes its ID from the notification that was claimed first, regardless of the order in its text.
+    // The message takes its ID from the first notification in the claim, regardless of the order in which the
+    // notifications appear in the text.
     let id = claim.ids().find(|id| needed.iter().any(|needed| needed.id == *id))?;
     let token = |incidents| {
         let grant = ReplyGrant::new(state, claim.contact.id, incidents, at);
         claim.user(state).map(|_| context.keyring.sign_reply_token(&grant))
     };
     // Each part shows its incident's current status, so one informational part per incident is enough. Status
-    // updates are exempt, because each shows only its own text.
+    // updates are not deduplicated, because each one has its own text.
     let mut shown = BTreeSet::new();
     let parts = needed.iter().filter_map(|Needed { incident, purpose, .. }| {
         let incident = incident.as_ref()?;
@@ -228,7 +230,7 @@ pub(super) fn message(
     })
 }
 
-/// Returns the kind of a message that is not about an incident.
+/// Returns the `MessageKind` for a message that is not about an incident.
 fn notice(state: &State, claim: &Claim, purpose: Purpose, keyring: &Keyring, at: Timestamp) -> MessageKind {
     if let Purpose::Shift(notice) = purpose {
         return MessageKind::Shift(about_shift(state, notice));
@@ -316,7 +318,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn destination_is_webhook_host_and_port_or_gateway_name() {
+    fn destination_is_derived_from_webhook_url_or_gateway_name() {
         for (channel, address, expected) in [
             (Channel::Webhook, "https://hooks.example.org/a?b=c", "hooks.example.org:443"),
             (Channel::Webhook, "http://127.0.0.1:8080/x", "127.0.0.1:8080"),
@@ -329,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn links_are_relative_to_the_public_url() {
+    fn links_start_with_the_public_url() {
         let links = Links::new("https://pd.example.org/");
         let keyring = Keyring::new([1; 32]);
         let number = IncidentNumber::new(7);

@@ -1,5 +1,5 @@
-//! Tracks notifications that this process failed to send. They are left to other processes for a while, because
-//! those may have a working network.
+//! Tracks notifications that this process failed to send. Other processes get priority on them for a while, in case
+//! the failure was caused by this process's network.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -27,7 +27,7 @@ impl Deferred {
         Self { process, defer_time, claimed: BTreeSet::new(), until: BTreeMap::new() }
     }
 
-    /// Must be called after this process has appended these facts.
+    /// Updates the deferrals. Must be called after this process has appended these facts.
     pub(super) fn appended(&mut self, facts: &[Fact], now: Timestamp) {
         for fact in facts {
             match fact {
@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_own_failures_are_deferred_and_deferrals_expire() {
+    fn process_temporarily_skips_only_notifications_it_failed_to_send() {
         let us = Uuid::from_u128(1);
         let others = Uuid::from_u128(2);
         let id = |n| NotificationId::new(PageId::new(0, n), 0);
@@ -105,12 +105,16 @@ mod tests {
         let mut deferred = Deferred::new(us, Duration::from_secs(10));
         deferred.appended(&[claimed(us, 1), claimed(others, 2)], at(0));
         assert_eq!(deferred.current(at(0)), [].into());
-        // Notification 2 was claimed by the other process. This one only released that claim, which does not count
-        // as a failure.
+        // Notification 2 was claimed by the other process. This process only released that claim, which does not
+        // count as a failure.
         deferred.appended(&[postponed(1), postponed(2)], at(1));
         assert_eq!(deferred.current(at(12)), [id(1)].into());
         assert_eq!(deferred.current(at(13)), [].into());
         deferred.appended(&[claimed(us, 1)], at(12));
-        assert_eq!(deferred.current(at(12)), [].into(), "it is tried again");
+        assert_eq!(
+            deferred.current(at(12)),
+            [].into(),
+            "a notification that is being retried should no longer be deferred"
+        );
     }
 }

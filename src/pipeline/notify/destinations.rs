@@ -1,8 +1,8 @@
 //! Concurrency limits and circuit breakers for notification destinations.
 //!
-//! Every notification is subject to its provider's limits. If users enter their own URLs, the provider is the URL's
-//! host, and the notification is also subject to per-contact-method limits. Many users can share a host, and one
-//! broken or slow URL must not delay the others.
+//! Every notification is subject to its provider's limits. For channels where users enter their own URLs, the
+//! provider is the URL's host, and each contact method also has its own limits. Many users can share a host, and
+//! one broken or slow URL must not delay notifications to the other URLs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,8 @@ use tokio::sync::Semaphore;
 
 use super::breaker::{Breaker, PAUSE_FIRST, URGENT_PAUSE_CAP};
 
-/// Maximum number of destinations to track. Destinations that are busy or whose circuit is open may exceed it.
+/// Maximum number of destinations to track. The limit can be exceeded, because a destination is never evicted while
+/// it is busy or its circuit is open.
 const DESTINATIONS_MAX: usize = 4096;
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -73,8 +74,8 @@ impl Limits {
 pub(super) struct Destinations(BTreeMap<Destination, Limits>);
 
 impl Destinations {
-    /// Returns the semaphores that an attempt must acquire, narrowest first, or how long to wait before trying again.
-    /// An admitted attempt must be [recorded](Self::record).
+    /// Returns the semaphores that an attempt must acquire, most specific first, or how long to wait before trying
+    /// again. The result of an admitted attempt must be [recorded](Self::record).
     pub(super) fn admit(
         &mut self,
         to: &Destination,
@@ -107,8 +108,8 @@ impl Destinations {
         }
     }
 
-    /// Remembers why an admitted attempt failed, so that the error can be reported for attempts that its circuit
-    /// blocks.
+    /// Remembers why an admitted attempt failed, so that the error can be reported for later attempts that are
+    /// blocked by the open circuit.
     pub(super) fn note_error(&mut self, to: &Destination, error: &Arc<str>) {
         for destination in [to, &to.provider()] {
             if let Some(limits) = self.0.get_mut(destination) {
@@ -126,7 +127,8 @@ impl Destinations {
         }
     }
 
-    /// Whether the host has few enough attempts in progress for the newly admitted one to use reserved capacity.
+    /// Whether a newly admitted attempt may use reserved capacity, which is allowed only while its host has few
+    /// attempts in progress.
     pub(super) fn may_use_reserve(&self, to: &Destination) -> bool {
         let attempts = |limits: &Limits| Arc::strong_count(&limits.in_flight) - 1;
         self.0.get(&to.provider()).map_or(0, attempts) <= SendLimits::RESERVED_PER_DESTINATION
@@ -201,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failing_url_pauses_only_its_own_contact_method() {
+    fn failing_url_pauses_only_its_own_contact_method() {
         let mut destinations = Destinations::default();
         for _ in 0..FAILURES_MAX {
             fail(&mut destinations, &webhook(1));
@@ -211,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn failures_of_several_urls_pause_the_host_until_one_responds() {
+    fn host_with_several_failing_urls_is_paused_until_probe_succeeds() {
         let mut destinations = Destinations::default();
         for contact in 1..=FAILURES_MAX {
             fail(&mut destinations, &webhook(contact));
@@ -220,13 +222,16 @@ mod tests {
 
         let later = NOW + PAUSE_FIRST;
         assert!(destinations.admit(&webhook(10), Normal, later).is_ok());
-        assert!(destinations.admit(&webhook(11), Normal, later).is_err(), "one probe at a time");
+        assert!(
+            destinations.admit(&webhook(11), Normal, later).is_err(),
+            "only one probe should be allowed at a time"
+        );
         destinations.record(&webhook(10), Reaction::Responded, later);
         assert!(destinations.admit(&webhook(11), Normal, later).is_ok());
     }
 
     #[test]
-    fn host_outage_is_probed_at_bounded_rate_until_one_response() {
+    fn probes_are_rate_limited_during_host_outage() {
         const CONTACTS: u32 = 20;
         const MINUTES: u64 = 30;
         let mut destinations = Destinations::default();
@@ -255,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_page_probes_a_paused_url_after_the_shortest_pause() {
+    fn new_page_is_sent_to_failing_url_after_minimum_backoff() {
         let mut destinations = Destinations::default();
         let to = webhook(1);
         let mut failed_at = NOW;
@@ -271,7 +276,10 @@ mod tests {
         let later = failed_at + PAUSE_FIRST;
         assert!(destinations.admit(&to, Normal, later).is_err());
         assert!(destinations.admit(&to, NewPage, later).is_ok());
-        assert!(destinations.admit(&to, NewPage, later).is_err(), "one probe at a time");
+        assert!(
+            destinations.admit(&to, NewPage, later).is_err(),
+            "only one probe should be allowed at a time"
+        );
         destinations.record(&to, Reaction::Responded, later);
         assert!(destinations.admit(&to, Normal, later).is_ok());
     }

@@ -107,8 +107,8 @@ impl Claim {
             |id: &NotificationId| Some((*id, state.notifications.get(id)?, state.pages.get(&id.page())?));
         let known: Vec<_> = ids.iter().filter_map(known).collect();
         let (_, message, page) = known.first()?;
-        // Only recent pages may shorten an open circuit's pause this much. Otherwise a large backlog would be
-        // claimed again every few seconds.
+        // Only recent pages get `NewPage` priority, which has the shortest wait while a circuit is open. Otherwise,
+        // a large backlog would be claimed again every few seconds.
         let is_recent = |first_claim| deadline.since(first_claim) < CLAIM_DEADLINE + SLOW_PROVIDER_TIMEOUT;
         let is_new_page =
             page.is_urgent() && message.attempts == 1 && message.first_tried.is_some_and(is_recent);
@@ -156,7 +156,7 @@ pub struct Dispatcher {
 }
 
 impl Dispatcher {
-    /// Whether the channel's circuit is closed, meaning that notifications are only waiting for capacity.
+    /// Whether the channel's circuit is closed. If it is, any pending notifications are waiting only for capacity.
     pub(super) fn is_circuit_closed(&self, channel: Channel) -> bool {
         self.capacity.is_circuit_closed(channel)
     }
@@ -232,7 +232,7 @@ pub struct Task {
 /// Semaphores that limit how many messages a channel sends concurrently.
 struct SendQueues {
     regular: Arc<Semaphore>,
-    /// The reserved capacity, or `None` if the channel has no reserve.
+    /// Extra permits for destinations with few messages in progress, or `None` if the channel reserves none.
     reserved: Option<Arc<Semaphore>>,
 }
 
@@ -255,8 +255,8 @@ enum Step {
 }
 
 pub fn dispatcher(deps: Deps) -> (Dispatcher, Task) {
-    // The queue can never fill up, because the claim limits are lower and a decision never claims more than the
-    // free capacity.
+    // The queue can never fill up, because it is larger than the sum of the claim limits, and a decision never
+    // claims more than the free capacity.
     let queue_len = Channel::ALL.iter().map(|channel| 2 * channel.spec().limits.claimed_max).sum();
     let (claims, claimed) = mpsc::channel(queue_len);
     let capacity = Arc::new(SendCapacity::new());
@@ -293,8 +293,8 @@ impl Task {
         Self { events: Arc::new(events), ..self }
     }
 
-    /// Sends claimed notifications until `shutdown`. It then stops new claims and finishes the open ones, which
-    /// takes at most a claim's deadline plus the longest timeout.
+    /// Sends claimed notifications until `shutdown` is canceled. It then stops new claims from being made and
+    /// finishes the outstanding ones, which takes at most a claim's deadline plus the longest timeout.
     ///
     /// `outcomes` is read by the stage, which must keep running until this returns.
     pub async fn run(mut self, outcomes: mpsc::Sender<Input>, shutdown: CancellationToken) {
@@ -417,8 +417,8 @@ impl Task {
             self.note_attempt(channel, &destination, &results, was_suspended);
         }
         drop(retry);
-        // Release the permit before reporting the outcomes, so that the stage sees the free capacity when they wake
-        // it.
+        // Release the permit before reporting the outcomes. The outcomes wake the stage, which should then see the
+        // freed capacity.
         drop(permit);
         for (ids, outcome) in results {
             self.metrics.count(channel, &outcome);
@@ -434,8 +434,8 @@ impl Task {
     }
 }
 
-/// Returns the host that a claim is sent to. It is empty if the channel has a single provider, or if the recipient
-/// was deleted, which the attempt handles.
+/// Returns the host that a claim is sent to. The result is empty if the channel has a single provider. It is also
+/// empty if the recipient was deleted, a case that the attempt handles later.
 fn host_of(claim: &Claim, state: &IncidentsState, keyring: &Keyring) -> Result<String, keyring::Error> {
     let channel = claim.contact.channel;
     if channel.spec().provider != Provider::PerAddress {

@@ -26,7 +26,7 @@ const PER_INCIDENT_MAX: usize = 5;
 const PER_MESSAGE_MAX: usize = 10;
 const CONCURRENT_READS: usize = 8;
 
-/// Reads events as they were received.
+/// Reads raw events, in the form in which they were received.
 pub trait EventSource: Send + Sync + 'static {
     /// Returns the event at this address, or `None` if it was deleted.
     fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, journal::Error>>;

@@ -11,8 +11,8 @@ use pd_domain::incident::{EscalateReason, Incident, LogEntry, LogEntryKind, Reso
 use pd_domain::notification::purpose::Purpose;
 use pd_domain::state::State;
 
-/// A note by the user who escalated is shown as the reason if it was written within this time before or after the
-/// escalation.
+/// Maximum time between an escalation and a note by the user who escalated, in either order, for the note to be
+/// shown as the reason.
 const NOTE_DISTANCE_MAX: Duration = Duration::from_secs(300);
 const NOTE_CHARS_MAX: usize = 200;
 
@@ -81,7 +81,7 @@ pub(super) fn latest_escalation(incident: &Incident) -> Option<EscalateReason> {
     })
 }
 
-/// Whether anyone has chosen other assignees since the incident was opened.
+/// Whether the incident has been reassigned since it was opened.
 fn was_reassigned(incident: &Incident) -> bool {
     incident.assignments.iter().any(|assignment| assignment.at > incident.created_at)
 }
@@ -130,7 +130,8 @@ fn escalation_note(incident: &Incident, escalated: &LogEntry) -> Option<Arc<str>
     notes.min_by_key(|(distance, _)| *distance).map(|(_, note)| ellipsis(&one_line(note), NOTE_CHARS_MAX))
 }
 
-/// Whether a more severe event raised the urgency, and no one has been paged or reminded for another reason since.
+/// Whether a more severe event raised the urgency, and since then no one has been paged or reminded for any other
+/// reason.
 fn urgency_was_raised(incident: &Incident) -> bool {
     let latest = || incident.timeline.iter().rev();
     let raised = latest().find(|entry| matches!(entry.what, LogEntryKind::UrgencyChanged { .. }));
@@ -183,7 +184,7 @@ pub(super) fn status(state: &State, incident: &Incident) -> Option<String> {
     }
 }
 
-/// Describes who a triggered incident is waiting for.
+/// Describes which users a triggered incident is waiting for.
 fn waiting_for(state: &State, incident: &Incident) -> Option<String> {
     let names: Vec<_> = incident
         .assignments

@@ -24,8 +24,8 @@ pub struct Previewer {
 }
 
 impl Previewer {
-    /// Composes the message that a user would get about an incident. It has no address, and includes reply links
-    /// only if the user has a contact method. Returns `None` if the user does not exist.
+    /// Composes the message that a user would get about an incident. The message has no address, and includes reply
+    /// links only if the user has a contact method. Returns `None` if the user does not exist.
     pub async fn message(
         &self,
         state: &State,

@@ -1,5 +1,6 @@
-//! Caches the events for messages, one journal entry at a time. In an alert storm, all events in an entry page at
-//! about the same time, and each message would otherwise read the whole entry from the store.
+//! Caches the events that messages include, grouped by journal entry. In an alert storm, all events in an entry
+//! cause pages at about the same time, and without the cache each message would read the whole entry from the
+//! store.
 
 use std::sync::Arc;
 

@@ -23,8 +23,9 @@ use crate::keyring::{self, Keyring};
 const SUBSCRIPTION_HEADER: &str = "x-webhook-subscription";
 
 impl Addressee {
-    /// Resolves a claim's recipient, using the contact method's latest address. If the method's channel has changed
-    /// since the page, the page's copy of the address is used instead. Returns `None` if the recipient was deleted.
+    /// Resolves a claim's recipient, using the contact method's latest address. If the contact method's channel has
+    /// changed since the page was created, the address stored in the page is used instead. Returns `None` if the
+    /// recipient was deleted.
     pub(super) fn for_claim(
         state: &State,
         claim: &Claim,
@@ -86,7 +87,7 @@ impl Addressee {
         let is_team = matches!(recipient, Recipient::TeamChannel(_));
         let subscription_header = (!is_team).then(|| Ok((Arc::from(SUBSCRIPTION_HEADER), id.to_string())));
         let header = |(name, value): &(Arc<str>, Sealed)| Ok((Arc::clone(name), keyring.open(key, value)?));
-        // A team channel uses the time zone of the last resort, who is initially the user that set up the
+        // A team channel uses the time zone of the last-resort user, who is initially the user that set up the
         // installation.
         let last_resort = state.last_resort().and_then(|user| state.users.get(&user));
         Ok(Some(Self {

@@ -1,6 +1,6 @@
-//! Redacts keys from a message before it is sent. Alert sources sometimes include keys in titles and details.
-//! Regardless of the recipient's role, a message passes through providers and shared chat rooms, where the keys
-//! would be exposed.
+//! Redacts keys from a message before it is sent. Alert sources sometimes include keys in titles and details. Keys
+//! are redacted regardless of the recipient's role, because a message passes through providers and shared chat
+//! rooms, where the keys would be exposed.
 
 use std::sync::Arc;
 
@@ -56,8 +56,8 @@ fn hide_in_incident(state: &State, incident: &mut Arc<Incident>) {
     }
 }
 
-/// Returns a copy of `value` with its keys redacted, or `None` if it contains no keys. Going through JSON covers
-/// every text field, including ones that are added later.
+/// Returns a copy of `value` with its keys redacted, or `None` if it contains no keys. Redacting the serialized
+/// JSON covers every text field, including fields that are added in the future.
 fn redact<T: Serialize + DeserializeOwned>(state: &State, value: &T) -> Option<serde_json::Result<T>> {
     let json = serde_json::to_vec(value).ok()?;
     Some(serde_json::from_slice(&hide_keys(state, &json)?))

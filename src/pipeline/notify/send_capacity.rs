@@ -17,12 +17,12 @@ const CLAIM_AHEAD: Duration = Duration::from_secs(2);
 /// Period over which a channel's rate is measured.
 const WINDOW: Duration = Duration::from_millis(500);
 
-/// How long urgent notifications wait for the result of a probe, so that they do not fail needlessly if it
-/// succeeds.
+/// How long urgent notifications wait for the result of a probe, so that they do not fail needlessly when the probe
+/// is about to succeed.
 const PROBE_WAIT: Duration = Duration::from_secs(2);
 
-/// The sending capacity of each channel. It is shared by the stage, which claims, and the dispatcher's task, which
-/// sends.
+/// The sending capacity of each channel. It is shared between the stage, which claims notifications, and the
+/// dispatcher's task, which sends them.
 #[derive(Debug)]
 pub(super) struct SendCapacity {
     channels: BTreeMap<Channel, Usage>,
@@ -45,7 +45,7 @@ struct Usage {
     measured_from: AtomicU64,
     /// The time until which the channel's circuit is open, in monotonic milliseconds plus 1, or 0 if it is closed.
     open_until: AtomicU64,
-    /// When the latest probe was claimed, in the same unit.
+    /// When the latest probe was claimed, in monotonic milliseconds plus 1.
     probed_at: AtomicU64,
 }
 
@@ -67,8 +67,8 @@ impl SendCapacity {
         }
     }
 
-    /// How many urgent messages may be claimed although the circuit is open. They fail immediately, which lets their
-    /// pages move on to the next contact method or level.
+    /// Returns how many urgent messages may be claimed even though the circuit is open. These messages fail
+    /// immediately, which lets their pages move on to the next contact method or escalation level.
     pub(super) fn free_while_open(&self, channel: Channel, now: Duration) -> usize {
         let Some(usage) = self.active_usage(channel) else { return 0 };
         let until = usage.open_until.load(SeqCst);
@@ -84,7 +84,7 @@ impl SendCapacity {
     pub(super) fn free_in_reserve(&self, channel: Channel) -> usize {
         let limits = channel.spec().limits;
         let Some(usage) = self.active_usage(channel) else { return 0 };
-        // The regular limit shrinks with the rate, so the reserve is counted from its maximum.
+        // The regular limit varies with the send rate, so count the reserve on top of the regular limit's maximum.
         let all = limits.claimed_max + limits.reserved;
         all.saturating_sub(usage.claimed.load(SeqCst)).min(limits.reserved)
     }
@@ -121,9 +121,10 @@ impl SendCapacity {
         }
     }
 
-    /// Must be called before a batch reads the free capacity.
+    /// Marks the start of a batch that may make claims. Must be called before the batch reads the free capacity.
     pub(super) fn begin_claiming(&self) {
-        // The check runs under the channel's lock, so `close` either sees this batch or leaves it no capacity.
+        // `closed` is checked under the watch channel's lock, so `close` either waits for this batch or leaves it
+        // no capacity.
         self.is_claiming.send_modify(|is_claiming| *is_claiming = !self.closed.load(SeqCst));
     }
 
@@ -210,7 +211,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn permits_are_counted_and_released() {
+    async fn free_capacity_reflects_held_permits_and_circuit_state() {
         let capacity = Arc::new(SendCapacity::new());
         let free = |ms| capacity.free(Channel::Email, Duration::from_millis(ms));
         assert_eq!(free(0), 16);
@@ -230,10 +231,10 @@ mod tests {
     }
 
     #[test]
-    fn urgent_messages_pass_an_open_circuit_unless_a_probe_has_just_begun() {
+    fn urgent_messages_bypass_open_circuit_unless_probe_just_started() {
         let capacity = Arc::new(SendCapacity::new());
         let free = |secs| capacity.free_while_open(Channel::Email, Duration::from_secs(secs));
-        assert_eq!(free(1), 0, "the circuit is closed");
+        assert_eq!(free(1), 0, "there should be no bypass capacity while the circuit is closed");
         capacity.note_circuit(Channel::Email, Some(Duration::from_secs(5)));
         assert_eq!(free(1), 16);
         capacity.note_claim(Channel::Email, Duration::from_secs(60));
@@ -255,7 +256,11 @@ mod tests {
                 capacity.note_sent(channel, per_second / 10, Duration::from_millis(100 * tenth));
             }
             assert!(free(10_000).abs_diff(expected) <= 5, "{channel:?} {per_second}: {}", free(10_000));
-            assert_eq!(free(16_000), channel.spec().limits.claimed, "{channel:?}: that was long ago");
+            assert_eq!(
+                free(16_000),
+                channel.spec().limits.claimed,
+                "{channel:?}: capacity should return to its default after an idle period"
+            );
         }
     }
 }

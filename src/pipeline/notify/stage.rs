@@ -53,16 +53,17 @@ impl Notify {
         }
     }
 
-    /// Uses an epoch that is not known yet. Nothing is sent until it is.
+    /// Takes the epoch from a watch channel, for when it is not known yet. Nothing is sent until the epoch is
+    /// known.
     #[must_use]
     pub fn with_pending_epoch(mut self, epoch: watch::Receiver<Option<u32>>) -> Self {
         self.epoch = epoch;
         self
     }
 
-    /// Configures the stage for a multi-process installation. Notifications that this process fails to send are
-    /// left to the others for the given time, measured from when they become due again. It must be longer than the
-    /// others need to take over.
+    /// Configures the stage for a multi-process installation. A notification that this process fails to send is
+    /// left to the other processes for `defer_time`, measured from when it becomes due again. `defer_time` must be
+    /// longer than the time that another process needs to take over.
     #[must_use]
     pub fn with_peers(mut self, defer_time: Duration) -> Self {
         self.deferred = Some(Deferred::new(self.dispatcher.process(), defer_time));
@@ -96,8 +97,9 @@ impl Notify {
 }
 
 impl Loop<Notify> {
-    /// Delays the migration of this stage until the incidents stage is migrated. Otherwise that stage would discard the
-    /// messages recorded in between, and replies to them would not be matched.
+    /// Delays the migration of this stage until the incidents stage is migrated. Otherwise, the incidents stage
+    /// would discard the messages that were recorded between the two migrations, and replies to those messages
+    /// would not be matched.
     pub fn migrate_after(&mut self, incidents: &Handle<impl Stage<State = IncidentsState>>) {
         let status = incidents.status.clone();
         let incidents = incidents.state.clone();
@@ -110,8 +112,8 @@ impl Loop<Notify> {
     }
 }
 
-/// Returns only the channels with notifications ready to send. This runs on every iteration of the stage, and most
-/// channels are idle.
+/// Returns the channels that have notifications ready to send. Skipping the other channels saves work, because this
+/// runs on every iteration of the stage and most channels are idle.
 fn ready_channels(state: &State) -> impl Iterator<Item = &'static Channel> {
     let ready: Vec<Channel> = state.ready.keys().map(|(channel, _)| *channel).collect();
     Channel::ALL.iter().filter(move |channel| ready.contains(channel))
@@ -158,8 +160,8 @@ impl Stage for Notify {
         ready_channels(state).filter_map(lane).collect()
     }
 
-    /// Returns when the oldest due notification became due, among channels whose circuit is closed, regardless of
-    /// free capacity.
+    /// Returns the due time of the oldest due notification, regardless of free capacity. Channels whose circuit is
+    /// open are ignored.
     fn waiting_since(&self, state: &State) -> Option<Timestamp> {
         if !self.may_send(state) {
             return None;
@@ -195,8 +197,8 @@ impl Stage for Notify {
         Ok(facts.into_iter().map(to_input).collect())
     }
 
-    /// Replaces a page that cannot be planned with one that has no notifications. It reaches no one, so its
-    /// incident escalates immediately.
+    /// Replaces a page that cannot be planned with a page that has no notifications. The replacement reaches no
+    /// one, so its incident escalates immediately.
     fn quarantine(&self, _: &InputPosition, input: &Input, _: Arc<str>) -> Option<Input> {
         match input {
             Input::Incidents(IncidentsFact::UserPaged(page)) => {

@@ -17,7 +17,7 @@ pub fn stage_progress<I: Stage, N: Stage>(
     let notified = notify.consumed(&JournalName::incidents());
     let next = incidents.replica.borrow().next;
     let intake = incidents.consumed(log);
-    // An idle stage does not record its cursor.
+    // An idle stage does not record its cursor, so treat it as caught up.
     let notified = if idle { next } else { notified };
     StageProgress { intake: intake.0, incidents: next.0, notify: notified.0 }
 }

@@ -22,7 +22,8 @@ pub struct Message {
     pub id: Option<NotificationId>,
     pub to: Addressee,
     pub kind: MessageKind,
-    /// Whether this may duplicate an earlier message whose outcome is unknown. If so, the text mentions it.
+    /// Whether this may duplicate an earlier message whose outcome is unknown. If so, the text warns about the
+    /// possible duplicate.
     pub may_repeat: bool,
     /// The token that identifies the recipient and the incidents in a reply, or `None` if the message cannot be
     /// replied to.
@@ -63,7 +64,8 @@ pub enum MessageKind {
     /// The recipient has texted STOP from another contact method.
     OptedOut,
     Notice(NoticeText),
-    /// Alerts that have no incident yet because the database is down. This wakes the recipient, who cannot reply.
+    /// A page about alerts that have no incident yet because the database is down. It wakes the recipient, but
+    /// cannot be replied to.
     OutagePage(NoticeText),
     /// A test that a user sent to check that messages arrive.
     Test {
@@ -121,8 +123,8 @@ impl Message {
         }
     }
 
-    /// Whether the message should break through quiet hours. A test does, to show that a real page would. An update
-    /// about an incident that is already handled does not.
+    /// Whether the message should break through quiet hours. A test message does, to show that a real page would
+    /// too. An update about an incident that is already being handled does not.
     pub fn is_loud(&self) -> bool {
         let is_loud = |about: &AboutIncident| {
             let is_handled = about.purpose.informs() && about.incident.status != Status::Triggered;
@@ -212,8 +214,8 @@ pub enum Outcome {
         /// The errors from the providers that were tried before this one.
         failover: Option<String>,
     },
-    /// The provider definitely did not accept the message, because of a problem on its side. It may accept it
-    /// later, and another provider may accept it now.
+    /// The provider definitely did not accept the message, because of a problem on the provider's side. A later
+    /// retry may succeed, and another provider may accept the message now.
     Retry {
         reason: String,
         /// The retry delay that the provider requested, if any.
@@ -224,7 +226,7 @@ pub enum Outcome {
     /// The provider is working, but is temporarily not accepting messages for this recipient, as with greylisting
     /// or a full mailbox.
     Deferred { reason: String, after: Duration },
-    /// The provider permanently rejected this address or this text, and so would any other provider.
+    /// The provider permanently rejected this address or this text, and any other provider would reject it too.
     Permanent { reason: String },
     /// It is unknown whether the provider accepted the message.
     Unknown { reason: String },
@@ -255,7 +257,7 @@ pub enum Fault {
     Recipient,
     /// The problem is the content, so other messages to the same address may still arrive.
     Message,
-    /// The problem is the provider or the account with it. This counts against the provider's health, and another
+    /// The problem is the provider or the provider account. This counts against the provider's health, and another
     /// provider may succeed.
     Provider {
         /// What an administrator must fix, if waiting will not help.
@@ -293,7 +295,8 @@ pub trait Transport: Send + Sync + 'static {
     /// Updates a sent message to show the current status of its incidents. This is only called if the channel's
     /// spec has `updates`, and is safe to repeat.
     ///
-    /// It is passed the provider's ID for the original message, and that message recomposed from the latest state.
+    /// The arguments are the provider's ID for the original message, and that message recomposed from the latest
+    /// state.
     fn update<'a>(&'a self, _receipt: &'a str, _message: &'a Message) -> BoxFuture<'a, UpdateOutcome> {
         Box::pin(async move { UpdateOutcome::Done })
     }
@@ -301,7 +304,7 @@ pub trait Transport: Send + Sync + 'static {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum UpdateOutcome {
-    /// The message was updated, or never can be.
+    /// The message was updated, or can never be updated.
     Done,
     /// The update failed, but another attempt may succeed.
     Retry {

@@ -1,7 +1,8 @@
 //! Updates messages that were already sent, so that they show the current status of their incidents.
 //!
 //! Every message is recorded in its incidents' timelines, so nothing else needs to be stored. Updates are
-//! idempotent: every process makes them, and a process repeats the most recent ones when it starts.
+//! idempotent, so it is safe for every process to send them, and for a process to repeat the most recent updates
+//! when it starts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,8 +37,8 @@ const ROUND_MESSAGES_MAX: usize = 4;
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
 /// How long an update is retried.
 const RETRY_AGE_MAX: Duration = Duration::from_secs(3600);
-/// At startup, updates are repeated for changes made within this time of the latest change, because the previous
-/// process may have exited before making them.
+/// At startup, messages are updated again for any change made within this time of the latest change, because the
+/// previous process may have exited before sending those updates.
 const STARTUP_REPEAT_WINDOW: Duration = Duration::from_secs(60);
 
 pub struct Deps {
@@ -71,7 +72,7 @@ struct Due {
     next: Duration,
 }
 
-/// Watches the incidents indefinitely, and updates their messages. It is idle while no incident changes.
+/// Watches the incidents indefinitely, and updates their messages. The task is idle while no incident changes.
 pub async fn run(deps: Deps) {
     if deps.channels.is_empty() {
         return;
@@ -154,7 +155,8 @@ fn outdated(old: &State, new: &State) -> Vec<MessageKey> {
     let is_outdated = |item: &DiffItem<'_, '_, IncidentNumber, Arc<Incident>>| match item {
         DiffItem::Add(_, incident) => latest.since(incident.status_changed_at) < STARTUP_REPEAT_WINDOW,
         DiffItem::Update { old: (_, old), new: (_, new) } => {
-            // A message that was composed before a change may have its outcome recorded after it.
+            // Also update when a new receipt appears. The message may have been composed before a status change,
+            // but recorded after it.
             let is_late = new.status != Status::Triggered && receipts(new).count() > receipts(old).count();
             is_late || visible_fields(old) != visible_fields(new)
         }

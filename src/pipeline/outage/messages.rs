@@ -27,17 +27,18 @@ use crate::notify::transport::{Addressee, Message, MessageKind, NoticeText, Outc
 /// Maximum number of messages that are sent concurrently.
 pub(super) const SENDS_MAX: usize = 16;
 
-/// The epoch used in outage message IDs. No installation is restored this many times, so they never collide with
-/// the pipeline's IDs.
+/// The epoch used in outage message IDs. No installation is restored this many times, so these IDs never collide
+/// with the pipeline's IDs.
 const ID_EPOCH: u32 = u32::MAX;
 
-/// Maximum number of attempts while a provider definitely does not accept a message. It is low because the user's
-/// next contact method has to wait for them.
+/// Maximum number of attempts to send a message that the provider definitely did not accept. The limit is low
+/// because retries delay the user's next contact method.
 const ATTEMPTS: u32 = 3;
 const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(4));
 
 const ALERTS_LISTED: usize = 20;
-/// Leaves room for the explanation within the 160 characters of an SMS.
+/// Maximum length of the alert title in a headline. This leaves room for the explanation within the 160 characters
+/// of an SMS.
 const HEADLINE_TITLE_CHARS: usize = 56;
 const HEADLINE_SERVICE_CHARS: usize = 20;
 const LISTED_TITLE_CHARS: usize = 160;
@@ -117,8 +118,8 @@ impl Messenger {
     }
 }
 
-/// Composes an outage page. SMS messages and calls carry only the headline, so it includes both the first alert and
-/// the explanation.
+/// Composes an outage page. SMS messages and calls carry only the headline, so the headline includes both the first
+/// alert and the explanation.
 pub(super) fn outage_page(
     alerts: &[AlertSummary],
     node: &str,
@@ -169,7 +170,8 @@ pub(super) fn all_clear(node: &str) -> MessageKind {
     })
 }
 
-/// Truncates with three dots, because a single ellipsis character would halve the capacity of an SMS.
+/// Truncates the text and appends `...`. The `…` character is avoided because it would force an SMS into a Unicode
+/// encoding, which halves its capacity.
 fn shorten(text: &str, chars_max: usize) -> String {
     truncate(text, chars_max, "...").into_owned()
 }

@@ -1,5 +1,5 @@
-//! Processes the [outage buffer](crate::buffer): pages for the buffered events while the shared store is down, and
-//! replays them afterwards. The design and its invariants are described in `docs/design/buffer.md`.
+//! Processes the [outage buffer](crate::buffer): sends pages for the buffered events while the shared store is
+//! down, and replays the events afterward. The design and its invariants are described in `docs/design/buffer.md`.
 //!
 //! Read `replay` and `report` first, and then `paging` together with `messages`.
 

@@ -22,7 +22,7 @@ use super::{Messenger, TICK};
 use crate::buffer::{Buffer, EVENTS_FORMAT, Note, RecordedPage};
 use crate::incidents::read_events;
 
-/// Keeps a note well within one journal entry.
+/// Maximum number of page items in one note. This keeps a note well within the size limit of a journal entry.
 const ITEMS_PER_NOTE: usize = 400;
 
 /// Maximum number of alerts to list. It is low because every status report includes the list.
@@ -36,12 +36,12 @@ struct Paging<'task> {
     pager: Pager,
     /// The log that the pager is following, and the next entry to read from it.
     position: Option<(Uuid, Seq)>,
-    /// The monotonic time before which no pages are sent. After a restart, this gives the database as long to
-    /// respond as it gets at the start of an outage.
+    /// The monotonic time before which no pages are sent. After a restart, this gives the database the same grace
+    /// period that it gets at the start of an outage.
     quiet_until: Duration,
 }
 
-/// Yields the log that the page belongs to, and the page with its outcome.
+/// A send in progress. It resolves to the ID of the page's log, and the page with its outcome.
 type PendingSend<'task> = BoxFuture<'task, (Uuid, RecordedPage)>;
 
 pub(super) async fn run(buffer: &Buffer, messenger: &Messenger) {
@@ -136,8 +136,8 @@ impl<'task> Paging<'task> {
                     if entry.format == EVENTS_FORMAT { read_events(log, next, &entry) } else { Vec::new() };
                 for input in inputs.into_iter().filter_map(|source| source.input) {
                     let now = self.messenger.clock.now();
-                    // The pipeline quarantines an input that panics when it is replayed. Here it must not block
-                    // other pages.
+                    // Catch panics, so that a bad input does not block other outage pages. The pipeline will
+                    // quarantine the input when it is replayed.
                     if catch_unwind(AssertUnwindSafe(|| self.pager.add(next.0, &input, now))).is_err() {
                         tracing::error!(entry = %next, "cannot evaluate a buffered event for outage pages");
                     }
@@ -152,8 +152,8 @@ impl<'task> Paging<'task> {
     fn due_sends(&mut self, log: Uuid) -> Vec<PendingSend<'task>> {
         let now = self.messenger.clock.now();
         let bundles = catch_unwind(AssertUnwindSafe(|| self.pager.take_due(now))).unwrap_or_default();
-        // Counting the pages as in flight keeps the log from being removed. If it has been drained in the meantime,
-        // the pipeline pages instead.
+        // Count the pages as in flight, which keeps the log from being removed. If the log has been drained in the
+        // meantime, send nothing, because the pipeline sends the pages instead.
         let is_current = self.buffer.with_current_log(|current| {
             current.pages_in_flight += if current.id == log { bundles.len() } else { 0 };
             current.id == log

@@ -13,7 +13,8 @@ use crate::ingest::{CommandIntake, Deps, register_for_replay};
 use crate::intake_journal;
 use crate::stage::WakeReason;
 
-/// A batch ends at the first local entry that reaches either limit, so that live events never wait long behind it.
+/// Size limits for a batch, which keep live events from waiting long behind it. A batch ends with the first buffer
+/// entry that brings it to either limit.
 const BATCH_EVENTS: u64 = 1024;
 const BATCH_BYTES: usize = 256 << 10;
 
@@ -21,8 +22,8 @@ const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration
 const PROGRESS_POLL: Duration = Duration::from_millis(50);
 const REST_MAX: Duration = Duration::from_secs(2);
 
-/// Maximum time to wait for a batch to be processed. It is needed because the stage does not record its cursor for
-/// a batch that has no effect.
+/// Maximum time to wait for a batch to be processed. If a batch has no effect, the stage does not record its
+/// cursor, so without a timeout the wait might never end.
 const PROCESSING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The next events to replay.
@@ -30,7 +31,8 @@ struct Batch {
     body: Vec<u8>,
     events: u64,
     until: Seq,
-    /// The slot of the writer's abandoned append of the same events.
+    /// The slot to which the intake writer tried to append these events before it gave up. That append may have
+    /// succeeded.
     unconfirmed: Option<Slot>,
 }
 
@@ -74,7 +76,7 @@ impl<'task> Replay<'task> {
         }
     }
 
-    /// Returns whether there was anything to do.
+    /// Replays one batch or finalizes one log, and returns whether there was any work to do.
     async fn step(&mut self) -> Result<bool, Error> {
         if self.buffer.outage().is_some() || self.deps.state.borrow().account.is_none() {
             return Ok(false);
@@ -112,7 +114,7 @@ impl<'task> Replay<'task> {
         let attempt = Attempt { slot, until, events };
         self.buffer.write_note(log, &Note::Replaying(attempt)).await?;
         let journal = JournalName::intake_events(slot.intake);
-        // After any other result, the next step determines whether the attempt was stored.
+        // If the append returns anything else, the next step checks whether the batch was stored.
         if self.deps.store.append(&journal, slot.seq, self.entry(body)).await? == AppendResult::Appended {
             self.slot = Some(Slot { seq: slot.seq.next(), ..slot });
             self.complete(log, attempt).await?;
@@ -120,8 +122,8 @@ impl<'task> Replay<'task> {
         Ok(())
     }
 
-    /// Reads the next batch. An entry that the store may already have is put in a batch by itself, so that it can
-    /// be skipped.
+    /// Reads the next batch. An entry that may already be in the shared store gets a batch of its own, so that it
+    /// can be skipped without skipping other events.
     async fn read_batch(&self, id: Uuid) -> Result<Batch, Error> {
         let (from, end) = self.buffer.with_log(id, |log| (log.replayed_until, log.next)).unwrap_or_default();
         let mut batch = Batch { body: Vec::new(), events: 0, until: from, unconfirmed: None };
@@ -158,8 +160,8 @@ impl<'task> Replay<'task> {
 
     async fn open_intake(&self) -> Result<Slot, Error> {
         let intake = register_for_replay(self.deps).await?;
-        // A replay intake accepts no commands. Close that journal now, so that closing its events journal later is
-        // enough to get it removed.
+        // A replay intake accepts no commands, so close its command journal now. The intake is then removed as soon
+        // as its event journal is closed too.
         self.deps.store.close(&JournalName::intake_commands(intake)).await?;
         Ok(Slot { intake, seq: Seq::FIRST })
     }
@@ -180,8 +182,8 @@ impl<'task> Replay<'task> {
         }
     }
 
-    /// Waits for the pipeline to process a batch, and then marks it as replayed. Outage pages for the batch
-    /// continue until then.
+    /// Waits for the pipeline to process a batch, and then marks the batch as replayed. Until then, outage pages
+    /// are still sent for its events.
     async fn complete(&self, log: Uuid, attempt: Attempt) -> Result<(), Error> {
         self.buffer.note_replay_progress();
         self.deps.wake(WakeReason::Intakes);

@@ -21,7 +21,8 @@ use super::messages::{self, SENDS_MAX};
 use crate::buffer::{Buffer, Note, RecordedPage};
 use crate::ingest::CommandIntake;
 
-/// Keeps a command and its facts well within one journal entry.
+/// Maximum number of alerts per command. This keeps a command and its facts well below the size limit of a journal
+/// entry.
 const ALERTS_PER_COMMAND: usize = 400;
 
 struct Outage {

@@ -9,10 +9,10 @@
 //! that is slow for half a minute is not a reason to reject it. Inputs from a quiet source are accepted even beyond
 //! the limit.
 //!
-//! If nothing is being processed at all, the stage's process or its store is down, and the intake must stay open in
-//! the meantime. The limit therefore applies only while the stages are making progress. Inputs that arrive during a
-//! stall do not count toward it: they will be late regardless, and rejecting later inputs would be a second
-//! failure.
+//! If nothing is being processed at all, then the stage's process or its store is down, and the intake must keep
+//! accepting inputs. The limit therefore applies only while the stages are making progress. Inputs that arrive
+//! during a stall do not count toward the limit: they will be late regardless, and counting them would add a second
+//! failure by causing later inputs to be rejected.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -23,36 +23,37 @@ use super::{Bound, PipelineProgress, SourceId, StageProgress};
 /// Maximum time that an accepted input should wait, assuming that the stages do not slow down.
 ///
 /// A page only counts as late after several minutes, but the backlog also has to drain. If inputs keep arriving at
-/// two thirds of the stages' speed, catching up takes twice this long in addition, and that should stay under a
+/// two thirds of the stages' speed, catching up takes another two times this delay, which should stay under a
 /// minute.
 const DELAY_MAX: Duration = Duration::from_secs(15);
 
-/// How long inputs may wait if they arrive at the normal rate, which is the highest recent rate at which none were
-/// delayed.
+/// How long inputs may wait if they arrive at the normal rate. The normal rate is the highest recent rate at which
+/// no input was delayed.
 const NORMAL_DELAY_MAX: Duration = Duration::from_secs(45);
 /// Traffic up to this multiple of the normal rate is not considered a flood.
 const NORMAL_RATE_MARGIN: f64 = 1.25;
 
 /// A known source may always have this many inputs waiting, even beyond the limit.
 const QUIET_INPUTS: usize = 8;
-/// A flood can be spread over many routing keys, so that each one looks quiet. Together, quiet sources may use at
-/// most the initial limit divided by this.
+/// Limits the reserve for quiet sources to the initial limit divided by this value. The reserve is limited because
+/// a flood can be spread over many routing keys, so that each key looks quiet.
 const QUIET_RESERVE_DIVISOR: usize = 4;
 
 /// An input that waits this long counts as delayed. Shorter waits are normal latency.
 const DELAYED_AFTER: Duration = Duration::from_secs(2);
 
-/// Minimum period over which the speed is measured, because the stages report their progress in steps.
+/// Minimum period over which the speed is measured. The stages report their progress in steps, so a shorter
+/// measurement would be inaccurate.
 const WINDOW: Duration = Duration::from_secs(5);
 
-/// A measured speed is ignored after this time.
+/// How long a speed measurement remains valid.
 const SPEED_RETENTION: Duration = Duration::from_secs(60);
 
-/// After this long without progress, the stages are considered stalled. It is less than [`DELAY_MAX`], so that
-/// inputs that arrive at the measured speed are accepted until then.
+/// How long the stages can go without progress before they are considered stalled. This is less than [`DELAY_MAX`],
+/// so that inputs arriving at the measured speed do not fill the backlog before the stall is detected.
 const STALLED_AFTER: Duration = Duration::from_secs(10);
 
-/// The lowest that the limit can go, however slow the stages are, so that a burst of inputs still fits.
+/// Lower bound on the limit, so that a burst of inputs still fits however slow the stages are.
 const INPUTS_MIN: usize = 1024;
 
 /// Upper bound on the limit, because the source of each waiting input is tracked in memory. A stage must read at
@@ -134,8 +135,8 @@ impl Backlog {
         }
     }
 
-    /// Adds an intake journal entry that holds inputs from these sources. `seq` must be greater than all earlier
-    /// ones.
+    /// Adds an intake journal entry whose inputs came from `sources`. `seq` must be greater than that of every
+    /// earlier entry.
     pub fn stored(&mut self, now: Duration, seq: u64, sources: impl Iterator<Item = Option<SourceId>>) {
         if self.entries.is_empty() {
             self.progressed_at = now;
@@ -202,8 +203,8 @@ impl Backlog {
         allowed.clamp(INPUTS_MIN.min(self.initial_limit), INPUTS_MAX)
     }
 
-    /// Returns how many inputs normal traffic would have brought since the oldest waiting input arrived. A flood
-    /// brings more, and so is rejected at the usual limit. This returns 0 for a minute after a rejection.
+    /// Returns how many inputs would have arrived at the normal rate since the oldest waiting input, or 0 for a
+    /// minute after a rejection. A flood exceeds this number, so it is still rejected at the usual limit.
     fn normal_traffic(&self, now: Duration) -> f64 {
         if self.rejected_at.is_some_and(|at| now.saturating_sub(at) < SPEED_RETENTION) {
             return 0.0;

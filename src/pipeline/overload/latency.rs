@@ -11,7 +11,7 @@ use pd_base::latency_window::LatencyWindow;
 /// Number of recent appends that the median is taken over.
 const RECENT: usize = 15;
 
-/// The time constant with which the typical latency follows the current latency.
+/// The time constant of the moving average that gives the typical latency.
 const USUAL_OVER: Duration = Duration::from_secs(600);
 
 /// After this long without an append, the current latency is considered unknown.
@@ -34,7 +34,7 @@ impl Latency {
         let median = self.recent.percentile(50);
         self.usual = Some(match self.usual {
             None => median,
-            // When the store gets faster, the typical latency follows almost immediately.
+            // When the store gets faster, the typical latency drops almost immediately.
             Some(usual) if median < usual => median + (usual - median) / 2,
             Some(usual) => usual + (median - usual).mul_f64(passed.as_secs_f64() / USUAL_OVER.as_secs_f64()),
         });
@@ -46,7 +46,7 @@ impl Latency {
         self.failing_since.get_or_insert(now);
     }
 
-    /// Returns the time since which every append has failed, or `None` if appends are not known to be failing.
+    /// Returns when the current run of failed appends began, or `None` if appends are not known to be failing.
     pub fn failing_since(&self) -> Option<Duration> {
         self.failing_since
     }
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn sustained_latency_becomes_the_usual_latency() {
+    fn baseline_adapts_to_sustained_latency_change() {
         let (latency, _) = after((0..40_000).map(|n| if n < 100 { 10 } else { 100 }));
         assert!(latency.usual() > Some(ms(90)), "{:?}", latency.usual());
         let (latency, _) = after((0..200).map(|n| if n < 100 { 100 } else { 10 }));

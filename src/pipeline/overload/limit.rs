@@ -11,7 +11,8 @@
 
 use std::time::Duration;
 
-/// There is a standing queue if the minimum delay in a window exceeds this. Clients wait for a few seconds.
+/// There is a standing queue if the minimum delay in a window exceeds this value. For comparison, clients time out
+/// after a few seconds.
 const STANDING_MAX: Duration = Duration::from_millis(500);
 
 /// Minimum duration of a window.
@@ -21,7 +22,8 @@ const WINDOW_APPENDS: u32 = 4;
 /// After this long, a window ends regardless of its number of appends.
 const WINDOW_MAX: Duration = Duration::from_secs(5);
 
-/// The factor that the share is multiplied by after a window with a standing queue.
+/// Multiplier applied to `Limit::share`, the limit's position between its minimum and maximum, after a window with
+/// a standing queue.
 const SHRINK: f64 = 0.7;
 /// The amount added to the share after a window without a standing queue, if the limit was in use.
 const GROW: f64 = 1.0 / 16.0;
@@ -97,7 +99,8 @@ impl Limit {
         self.close_window_if_due(now);
     }
 
-    /// Records a failed append. Its inputs continue to wait, so this counts as a standing queue.
+    /// Records a failed append. Its inputs are still waiting, so a window with only failures counts as a standing
+    /// queue.
     pub fn failed(&mut self, now: Duration) {
         self.window.appends += 1;
         self.close_window_if_due(now);
@@ -152,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn limit_stays_above_two_batches_and_recovers_automatically() {
+    fn limit_stops_at_minimum_and_recovers_within_a_minute() {
         let mut limit = Limit::new(MIN, MAX, Duration::ZERO);
         let mut now = Duration::ZERO;
         for _ in 0..1000 {

@@ -1,8 +1,9 @@
 //! Overload control: how much may be queued, whose requests are rejected first and for how long, and which work is
 //! canceled.
 //!
-//! This module is pure. Its types are given the current time (from [`pd_base::clock::Clock::monotonic`]) and the
-//! events that happened, and decide what to do. This keeps each rule in one place, and lets the simulation run it.
+//! This module is pure. Callers pass in the current time (from [`pd_base::clock::Clock::monotonic`]) and report
+//! each event, and the types here return decisions. This keeps each rule in one place, and lets the simulation
+//! exercise it.
 //!
 //! - [`Limit`]: adapts the size of the append queue to the queueing delay.
 //! - [`SourceQuota`]: tracks queued inputs per alert source, and decides whether a source may queue another.

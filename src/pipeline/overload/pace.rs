@@ -9,12 +9,12 @@ pub(crate) const REST_FACTOR: u32 = 10;
 
 /// The store is considered degraded if appends take this many times as long as usual.
 const SLOW_FACTOR: u32 = 4;
-/// Appends only count as slow if they take this much longer than usual, because even a fast store varies by
-/// milliseconds.
+/// Appends count as slow only if they take at least this much longer than usual, because even a fast store's
+/// latency varies by milliseconds.
 const SLOW_MIN: Duration = Duration::from_millis(50);
 
-/// Maximum time that a step is delayed, however long the store is degraded. Without truncation, the disk would
-/// eventually fill up.
+/// Maximum time that a step is delayed, however long the store stays degraded. Scheduled work includes journal
+/// truncation, without which the disk would eventually fill up.
 pub(crate) const DELAY_MAX: Duration = Duration::from_secs(300);
 
 /// The health of foreground appends, which are the ones that callers wait for.
@@ -30,7 +30,7 @@ pub struct Foreground {
 }
 
 impl Foreground {
-    /// Returns how many times slower than usual appends are, or 1 if they are not slower.
+    /// Returns the ratio of current to typical append latency, or 1 if appends are not slower than usual.
     fn slowness(&self) -> f64 {
         match (self.recent, self.usual) {
             (Some(recent), Some(usual)) if recent > usual + SLOW_MIN => {
@@ -41,7 +41,7 @@ impl Foreground {
     }
 }
 
-/// Returns the reason why the next step must be delayed, or `None` if it may run. `waited` is how long it has
+/// Returns the reason why the next step must be delayed, or `None` if it may run. `waited` is how long the step has
 /// already been delayed.
 pub(crate) fn delay_reason(foreground: &Foreground, waited: Duration) -> Option<String> {
     if waited >= DELAY_MAX {

@@ -1,5 +1,5 @@
-//! Tracks how far an intake's entries have progressed through two stages, where the second consumes what the first
-//! appends.
+//! Tracks how far an intake's entries have progressed through the two stages. The second stage consumes the entries
+//! that the first one appends.
 
 use std::collections::VecDeque;
 
@@ -8,7 +8,8 @@ use std::collections::VecDeque;
 pub struct StageProgress {
     /// The incidents stage has consumed every entry in the intake journal before this position.
     pub intake: u64,
-    /// The next position in the incidents journal. Everything that resulted from the consumed entries is before it.
+    /// The next position in the incidents journal. All facts that resulted from the consumed intake entries are
+    /// stored before this position.
     pub incidents: u64,
     /// The notify stage has consumed every entry in the incidents journal before this position. This value must not
     /// be more recent than the other two.
@@ -65,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn marks_are_bounded_and_progress_is_never_overstated() {
+    fn progress_is_never_overstated_when_marks_are_capped() {
         let mut progress = PipelineProgress::default();
         for n in 1..10_000 {
             assert_eq!(progress.passed(StageProgress { intake: n, incidents: 2 * n, notify: 0 }), 0);

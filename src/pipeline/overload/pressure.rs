@@ -1,11 +1,11 @@
-//! Measures how overloaded the process is, which determines what it sheds. Reads are rejected before events.
-//! Commands, and the few reads that they need, are never rejected.
+//! Measures how overloaded the process is, which determines the load that it sheds. Reads are rejected before
+//! events. Commands, and the few reads that they need, are never rejected.
 
 use std::time::Duration;
 
-/// An event loop lag of this much means that the CPUs have too much work.
+/// The event loop lag at which the process counts as busy, because the CPUs have too much work.
 const LAG_BUSY: Duration = Duration::from_millis(100);
-/// An event loop lag of this much is noticeable to users.
+/// The event loop lag at which the process counts as overloaded, because users notice the delay.
 const LAG_OVERLOADED: Duration = Duration::from_millis(400);
 /// The process counts as busy once the queue is this full.
 const FILL_BUSY: f64 = 0.5;
@@ -26,7 +26,7 @@ pub enum Pressure {
     /// Everything is processed as it arrives.
     #[default]
     None,
-    /// Work that can be postponed has to wait.
+    /// Deferrable work has to wait.
     Busy,
     /// Events are being rejected, or are about to be.
     Overloaded,

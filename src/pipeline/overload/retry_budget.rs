@@ -7,11 +7,11 @@ use std::time::Duration;
 /// Maximum number of tokens. Each failure costs one, and retries stop while half or fewer remain.
 const TOKENS_MAX: f64 = 10.0;
 
-/// Tokens added by each success, which allows about one in ten attempts to be a retry.
+/// Tokens added by each success. At this rate, about one in ten attempts may be a retry.
 const PER_SUCCESS: f64 = 0.1;
 
-/// One token is added per interval. This allows an occasional retry even if nothing succeeds, so that a recovery is
-/// noticed.
+/// The interval at which one token is added. This allows an occasional retry even if nothing succeeds, so that a
+/// recovery is noticed.
 const REFILL_EVERY: Duration = Duration::from_secs(10);
 
 /// Maximum number of consecutive successes that are counted.
@@ -22,7 +22,7 @@ const STREAK_MAX: u32 = 1024;
 pub struct RetryBudget {
     tokens: f64,
     refilled_at: Duration,
-    /// Each retry in progress holds a clone.
+    /// Counts the retries in progress, each of which holds a clone.
     in_flight: Arc<()>,
     /// Successes since the last failure.
     streak: u32,
@@ -50,9 +50,9 @@ impl RetryBudget {
     /// Like `allows`, but for retries that can run concurrently. Hold the returned permit until the retry's result
     /// is known.
     ///
-    /// This keeps attempts that were postponed together from all being retried before any of their failures are
-    /// known. It allows only as many as would leave the bucket half full if they all failed, plus one for each
-    /// consecutive success.
+    /// This prevents postponed attempts from all being retried at once, before any of them is known to have failed.
+    /// The number of concurrent retries is limited so that the bucket would stay half full if they all failed. Each
+    /// consecutive success raises that limit by one.
     pub fn begin(&mut self, now: Duration) -> Option<RetryPermit> {
         let in_flight = u32::try_from(Arc::strong_count(&self.in_flight) - 1).unwrap_or(u32::MAX);
         let spare = |tokens: f64| tokens - TOKENS_MAX / 2.0;
@@ -97,8 +97,8 @@ impl RetryBudget {
 mod tests {
     use super::*;
 
-    /// Returns the number of retries made in `seconds` if every attempt fails and is retried every 10 ms when
-    /// allowed.
+    /// Returns the number of retries made in `seconds` if every attempt fails. A retry is made every 10 ms if the
+    /// budget allows it.
     fn retries(seconds: u64) -> u32 {
         let mut budget = RetryBudget::default();
         let mut retries = 0;
@@ -141,7 +141,10 @@ mod tests {
                 budget.succeeded(now);
             }
         }
-        assert!(retries * 10 <= first + 100, "{retries} retries of {first}");
+        assert!(
+            retries * 10 <= first + 100,
+            "retry budget exceeded: {retries} retries for {first} first attempts"
+        );
     }
 
     #[test]
@@ -151,7 +154,7 @@ mod tests {
         for _ in 0..4 {
             budget.failed(at);
         }
-        // With six tokens left, one retry may fail without leaving less than half.
+        // With six tokens left, the bucket can absorb one failed retry and still be half full.
         let begun: Vec<_> = (0..1000).filter_map(|_| budget.begin(at)).collect();
         assert_eq!(begun.len(), 1);
         budget.failed(at);

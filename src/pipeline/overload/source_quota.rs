@@ -1,8 +1,9 @@
 //! Tracks the inputs queued for the next append, per alert source, and decides whether another may be added.
 //!
-//! A source may hold up to a multiple of the free space, so the more it already holds and the less is free, the
-//! sooner it is rejected. A single source can take two thirds of the queue. Ten noisy sources take all but a
-//! twentieth, which still leaves room for another source. While the queue is short, the rule has no effect.
+//! A source's queued inputs are limited to a multiple of the queue's free space. The more a source has queued and
+//! the fuller the queue is, the sooner the source is rejected. A single source can fill two thirds of the queue.
+//! Ten noisy sources can fill 95%, which still leaves room for another source. While the queue is short, the rule
+//! has no effect.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +28,7 @@ pub enum SourceId {
 pub enum QuotaExceeded {
     /// The queue is full for all sources.
     Total,
-    /// This source has used up its share, but others are still accepted.
+    /// This source has used up its share, but inputs from other sources are still accepted.
     Source,
 }
 
@@ -135,7 +136,8 @@ mod tests {
         Some(SourceId::Known(RoutingKey::from_random([n; 16])))
     }
 
-    /// Adds inputs from the sources round-robin until all are rejected, and returns how many each one holds.
+    /// Adds inputs from the sources round-robin until every source is rejected, and returns how many inputs each
+    /// one queued.
     fn fill(quota: &mut SourceQuota, sources: &[u8], bytes: usize) -> Vec<usize> {
         let mut held = vec![0; sources.len()];
         loop {
@@ -153,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn noisy_sources_share_evenly_and_leave_room_for_others() {
+    fn noisy_sources_get_equal_shares_without_starving_others() {
         for (noisy, each, free) in [(1_u8, 667, 333), (2, 400, 200), (10, 96, 40), (100, 9, 3)] {
             let mut quota = SourceQuota::default();
             let sources: Vec<u8> = (0..noisy).collect();
@@ -179,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn oversized_input_fits_empty_queue_and_leaves_no_state() {
+    fn oversized_input_is_accepted_into_empty_queue() {
         let mut quota = SourceQuota::default();
         assert_eq!(quota.check(BOUND, key(1), 2 << 20), Ok(()));
         quota.enter(key(1), 2 << 20);

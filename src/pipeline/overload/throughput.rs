@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// The period over which older measurements lose their weight.
+/// The time constant of the moving average of the throughput.
 const SMOOTHING_PERIOD: Duration = Duration::from_secs(5);
 
 /// Maximum retry delay that a client is given, in seconds.
@@ -34,7 +34,7 @@ impl Throughput {
         self.failing_since.get_or_insert(now);
     }
 
-    /// Returns the time since which every append has failed, or `None` if appends are succeeding.
+    /// Returns when the current run of failed appends began, or `None` if appends are succeeding.
     pub fn failing_since(&self) -> Option<Duration> {
         self.failing_since
     }
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn retry_delay_follows_queue_length_and_throughput() {
+    fn retry_delay_depends_on_queue_length_and_throughput() {
         for (waiting, random, expected) in [
             (0, 0, 1),
             (0, 1, 2),
@@ -93,7 +93,11 @@ mod tests {
             assert_eq!(retry_after(waiting, random), expected, "{waiting} {random}");
         }
         assert_eq!(Throughput::default().retry_after(secs(5), 10, 0.0, 0), 1);
-        assert_eq!(Throughput::default().retry_after(secs(5), 10, 4.2, 0), 5, "something else takes longer");
+        assert_eq!(
+            Throughput::default().retry_after(secs(5), 10, 4.2, 0),
+            5,
+            "the caller's minimum delay should apply when it is the longest"
+        );
     }
 
     #[test]

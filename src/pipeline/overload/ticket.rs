@@ -7,8 +7,8 @@ const WAITING: u8 = 0;
 const STARTED: u8 = 1;
 const CANCELLED: u8 = 2;
 
-/// Shared by the caller that waits for the work and the task that performs it. Whichever acts first wins: canceled
-/// work never starts, and work that has started runs to completion.
+/// A cancellation token shared by the caller that waits for the work and the task that performs it. Whichever acts
+/// first wins: canceled work never starts, and work that has started runs to completion.
 #[derive(Clone, Debug, Default)]
 pub struct Ticket(Arc<AtomicU8>);
 
@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn first_of_begin_and_cancel_wins() {
+    fn begin_and_cancel_are_mutually_exclusive() {
         let ticket = Ticket::default();
         let other = ticket.clone();
         assert!(other.cancel());

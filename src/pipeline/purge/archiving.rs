@@ -22,8 +22,8 @@ use crate::stage::Stage;
 /// Number of incidents archived per step.
 const BATCH: usize = 16;
 
-/// Maximum total size of the event bodies in an archived incident. Further bodies are truncated to a few lines,
-/// because a thousand alerts of half a megabyte each would not fit in memory.
+/// Maximum total size of the event bodies in an archived incident. Bodies beyond this limit are truncated to a few
+/// lines, because a thousand alerts of half a megabyte each would not fit in memory.
 const EVENTS_BYTES_MAX: usize = 8 << 20;
 
 /// Bytes of event bodies held in memory before they are written to the archive.
@@ -45,7 +45,7 @@ impl<I: Stage<State = State, Input = Input>, N: Stage> Archiving<I, N> {
         Self { deps, raw_events, last_reported: None }
     }
 
-    /// Whether the stage has not yet removed the last incident that was reported to it.
+    /// Whether the stage has yet to remove the incident that was last reported as archived.
     fn stage_is_behind(&self, state: &State) -> bool {
         self.last_reported.is_some_and(|(number, revision, at)| {
             at.plus(REMOVAL_TIMEOUT) > self.deps.env.clock.now()
@@ -74,7 +74,8 @@ impl<I: Stage<State = State, Input = Input>, N: Stage> Archiving<I, N> {
         Ok(ClosedIncident { incident: incident.clone(), service_name, users, events })
     }
 
-    /// Archives these incidents in groups of about [`BUFFER_BYTES`]: one step reads the events, the next writes them.
+    /// Archives these incidents in groups of about [`BUFFER_BYTES`]. For each group, one step reads the events and
+    /// the next step writes the group to the archive.
     async fn put(&self, state: &State, batch: &[&Arc<Incident>], mut pace: Pace) -> Result<(), Error> {
         let mut remaining = batch.iter();
         while remaining.len() > 0 {

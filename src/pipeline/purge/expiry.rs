@@ -8,7 +8,7 @@ use super::Deps;
 use crate::pacer::{Error, Job, Pace};
 use crate::stage::Stage;
 
-/// Number of incidents, and of events, deleted per step.
+/// Maximum number of incidents deleted per step. The same limit applies to events.
 const BATCH: usize = 100;
 
 pub(super) struct Expiry<I: Stage, N: Stage> {

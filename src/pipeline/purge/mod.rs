@@ -33,8 +33,8 @@ use crate::stage::{self, Handle, ProcessEnv, Stage};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Size threshold for the snapshot at shutdown. Fewer bytes of entries than this take negligible time to replay at
-/// startup.
+/// Size threshold for the snapshot at shutdown. If the new entries total less than this, no snapshot is taken,
+/// because replaying them at startup takes negligible time.
 const LAST_SNAPSHOT_BYTES: u64 = 1 << 20;
 
 /// Minimum interval between two rounds of a job.
@@ -61,7 +61,7 @@ pub struct Settings {
     pub part_bytes: usize,
     /// An intake is closed once its process has written nothing for this long.
     pub silence: Duration,
-    /// Interval between rounds of the jobs that follow the journals.
+    /// Interval between rounds of the snapshot, truncation and archiving jobs.
     pub every: Duration,
     /// Interval between rounds of the archive expiry job.
     pub expiry_every: Duration,
@@ -88,8 +88,9 @@ impl Default for Settings {
 impl Settings {
     /// Shortens the intervals to suit short retention periods.
     ///
-    /// This includes the snapshot age, because a journal can be truncated only below its older snapshot. It also
-    /// includes the idle time of an intake, because a dead process's intake can be dropped only after it is closed.
+    /// This includes the snapshot age, because a journal can be truncated only up to the older of its two
+    /// snapshots. It also includes the idle timeout for intakes, because a dead process's intake can be dropped
+    /// only after that timeout has closed it.
     #[must_use]
     pub fn with_adjusted_intervals(self) -> Self {
         let quarter = |retention: Duration| (retention / 4).max(INTERVAL_MIN);
@@ -152,8 +153,9 @@ where
     ]
 }
 
-/// Returns the job that snapshots `notify` at shutdown, for a process whose next startup must wait until both
-/// states are loaded. The `notify` state is small, but its journal is as long as the incidents journal.
+/// Returns the job that snapshots the `notify` stage at shutdown. This speeds up the next startup, which has to
+/// wait until both stages have loaded their state. The `notify` state is small, but its journal takes long to
+/// replay because it is as long as the incidents journal.
 pub fn last_job<I: Stage, N: Stage>(deps: &Deps<I, N>) -> Box<dyn Job> {
     Box::new(notify_journal(deps, Settings { snapshot_bytes: LAST_SNAPSHOT_BYTES, ..deps.settings }))
 }

@@ -1,8 +1,8 @@
 //! Distinguishes a drained intake from one that the incidents stage has not discovered yet.
 //!
-//! Neither is in the state, and neither has a cursor. However, an intake is registered before anything is written
-//! to it, and leaves the state only once it is drained. It is therefore drained if the stage has consumed its
-//! registration.
+//! In both cases, the intake is not in the state and has no cursor. However, an intake is registered before
+//! anything is written to it, and leaves the state only once it is drained. An intake that is missing from the
+//! state is therefore drained if the stage has consumed its registration.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ const READ_BYTES: usize = 256 << 10;
 pub(super) struct ConsumedRegistrations {
     intakes: BTreeSet<Uuid>,
     /// Whether the intake index has been truncated and has no unread entries. If so, any registration that is
-    /// missing from it was consumed long ago.
+    /// missing from the index was consumed long ago.
     includes_unlisted: bool,
 }
 
@@ -35,7 +35,8 @@ impl ConsumedRegistrations {
         while at < cursor {
             let entries = match journal.read(&index, at, READ_BYTES).await? {
                 ReadResult::Run { entries, .. } if !entries.is_empty() => entries,
-                // Another process has just truncated it, or an entry is not visible yet. The next round tries again.
+                // Another process has just truncated the index, or an entry is not visible yet. The next round
+                // retries.
                 _ => return Ok(Self::default()),
             };
             for (_, entry) in (at.0..cursor.0).zip(&entries) {

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn parts_end_at_line_boundaries() {
+    async fn snapshot_is_split_at_line_boundaries() {
         assert_eq!(part_sizes(&[], 10).await, Vec::<usize>::new());
         assert_eq!(part_sizes(&[3], 10).await, [3]);
         assert_eq!(part_sizes(&[3, 4, 5, 1], 10).await, [7, 6]);

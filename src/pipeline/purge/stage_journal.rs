@@ -30,15 +30,15 @@ pub(super) struct StageJournal<S: Stage> {
     settings: Settings,
     /// Sealed snapshots that this process has checked, and whether they were intact.
     verified: BTreeMap<Seq, bool>,
-    /// Local replicas at positions where another process may be taking a snapshot, kept for comparison with that
-    /// snapshot.
+    /// Local replicas that are kept for comparison with a snapshot that another process may be taking at the same
+    /// position.
     pinned: BTreeMap<Seq, Arc<Replica<S>>>,
 }
 
 const PINNED_MAX: usize = 2;
 
-/// A process that is not running the stage leaves snapshots to the one that is. It takes one itself only when the
-/// thresholds are exceeded by this factor.
+/// A process that is not running the stage normally leaves snapshots to the active process. It takes a snapshot
+/// itself only when the thresholds are exceeded by this factor.
 const PASSIVE_FACTOR: u32 = 2;
 
 impl<S: Stage> StageJournal<S> {
@@ -81,7 +81,7 @@ impl<S: Stage> StageJournal<S> {
         Ok(intact)
     }
 
-    /// Takes a snapshot if a threshold has been reached since the last intact one.
+    /// Takes a snapshot if a threshold has been reached since the last intact snapshot.
     async fn take_if_due(
         &mut self,
         sealed: &[Snapshot],
@@ -213,8 +213,8 @@ impl<S: Stage> Job for StageJournal<S> {
             let Some(older) = intact.get(SNAPSHOTS_KEPT - 1).map(|snapshot| snapshot.at) else {
                 return Ok(());
             };
-            // Also run after a new snapshot, to drop the parts left by interrupted attempts, which never appear in
-            // the list.
+            // Also clean up after a new snapshot, to drop any parts left behind by interrupted attempts. Those
+            // attempts never appear in `sealed`.
             if is_new || sealed.iter().any(|snapshot| snapshot.at < older) {
                 pace.step(async { Ok(self.journal.drop_snapshots(&self.log, older).await?) }).await?;
             }

@@ -1,4 +1,5 @@
-//! Sends the heartbeat while the server can page, so that an external monitor notices when it cannot.
+//! Sends the heartbeat as long as the server is able to page, so that an external monitor notices when paging stops
+//! working.
 
 use std::time::Duration;
 

@@ -4,12 +4,12 @@
 //! [`resource_health`]) open incidents on the `pd` service. A heartbeat is sent while the server is healthy. A
 //! process that cannot append alerts its contacts directly.
 //!
-//! Problems are sent as events through the process's own intake. Each problem has one dedup key, so several
-//! processes share one incident. This cannot work while the store is unwritable, so in that case
-//! [`outage_detector`] sends an alert and the heartbeat stops.
+//! Problems are sent as events through the process's own intake. Each problem has one dedup key, so processes that
+//! report the same problem share one incident. No incident can be opened while the store is unwritable, so in that
+//! case [`outage_detector`] sends an alert and the heartbeat stops.
 //!
 //! - [`rules`]: pure logic that decides which problems to report.
-//! - [`outage_detector`]: pure logic that decides when to send an outage alert and what it says.
+//! - [`outage_detector`]: pure logic that decides when to send an outage alert, and composes its text.
 //! - `heartbeat_sender`: sends the heartbeat.
 
 pub(crate) mod heartbeat_sender;
@@ -40,7 +40,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Maximum number of attempts to send an outage alert. Only definite failures are retried.
 const ALERT_ATTEMPTS: u32 = 5;
-/// Maximum backoff after the first attempt. It doubles with each further attempt.
+/// Maximum backoff after the first attempt. The backoff doubles with each further attempt.
 const ALERT_RETRY_FIRST: Duration = Duration::from_secs(5);
 const ALERT_RETRY_MAX: Duration = Duration::from_secs(80);
 

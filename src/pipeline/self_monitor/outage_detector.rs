@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 
-/// How long the server must be healthy before the all-clear, so that a flapping store does not send one.
+/// How long the server must be healthy before the all-clear is sent, so that a flapping store does not cause a
+/// premature all-clear.
 const ALL_CLEAR_DELAY: Duration = Duration::from_secs(5);
 
 /// A message sent directly to the configured contacts, without opening an incident.
@@ -19,7 +20,7 @@ pub struct OutageAlert {
     pub at: Timestamp,
 }
 
-/// Detects that nothing can be stored. Reports each outage once.
+/// Detects that writes to the store keep failing, and reports each outage once.
 #[derive(Clone, Debug)]
 pub(crate) struct OutageDetector {
     after: Duration,
@@ -64,7 +65,7 @@ impl OutageDetector {
         Some(lasted)
     }
 
-    /// Returns `true` once after a reported outage has ended.
+    /// Returns whether the all-clear is due. This is `true` exactly once after each reported outage has ended.
     pub(crate) fn take_recovery(&mut self, now: Duration, is_ready: bool) -> bool {
         if !is_ready || self.since.is_some() {
             self.healthy_since = None;
@@ -158,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn only_sustained_outages_are_reported_once_each() {
+    fn outage_is_reported_once_and_only_if_sustained() {
         let mut detector = OutageDetector::new(secs(120), 0);
         let outages = [(0, 119), (200, 500), (600, 610), (700, 1000)];
         let mut reports = Vec::new();
@@ -184,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn alert_includes_node_reason_and_note_about_duplicates() {
+    fn outage_alert_mentions_node_cause_and_possible_duplicates() {
         let alert =
             outage_alert("pd-1", "the disk is read-only", secs(125), false, Timestamp::from_millis(0));
         assert_eq!(alert.subject, "pd on pd-1 cannot page");

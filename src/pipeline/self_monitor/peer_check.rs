@@ -1,4 +1,5 @@
-//! Decides when to open an incident about a server that cannot page, so that the other servers deliver it.
+//! Decides when to open an incident about a server that cannot page, so that the other servers can page someone
+//! about it.
 
 use std::time::Duration;
 
@@ -7,14 +8,15 @@ use pd_domain::event::Severity;
 use super::resource_health::Condition;
 use super::rules::HealthSample;
 
-/// Time allowed for the other servers to write fresh reports after a store outage, which leaves all reports stale.
+/// Time allowed for the other servers to write fresh status reports after a store outage, during which every report
+/// goes stale.
 const SETTLE_TIME: Duration = Duration::from_secs(30);
 
 /// Minimum downtime before a server is reported. This is long enough for a supervisor to restart a crashed server.
 const DOWNTIME_MIN: Duration = Duration::from_secs(90);
 
-/// After this much downtime, a server's incident stays open but does not reopen if someone resolves it, because the
-/// server may never come back.
+/// Once a server has been down this long, its incident stays open but is not reopened if someone resolves it,
+/// because the server may never come back.
 const DOWNTIME_MAX: Duration = Duration::from_mins(30);
 
 #[derive(Debug, Default)]

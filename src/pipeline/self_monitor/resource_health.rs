@@ -21,7 +21,7 @@ const DISK_STEP: Duration = Duration::from_secs(30 * 60);
 /// A certificate is reported this long before it expires. For a short-lived certificate, the threshold is a quarter
 /// of its lifetime.
 const CERTIFICATE_NOTICE: Duration = Duration::from_secs(14 * 24 * 60 * 60);
-/// A backup is overdue this long after it became due.
+/// A backup counts as overdue if it has not succeeded this long after it became due.
 const BACKUP_LATE_AFTER: Duration = Duration::from_secs(2 * 60 * 60);
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -29,7 +29,7 @@ pub struct ResourceHealth {
     /// The fullest disk that holds a store, or `None` on a cluster.
     pub disk: Option<Disk>,
     pub certificates: Vec<Certificate>,
-    /// `None` if no backups are scheduled.
+    /// The status of scheduled backups, or `None` if no backups are scheduled.
     pub backups: Option<Backups>,
     /// Lower bound on the clock's offset from another machine's, or `None` if it has not been measured.
     pub clock_error: Option<Duration>,
@@ -70,7 +70,7 @@ pub struct Backups {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Condition {
     Good,
-    /// Not a problem, but too close to one to resolve an open incident.
+    /// Not a problem, but so close to the threshold that an open incident is not resolved yet.
     Marginal,
     Problem(Severity, String),
 }
@@ -157,8 +157,8 @@ pub struct DiskTrend {
 impl DiskTrend {
     /// Records a sample and returns the bytes lost per hour.
     ///
-    /// Uses the smaller loss of the last two intervals, so that one large file does not count as a trend. Returns 0
-    /// if the space has since been freed.
+    /// Uses the smaller of the losses in the last two intervals, so that writing one large file does not count as a
+    /// trend. Returns 0 if the space has since been freed.
     pub fn lost_per_hour(&mut self, now: Duration, free: u64) -> u64 {
         if self.samples.back().is_none_or(|(at, _)| now.saturating_sub(*at) >= DISK_STEP) {
             self.samples.push_back((now, free));
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn only_sustained_disk_growth_counts_as_trend() {
+    fn only_sustained_loss_of_free_space_counts_as_trend() {
         for (free, expected) in [
             ([900, 800, 700, 600], 200),
             ([900, 900, 900, 100], 0),

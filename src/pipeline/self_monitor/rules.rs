@@ -1,12 +1,12 @@
 //! Decides which problems open an incident, and when that incident is resolved.
 //!
-//! A problem is triggered once it has lasted for a few seconds, and retriggered for as long as it persists. Each
-//! trigger acts as a lease, which is renewed by any process that still sees the problem. Once the lease has
-//! expired, a process that sees the problem as solved resolves the incident. To prevent flapping, the problem must
-//! be solved by a margin.
+//! A problem triggers an alert once it has lasted for a few seconds, and triggers it again for as long as the
+//! problem persists. Each trigger acts as a lease, which is renewed by any process that still sees the problem.
+//! Once the lease has expired, a process that no longer sees the problem resolves the incident. To prevent
+//! flapping, the reading must be well clear of its threshold first.
 //!
-//! As a result, several processes share one incident without knowing which of them opened it, and a process that
-//! dies leaves no incident open.
+//! As a result, several processes share one incident without knowing which of them opened it, and an incident is
+//! resolved even if the process that opened it dies.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -22,8 +22,8 @@ use super::resource_health::{Condition, ResourceHealth};
 /// How long a problem must last before it is reported.
 const REPORT_DELAY: Duration = Duration::from_secs(5);
 
-/// How long fetching replies must fail before it is reported. A short outage loses no replies, and another server
-/// may take over.
+/// How long fetching replies must keep failing before the failure is reported. The delay is long because a short
+/// outage loses no replies, and another server may take over.
 const REPLIES_REPORT_DELAY: Duration = Duration::from_mins(5);
 
 const REPLIES_KEY: &str = "pd/replies";
@@ -34,10 +34,10 @@ const PROVIDER_WINDOW: Duration = Duration::from_secs(300);
 /// Number of consecutive successes after which a provider is considered recovered.
 const RECOVERY_SUCCESSES: u64 = 2;
 
-/// Maximum number of changes to a provider's counters that are kept. There is at most one per second.
+/// Maximum length of the history of a provider's counters. At most one change is recorded per second.
 const CHANGES_MAX: usize = 300;
 
-/// Pause before a rejected event is sent again, and between probes while nothing can be stored.
+/// Delay before a rejected event is resent. It is also the interval between probes while the store is unwritable.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
 /// Thresholds beyond which a reading counts as a problem.
@@ -45,8 +45,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(10);
 pub struct Bounds {
     /// Work older than this is overdue.
     pub overdue_after: Duration,
-    /// Number of failures within five minutes at which a provider is reported, provided that they outnumber its
-    /// successes.
+    /// Number of failures within five minutes at which a provider is reported, as long as the failures outnumber
+    /// its successes.
     pub provider_failures: u64,
     /// Clock skew at which the process's clock is reported.
     pub clock: Duration,
@@ -69,7 +69,7 @@ pub struct HealthSample {
     pub blocked_providers: Vec<(String, Option<String>)>,
     /// Why replies cannot be fetched from a provider.
     pub reply_problem: Option<String>,
-    /// Users whose own URLs are failing, or were when their incident opened.
+    /// Users whose personal receiver URLs are failing, or who have an open incident about an earlier failure.
     pub receivers: Vec<ReceiverHealth>,
     /// Subscribers whose event delivery is paused because their receivers kept failing.
     pub disabled_subscribers: Vec<String>,
@@ -79,16 +79,17 @@ pub struct HealthSample {
     pub can_buffer: bool,
     /// Why the server cannot page, as `/health` reports it.
     pub not_ready: Option<String>,
-    /// Why the server cannot page, if only an operator can fix the cause.
+    /// Why the server cannot page. Set only if the cause requires an operator to fix it.
     pub permanent_problem: Option<String>,
     /// Why notifications are failing on every channel.
     pub delivery_problem: Option<String>,
-    /// Each other server, and how long it has been down.
+    /// Each of the other servers, with how long it has been down.
     pub peers: Vec<(String, Option<Duration>)>,
     /// Evidence that the store has lost entries, and what to do about it.
     pub lost: Option<String>,
     pub store: StoreHealth,
-    /// For each store with declared replication, the reason if its writes are less durable than declared.
+    /// One item for each store with a declared replication level. It holds the reason if writes are less durable
+    /// than declared.
     pub store_risks: Vec<Option<String>>,
     pub resource_health: ResourceHealth,
 }
@@ -100,7 +101,7 @@ pub const RECEIVER_KEY_PREFIX: &str = "pd/receivers/";
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReceiverHealth {
     pub user: UserId,
-    /// The age of the oldest failing page, and a description.
+    /// The age of the oldest failing page, and a description of the failure.
     pub failure: Option<(Duration, String)>,
 }
 
@@ -137,10 +138,10 @@ impl Action {
     }
 }
 
-/// One possible problem, with its dedup key.
+/// The dedup key and current condition of one potential problem.
 type Reading = (String, Condition);
 
-/// Builds a condition with hysteresis. A reading that is neither a problem nor solved leaves the incident
+/// Builds a condition with hysteresis. If there is no problem but `is_solved` is false, the incident is left
 /// unchanged.
 fn condition(problem: Option<String>, is_solved: bool) -> Condition {
     match problem {
@@ -321,9 +322,10 @@ impl ProblemTracker {
         let attempts = failed + accepted;
         let summary =
             format!("{name} delivery is failing: {failed} of {attempts} attempts failed in 5 minutes");
-        // Failures also become rare when retries back off or the server restarts, so only a success shows a recovery.
+        // Failures also become rare when retries back off or the server restarts, so only a success proves that the
+        // provider has recovered.
         let is_solved = (failed * 2 < bound && provider.streak > 0) || provider.streak >= RECOVERY_SUCCESSES;
-        // Keep the spelling of this key, because incidents opened by earlier releases use it.
+        // Keep the `e-mail` spelling, because incidents opened by earlier releases have it in their dedup key.
         let key = if channel == Channel::Email { "e-mail" } else { &name };
         (format!("pd/provider/{key}"), condition(is_failing.then_some(summary), is_solved))
     }

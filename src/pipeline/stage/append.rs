@@ -31,8 +31,8 @@ impl<S: Stage> Loop<S> {
             let (result, took) = self.attempt(at, &entry).await?;
             if result.is_ok() {
                 self.note_append_responded();
-                // The main loop cannot see an outage that passes while the stage retries here, so report the
-                // recovery now.
+                // If an outage begins and ends during these retries, the main loop never sees it, so report the
+                // recovery here.
                 if has_failed && self.env.clock.monotonic() > began + CUT_OFF_AFTER {
                     self.local_inputs.extend(self.stage.store_recovered());
                 }
@@ -63,7 +63,7 @@ impl<S: Stage> Loop<S> {
                     } else {
                         self.catch_up().await?;
                     }
-                    // Another process's entry took the slot. This process still owns the work.
+                    // Another process's entry took the slot, but this process still owns the work.
                     self.ownership.record_local_work(WorkKind::Consuming, self.env.clock.monotonic());
                     self.start_over();
                     return Ok(BatchResult::Progress);
@@ -76,7 +76,7 @@ impl<S: Stage> Loop<S> {
                     return Ok(BatchResult::Progress);
                 }
                 Err(error) => {
-                    // An invalid slot suggests that the journal is shorter than this replica.
+                    // An invalid slot suggests that the journal ends before this replica's position.
                     if matches!(error, journal::Error::Invalid(_)) {
                         match self.replica.check_position(&*self.store, &self.journal).await {
                             Ok(()) | Err(Error::Store(_)) => {}
@@ -93,7 +93,7 @@ impl<S: Stage> Loop<S> {
         }
     }
 
-    /// Appends once, after checking that the journal continues from this replica.
+    /// Makes one append attempt, after checking that the journal still matches this replica.
     async fn attempt(
         &mut self,
         at: Seq,
@@ -109,14 +109,14 @@ impl<S: Stage> Loop<S> {
         let began = self.env.clock.monotonic();
         let outcome = self.append_and_read(at, entry).await?;
         if matches!(outcome.0, Ok(AppendResult::Appended)) {
-            // Our entry is the last in the journal, so the replica has every earlier one.
+            // Our entry is the last one in the journal, so the replica is up to date.
             self.following.verified_at = began;
             self.following.known_until = began;
         }
         Ok(outcome)
     }
 
-    /// Appends once, reading the sources concurrently.
+    /// Makes one append attempt, and reads the sources concurrently.
     async fn append_and_read(
         &mut self,
         at: Seq,
@@ -135,7 +135,8 @@ impl<S: Stage> Loop<S> {
         let (result, read) = tokio::join!(appending, self.sources.refill(&self.stage, |log| env.store(log)));
         match read {
             Ok(failure) => self.note_read(failure),
-            // Other processes may have consumed the source long ago. This is checked before the next batch.
+            // Other processes may have consumed and truncated the source long ago. The mismatch is checked again
+            // before the next batch.
             Err(Error::CursorMismatch { .. }) if !self.ownership.is_alone() => {}
             Err(error) => return Err(error),
         }

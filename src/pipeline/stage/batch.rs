@@ -34,15 +34,16 @@ pub(super) enum BatchResult {
     Shutdown,
 }
 
-/// How the next batch is formed. The limits shrink after a batch fails, to find the input that caused it.
+/// Limits and settings for the next batch. The limits shrink after a batch fails, to isolate the input that caused
+/// the failure.
 pub(super) struct Batching {
     /// Maximum number of inputs in the next entry; shrinks when a batch cannot be decided or is too large.
     pub(super) inputs_max: usize,
     /// [`Budget::facts`](pd_domain::system::budget::Budget::facts) for the next decision; shrinks like `inputs_max`.
     pub(super) facts_max: usize,
     pub(super) inputs: BatchInputs,
-    /// Whether the rules fail even without any input. There is nothing to quarantine then, so the stage can only
-    /// wait.
+    /// Whether the rules fail even on an empty batch. In that case there is no input to quarantine, so the stage
+    /// can only wait.
     pub(super) stuck: bool,
     /// No input overtakes the backlog before this monotonic time.
     pub(super) in_order_until: Duration,
@@ -83,8 +84,9 @@ impl<S: Stage> Loop<S> {
             return Ok(BatchResult::Nothing);
         }
         self.poison.replace_quarantined(&self.stage, &mut batch);
-        // While a takeover is unproven, keep other work out of the entry. Only then does the entry show whether the
-        // sources had work that no process was doing. The other work is merely delayed.
+        // Until this process has confirmed its takeover by appending an entry, keep other work out of the batch.
+        // Otherwise the entry would not show whether the sources really had work that no process was doing. The
+        // other work is only delayed.
         let is_unproven = !batch.inputs.is_empty() && self.ownership.is_unproven(WorkKind::Consuming);
         let local_count = if is_unproven || self.batching.inputs == BatchInputs::JournalsFirst {
             0
@@ -191,7 +193,7 @@ impl<S: Stage> Loop<S> {
         })
     }
 
-    /// Records that the rules succeeded and that their entry of `bytes` bytes fits.
+    /// Records that the rules succeeded and produced an entry of `bytes` bytes, which is within the size limit.
     fn note_decided(&mut self, bytes: usize) {
         if self.batching.facts_max > 0 {
             self.note_stuck(None);

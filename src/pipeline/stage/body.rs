@@ -26,11 +26,12 @@ pub struct Cursor {
     /// Number of inputs in the `next` entry that have already been consumed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub skip: u32,
-    /// ID of the entry before `next`, used to detect a store that was restored from a backup. It is nil at slot 0,
-    /// and where recovery accepted the loss of that entry.
+    /// ID of the entry before `next`, used to detect a store that was restored from a backup. The ID is nil at slot
+    /// 0, or if the entry was lost and recovery continued without it.
     pub previous: Uuid,
     /// Later inputs that were consumed ahead of a backlog, as pairs of slot and index within the entry. Used only
-    /// from storage format 7 onward, because an older release would consume them again.
+    /// from storage format 7 onward, because an older release would ignore this field and consume those inputs
+    /// again.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub ahead: BTreeSet<(Seq, u32)>,
 }
@@ -102,7 +103,7 @@ struct Raw<'a> {
     facts: Vec<&'a RawValue>,
 }
 
-/// A fact's name is the only key of its object.
+/// Returns a serialized fact's name, which is the only key of its JSON object.
 fn name_of(fact: &str) -> Option<&str> {
     fact.strip_prefix("{\"")?.split_once('"').map(|(name, _)| name)
 }
@@ -117,7 +118,7 @@ fn check_format(log: &JournalName, seq: Seq, entry: &Entry) -> Result<(), Error>
 }
 
 impl<F: DeserializeOwned> Body<F> {
-    /// Fails if this release does not know the format or a fact.
+    /// Decodes an entry's body. Fails if this release does not recognize the format or one of the facts.
     pub fn decode(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Self, Error> {
         check_format(log, seq, entry)?;
         serde_json::from_slice(&entry.body).map_err(|error| Error::Unreadable {

@@ -8,8 +8,8 @@ use pd_base::time::Timestamp;
 use pd_domain::notification::limits::CLOCK_SKEW_MAX;
 use pd_domain::system::clock_step::ClockStep;
 
-/// Maximum time to read both clocks. A slower reading was interrupted in between and would look like a step, so it
-/// is discarded.
+/// Maximum time allowed for reading both clocks. If it takes longer, the process was interrupted between the two
+/// reads. Such a reading would look like a clock step, so it is discarded.
 const READING_MAX: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
@@ -31,8 +31,8 @@ struct ForwardStep {
 }
 
 impl ClockWatch {
-    /// Resumes from the last time seen by an earlier process. The downtime is unknown, so a step is underestimated
-    /// by that amount.
+    /// Resumes from the last time seen by an earlier process. The downtime is unknown, so a backward step is
+    /// underestimated by the length of the downtime.
     pub(super) fn resume(last_seen: Timestamp, clock: &dyn Clock) -> Self {
         let previous = Reading { wall: last_seen, monotonic: clock.monotonic() };
         Self { previous: Some(previous), latest_forward_step: None }
@@ -59,8 +59,8 @@ impl ClockWatch {
         if back_by <= CLOCK_SKEW_MAX {
             return None;
         }
-        // A forward step of a different size was not a clock error. It had another cause, such as a suspended
-        // machine.
+        // This step undoes the latest forward step only if the two are about the same size. Otherwise the forward
+        // step was not a clock error, and had another cause, such as a suspended machine.
         let undone = self.latest_forward_step.take().filter(|step| step.by.abs_diff(back_by) <= back_by / 10);
         Some(ClockStep { back_by, correct_until: undone.map_or(Timestamp::EPOCH, |step| step.from) })
     }
@@ -70,8 +70,8 @@ impl ClockWatch {
 mod tests {
     use super::*;
 
-    /// Takes pairs of wall and monotonic seconds. Returns the size and `correct_until` of the step at the last
-    /// reading.
+    /// Feeds readings to a watch as pairs of wall clock and monotonic seconds. Returns the size and `correct_until`
+    /// of the step detected at the last reading.
     fn last_step(readings: &[(i64, u64)]) -> Option<(u64, i64)> {
         let mut watch = ClockWatch::default();
         let mut step = None;
@@ -83,9 +83,13 @@ mod tests {
     }
 
     #[test]
-    fn only_a_backward_step_is_reported_and_only_once() {
+    fn clock_step_is_reported_once_and_only_if_backward() {
         assert_eq!(last_step(&[(1000, 0), (1060, 60)]), None);
-        assert_eq!(last_step(&[(1000, 0), (1058, 60)]), None, "within the tolerated skew");
+        assert_eq!(
+            last_step(&[(1000, 0), (1058, 60)]),
+            None,
+            "drift within the tolerated skew should not count as a clock step"
+        );
         assert_eq!(last_step(&[(1000, 0), (2000, 1)]), None);
         assert_eq!(last_step(&[(1000, 0), (1030, 60)]), Some((30, 0)));
         assert_eq!(last_step(&[(1000, 0), (701, 1)]), Some((300, 0)));
@@ -93,8 +97,12 @@ mod tests {
     }
 
     #[test]
-    fn undoing_forward_step_reports_last_correct_time() {
+    fn last_correct_time_is_reported_when_forward_jump_is_undone() {
         assert_eq!(last_step(&[(1000, 0), (1301, 1), (1050, 50)]), Some((300, 1000)));
-        assert_eq!(last_step(&[(1000, 0), (9001, 1), (8750, 50)]), Some((300, 0)), "a suspended machine");
+        assert_eq!(
+            last_step(&[(1000, 0), (9001, 1), (8750, 50)]),
+            Some((300, 0)),
+            "no last correct time should be reported after a suspend"
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! Records the inputs being decided in a file on local disk. If the process crashes while deciding, it knows at the
-//! next startup which inputs are suspect.
+//! Uses a file on local disk to record which inputs are being decided. If the process crashes while deciding, the
+//! file shows at the next startup which inputs are suspect.
 //!
 //! The marker is not synced, because it only needs to survive a process crash, not a machine crash.
 
@@ -22,8 +22,8 @@ pub enum Suspects {
     None,
     /// The culprit may be any input in a batch, so inputs up to these positions are decided one at a time.
     Batch(Vec<InputPosition>),
-    /// Two consecutive processes died while deciding only this input. One crash is not enough evidence, because an
-    /// unrelated kill is likely to land somewhere in a long run of suspects.
+    /// Two consecutive processes died while deciding only this input. One crash is not enough evidence: suspects
+    /// can take a long time to decide one by one, so an unrelated kill is likely to interrupt one of them.
     Single(InputPosition),
 }
 
@@ -158,11 +158,19 @@ mod tests {
         marker.begin(&[position(1)], true);
 
         let mut marker = FileCrashMarker::open(&path).unwrap();
-        assert_eq!(marker.suspects(), Suspects::Batch(vec![position(1)]), "a kill may hit any suspect");
+        assert_eq!(
+            marker.suspects(),
+            Suspects::Batch(vec![position(1)]),
+            "one crash on a single input should leave it only a suspect"
+        );
         marker.begin(&[position(2)], true);
 
         let mut marker = FileCrashMarker::open(&path).unwrap();
-        assert_eq!(marker.suspects(), Suspects::Batch(vec![position(2)]), "the kill has hit another input");
+        assert_eq!(
+            marker.suspects(),
+            Suspects::Batch(vec![position(2)]),
+            "a crash on a different input should make that input the suspect"
+        );
         marker.begin(&[position(2)], true);
 
         let mut marker = FileCrashMarker::open(&path).unwrap();

@@ -9,8 +9,8 @@ use pd_store::journal::{self, FailureKind, JournalName, JournalStore, ReadResult
 use super::replica::NewEntries;
 use super::{Cursor, Error, Loop, Stage};
 
-/// How long a check stays valid. Restoring a store takes longer than this, and the store does not respond in the
-/// meantime, so a process that checked this recently must still be using the same store.
+/// How long a check stays valid. Restoring a store takes longer than this, and the store does not respond during a
+/// restore. If a check succeeded within this time, the store therefore cannot have been restored since.
 const CHECK_VALID_FOR: Duration = Duration::from_secs(1);
 
 /// Maximum number of checks before an append. Without this limit, a store on which every check takes longer than
@@ -19,11 +19,11 @@ const CHECKS_MAX: u32 = 2;
 
 /// The result of checking the entry before a cursor.
 enum CursorCheck {
-    /// It is the entry that was consumed.
+    /// The entry is the one that was consumed.
     Matches,
-    /// It was truncated.
+    /// The entry was removed by truncation.
     Truncated { first: Seq },
-    /// It is missing or is a different entry. The string describes what was found.
+    /// The entry is missing or has been replaced. The string describes what was found.
     Differs(String),
 }
 
@@ -41,7 +41,8 @@ async fn compare_cursor(
         ReadResult::Run { entries, .. } => match entries.first() {
             Some(entry) if entry.id == cursor.previous => CursorCheck::Matches,
             Some(entry) => CursorCheck::Differs(format!("found entry {}", entry.id)),
-            // A read can miss an existing entry. This one was seen before, so treat the miss as transient.
+            // A read can miss an existing entry. The journal extends past this slot, so treat the miss as
+            // transient.
             None if !mutants::is(Mutant::GapIsLoss) && journal.extent(log).await?.next >= cursor.next => {
                 let reason = format!("the entry before {} in journal {log} is not visible yet", cursor.next);
                 return Err(journal::Error::Unavailable { reason, kind: FailureKind::NotDone });
@@ -70,7 +71,8 @@ fn cursor_mismatch(log: &JournalName, cursor: &Cursor, found: String) -> Error {
     Error::CursorMismatch { log: log.clone(), next: cursor.next, expected: cursor.previous, found }
 }
 
-/// When to verify that newly read entries continue the replica. The check is skipped if one was done recently.
+/// When to verify that newly read entries follow on from the replica. The check is skipped if one was done
+/// recently.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verify {
     /// Verify only if the read found entries, so that an idle poll needs just one read.
@@ -82,19 +84,19 @@ pub(super) enum Verify {
 /// Whether a process may append after its replica.
 pub(super) enum AppendCheck {
     Current,
-    /// This process was suspended, and other processes have moved on and truncated the entries that it knows.
+    /// While this process was suspended, other processes moved on and truncated the journal past its replica.
     Behind,
 }
 
 impl<S: Stage> Loop<S> {
     /// Whether the journal was checked recently. Always true for a process with exclusive use of its store, because
-    /// no one else can have replaced it.
+    /// no one else can have replaced the store.
     pub(super) fn is_verified(&self) -> bool {
         self.ownership.is_alone()
             || self.env.clock.monotonic().saturating_sub(self.following.verified_at) < CHECK_VALID_FOR
     }
 
-    /// Verifies that the stage's journal continues from this replica, unless that was checked recently.
+    /// Verifies that the stage's journal still matches this replica, unless that was checked recently.
     pub(super) async fn check_append(&mut self) -> Result<AppendCheck, Error> {
         for _ in 0..CHECKS_MAX {
             if self.is_verified() {
@@ -116,8 +118,8 @@ impl<S: Stage> Loop<S> {
         Ok(AppendCheck::Current)
     }
 
-    /// Reads new entries and verifies that they belong to the same journal. The store may have been restored from
-    /// an older copy and then grown past this replica again, which a check after the read detects.
+    /// Reads new entries and verifies that they follow on from this replica. The check catches a store that was
+    /// restored from an older copy and has since grown past the replica's position again.
     pub(super) async fn read_verified(&mut self, verify: Verify) -> Result<NewEntries<S>, Error> {
         let started_at = self.env.clock.monotonic();
         let needs_check = !self.is_verified();

@@ -1,4 +1,4 @@
-//! Follows what other processes append, and decides which work this process takes over.
+//! Applies the entries that other processes append, and decides which work this process takes over.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -32,16 +32,17 @@ pub(super) struct Following {
     pub(super) followed_at: Duration,
     /// When the last successful read started. Everything appended before then is known.
     pub(super) known_until: Duration,
-    /// Whether the last failure was a read.
+    /// Whether the most recent store failure occurred during a read.
     pub(super) read_failed: bool,
     /// Whether the last read of the stage's journal failed.
     pub(super) follow_failed: bool,
     /// When this process last checked the sources for work that another process should be doing.
     pub(super) sources_checked_at: Option<Duration>,
-    /// Start times of the two latest successful checks. Any work found by the later check arrived after the earlier
-    /// one.
+    /// Start times of the two latest successful checks of the sources. Any work found by the later check arrived
+    /// after the earlier check.
     pub(super) successful_checks: [Duration; 2],
-    /// When the oldest pending input was accepted, if the latest check found that the active process is behind.
+    /// When the oldest pending input was accepted. Set only if the latest check found that the active process is
+    /// behind.
     pub(super) remote_backlog_since: Option<Timestamp>,
     /// The dead peers that this stage has reacted to.
     pub(super) known_dead_peers: BTreeSet<Uuid>,
@@ -80,7 +81,8 @@ impl<S: Stage> Loop<S> {
         Ok(())
     }
 
-    /// A successful append also proves that the replica is up to date, so a busy stage needs no extra read.
+    /// Whether this process has inputs to append. A successful append also proves that the replica is up to date,
+    /// so a busy stage needs no extra read.
     fn is_about_to_append(&self) -> bool {
         self.ownership.owns(WorkKind::Consuming) && self.sources.waiting() > 0
     }
@@ -153,16 +155,16 @@ impl<S: Stage> Loop<S> {
 
     /// Estimates when another process's entry was written, in monotonic time.
     ///
-    /// A read can hang for seconds when a datacenter fails, which must not make an old entry look like recent
-    /// progress. However, if all reads are slow, the append was slow as well.
+    /// A read can hang for seconds when a datacenter fails, and that delay must not make an old entry look like
+    /// recent progress. However, if all reads are slow, the entry's append is assumed to have been slow too.
     fn estimate_write_time(&self, entry: &Entry, read_at: Duration) -> Duration {
         let now = self.env.clock.monotonic();
         let decided_at = now.saturating_sub(self.env.clock.now().since(entry.at));
         (decided_at.max(read_at) + self.estimate_append_time()).min(now)
     }
 
-    /// Estimates append latency from read latency. A standby server may not have appended since the store became
-    /// slow, but it reads constantly.
+    /// Estimates append latency from read latency. Reads are the better guide because a standby server reads
+    /// constantly, but may not have appended since the store became slow.
     fn estimate_append_time(&self) -> Duration {
         self.following.read_latency.percentile(50) * READS_PER_APPEND
     }
@@ -175,8 +177,9 @@ impl<S: Stage> Loop<S> {
         let now = self.env.clock.monotonic();
         let was_unproven = self.ownership.is_unproven(WorkKind::Consuming);
         for kind in self.work_done(body, self.due_timers(), state) {
-            // There was work, and the process that used to do it has not done it. Inputs that produced no entry
-            // prove nothing, and lanes do not count because a process may leave them to others on purpose.
+            // This entry proves that the previous owner left work undone, so record the takeover against that
+            // process. Inputs that produced no entry prove nothing. Lanes do not count either, because a healthy
+            // process may leave them to others on purpose.
             if let (Sharing::Shared(peer_settings), Some(from), WorkKind::Consuming | WorkKind::Timers) =
                 (&self.settings.sharing, self.ownership.takes_over_from(kind), kind)
             {
@@ -191,8 +194,8 @@ impl<S: Stage> Loop<S> {
                 });
             }
             self.ownership.record_local_work(kind, now);
-            // Every batch fires the timers that are due, so the other processes leave timers to this one from here
-            // on.
+            // Every batch fires the timers that are due, so from now on the other processes leave timers to this
+            // process.
             if kind == WorkKind::Timers {
                 self.ownership.adopt(kind);
             }
@@ -204,7 +207,8 @@ impl<S: Stage> Loop<S> {
 
     fn log_takeover(&self, duty: WorkKind, from: Uuid) {
         if matches!(duty, WorkKind::Lane(_)) {
-            // A healthy server also leaves its failed notifications to the others, whose network may work.
+            // This does not imply a dead server. A healthy server also leaves its failed notifications to the other
+            // servers, whose network may be working.
             tracing::info!(stage = %self.journal, ?duty, %from, "taking over work that another server has not sent");
         } else {
             tracing::info!(stage = %self.journal, ?duty, %from, "taking over work from a stopped or unresponsive server");
@@ -232,7 +236,8 @@ impl<S: Stage> Loop<S> {
         self.stage.next_due(&self.replica.state).filter(|at| *at <= self.env.clock.now())
     }
 
-    /// Reads new entries from the sources. If another process consumes them, only checks whether work is pending.
+    /// Reads new entries from the sources. If another process is consuming them, this only checks whether work is
+    /// pending.
     pub(super) async fn read_sources(&mut self) -> Result<(), Error> {
         let env = self.env.clone();
         let read = if self.ownership.owns(WorkKind::Consuming) {
@@ -252,8 +257,8 @@ impl<S: Stage> Loop<S> {
             let checked = self.sources.check_for_work(&self.stage, |log| env.store(log)).await;
             if matches!(checked, Ok(None)) {
                 self.following.successful_checks = [self.following.successful_checks[1], now];
-                // Every entry from the active process discards what this check read, so keep a separate copy for
-                // the status.
+                // The inputs that this check read are discarded whenever the active process appends an entry, so
+                // save the backlog's age separately for the status report.
                 let is_late = |accepted_at: &Timestamp| {
                     env.clock.now().since(*accepted_at) >= peer_settings.check_interval
                 };
@@ -263,7 +268,7 @@ impl<S: Stage> Loop<S> {
         };
         match read {
             Ok(failure) => self.note_read(failure),
-            // A process that was suspended may have cursors that others have passed and truncated.
+            // While this process was suspended, other processes may have truncated the sources past its cursors.
             Err(error @ Error::CursorMismatch { .. }) if !self.ownership.is_alone() => {
                 if self.catch_up().await? {
                     self.start_over();
@@ -276,8 +281,8 @@ impl<S: Stage> Loop<S> {
         Ok(())
     }
 
-    /// Whether the stage's journal definitely ends at this replica. An empty or failed read is not enough to prove
-    /// that.
+    /// Whether the stage's journal definitely has no entries after this replica's position. An empty or failed read
+    /// is not enough to prove that.
     pub(super) async fn is_at_the_end(&mut self) -> bool {
         match self.store.extent(&self.journal).await {
             // A shorter journal means that the store was restored, in which case no entries follow either.
@@ -328,7 +333,8 @@ impl<S: Stage> Loop<S> {
             .max(self.estimate_append_time());
         let dead_peers = peer_settings.dead_peers.all();
         let input = TakeoverInput {
-            // What other processes did after this time is unknown. With slow reads, it can be well in the past.
+            // What other processes did after this time is unknown. With slow reads, this time can be well in the
+            // past.
             now: self.following.known_until,
             stall_timeout: peer_settings
                 .stall_timeout
@@ -337,8 +343,8 @@ impl<S: Stage> Loop<S> {
             dead_peers: &dead_peers,
         };
         for (duty, from) in self.ownership.decide(&due_work, &input, |limit| self.env.ids.jitter(limit)) {
-            // This counts as a takeover only once it produces an entry, because the other process may simply have
-            // had nothing to write.
+            // The attempt counts as a takeover only once it produces an entry, because the other process may simply
+            // have had nothing to write.
             tracing::debug!(stage = %self.journal, ?duty, %from, "trying to take over work");
         }
     }
@@ -347,8 +353,8 @@ impl<S: Stage> Loop<S> {
     fn inputs_unnoticed_for(&self) -> Duration {
         let now = self.env.clock.now();
         let monotonic = self.env.clock.monotonic();
-        // An input's timestamp comes from another process's clock, so trust it only as far back as the previous
-        // check.
+        // An input's timestamp comes from another process's clock, which may be skewed, so cap its age at the time
+        // since the previous check.
         let age = self.sources.oldest().map_or(Duration::ZERO, |accepted_at| now.since(accepted_at));
         let since_previous_check = monotonic.saturating_sub(self.following.successful_checks[0]);
         // Takeovers are decided as of `known_until`, which lags behind after a slow check.
@@ -356,7 +362,8 @@ impl<S: Stage> Loop<S> {
         age.min(since_previous_check).saturating_sub(lag)
     }
 
-    /// Releases work that was taken over but produced no entry, which shows that the takeover was unnecessary.
+    /// Releases work that was taken over but produced no entry. The lack of an entry shows that the takeover was
+    /// unnecessary.
     pub(super) fn release_unproven(&mut self) {
         if self.ownership.is_alone() {
             return;

@@ -1,7 +1,7 @@
-//! Finds the cause when a batch makes the rules panic, or its entry is too large.
+//! Isolates the cause when a batch makes the rules panic or produces an entry that is too large.
 //!
-//! The batch and the budget shrink until the decision succeeds. An input is at fault only if it fails alone and with no
-//! budget for other work.
+//! The batch and the budget shrink until the decision succeeds. An input is considered at fault only if it fails
+//! when decided alone, with no budget for other work.
 
 use std::sync::Arc;
 
@@ -10,7 +10,8 @@ use super::run::BatchInputs;
 use super::source::Batch;
 use super::{Loop, Stage, WorkKind};
 
-/// The budget is divided by this once the batch cannot be split any further. It doubles again with each small entry.
+/// The budget is divided by this value once the batch cannot be split any further. The budget then doubles after
+/// each small entry.
 const BUDGET_DIVISOR: usize = 8;
 
 impl<S: Stage> Loop<S> {

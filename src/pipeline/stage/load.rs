@@ -35,7 +35,7 @@ impl<S: Stage> Loop<S> {
         self.start_blocker = Box::new(blocker);
     }
 
-    /// Publishes a partial state in place of the empty one until loading finishes.
+    /// Publishes a partial state, which readers see instead of an empty state until loading finishes.
     pub fn publish_part(&self, part: S::State) {
         self.publishers.state.send_replace(Arc::new(part));
     }

@@ -82,14 +82,15 @@ pub struct InputPosition {
 /// Associated functions without `self` are pure and give the same result in every process. Methods may depend on
 /// the local process.
 pub trait Stage: Send + 'static {
-    /// Cheap to clone.
+    /// The stage's state, which must be cheap to clone.
     type State: Clone + Default + Send + Sync + 'static;
     type Fact: Serialize + DeserializeOwned + Send + Sync + 'static;
     type Input: Clone + Debug + Send + Sync + 'static;
     /// One element of a snapshot.
     type Record: Serialize + DeserializeOwned + Send + 'static;
 
-    /// Decides a batch, plus as much due work as the budget allows, on a scratch copy of the state. Must be pure.
+    /// Decides a batch of inputs, plus as much due work as the budget allows, on a scratch copy of the state.
+    /// Returns the facts and the resulting state. Must be pure.
     fn decide(
         state: &Self::State,
         batch: &[Self::Input],
@@ -129,7 +130,8 @@ pub trait Stage: Send + 'static {
         None
     }
 
-    /// Whether inputs may overtake a backlog. This requires that every process can read [`Cursor::ahead`].
+    /// Whether inputs may overtake a backlog. This is safe only if every process runs a release that understands
+    /// [`Cursor::ahead`].
     fn allows_overtaking(state: &Self::State) -> bool {
         let _ = state;
         false
@@ -174,8 +176,8 @@ pub trait Stage: Send + 'static {
     /// Returns the inputs to decide once these sources are closed and fully consumed.
     fn drained(&self, state: &Self::State, closed: &[JournalName]) -> Vec<Self::Input>;
 
-    /// Returns the pending work other than consuming and timers, with one lane for each kind of work that is taken
-    /// over separately. Includes only work that this process can do right now.
+    /// Returns the pending work other than consuming inputs and firing timers. There is one lane for each kind of
+    /// work that can be taken over separately. Only work that this process can do right now is included.
     fn lanes(&self, state: &Self::State) -> Vec<Lane> {
         let _ = state;
         Vec::new()
@@ -187,7 +189,7 @@ pub trait Stage: Send + 'static {
         self.lanes(state).iter().map(|lane| lane.due).min()
     }
 
-    /// Returns the lane that this fact shows progress in, if any. `state` already includes the fact.
+    /// Returns the lane in which this fact represents progress, if any. `state` already includes the fact.
     fn lane_of(state: &Self::State, fact: &Self::Fact) -> Option<&'static str> {
         let _ = (state, fact);
         None
@@ -196,12 +198,13 @@ pub trait Stage: Send + 'static {
     /// Returns the inputs that this process adds to every batch, such as its free capacity for these lanes.
     fn extra_inputs(&mut self, state: &Self::State, lanes: &Lanes) -> Vec<Self::Input>;
 
-    /// Called before this process appends these facts. They may never become durable.
+    /// Called before this process appends these facts. The append may fail, so the facts might never become
+    /// durable.
     fn before_append(&mut self, facts: &[Self::Fact], state: &Self::State) {
         let _ = (facts, state);
     }
 
-    /// Called after this process has appended these facts, in this order; `state` includes them.
+    /// Called after this process has appended these facts, in the order given. `state` already includes them.
     fn on_appended(&mut self, facts: &[Self::Fact], state: &Arc<Self::State>);
 
     /// Called after each batch, whether or not it was appended.

@@ -9,10 +9,11 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 use pd_domain::event::routing_key::RoutingKey;
 
-/// A routing key with more waiting events than this is part of the flood.
+/// A routing key with more waiting events than this is considered part of a flood.
 const QUIET_EVENTS_MAX: usize = 32;
 
-/// Maximum number of consumed inputs beyond a cursor. Every entry repeats their positions until the cursor passes them.
+/// Maximum number of inputs that may be consumed ahead of a cursor. The number is limited because every entry lists
+/// their positions until the cursor passes them.
 pub(super) const AHEAD_MAX: usize = 256;
 
 /// How long overtaking is disabled after a panic or a crash. The stage can isolate the offending input only while
@@ -24,11 +25,12 @@ const THROTTLE_FOR: Duration = Duration::from_secs(10);
 /// More overtaking candidates than this indicate that the backlog is caused by a slow store rather than a flood.
 const THROTTLE_CANDIDATES_MAX: usize = 64;
 
-/// Keeps batches small while quiet keys overtake a flood. Otherwise their pages wait behind the flood's claimed
-/// notifications, which are sent in order. It is off at other times, because a slow store needs large batches to keep up.
+/// Keeps batches small while quiet keys are overtaking a flood. Claimed notifications are sent in order, so with
+/// large batches, a quiet key's pages would wait behind those of the flood. The throttle is off at other times,
+/// because a slow store needs large batches to keep up.
 #[derive(Default)]
 pub(super) struct BatchThrottle {
-    /// In monotonic time.
+    /// The monotonic time at which throttling ends.
     until: Duration,
 }
 
@@ -78,7 +80,7 @@ where
 
     let mut selected = Vec::new();
     for (source, queue) in queues.enumerate() {
-        // Within a source, journal order wins even if the timestamps disagree.
+        // Within a source, journal order takes precedence over timestamps.
         let mut latest = Timestamp::MIN;
         for (position, event) in queue.enumerate() {
             let Some((accepted_at, priority)) = event else { continue };
@@ -97,7 +99,7 @@ where
 mod tests {
     use super::*;
 
-    /// An event of this routing key, accepted at this millisecond.
+    /// Creates an event with this routing key, accepted at `at` milliseconds.
     fn event(key: u8, at: i64, is_critical_trigger: bool) -> Option<(Timestamp, Priority)> {
         let routing_key = RoutingKey::from_random([key; 16]);
         Some((Timestamp::from_millis(at), Priority { routing_key, is_critical_trigger }))
@@ -108,14 +110,14 @@ mod tests {
     }
 
     #[test]
-    fn only_a_quiet_key_with_a_critical_trigger_overtakes() {
+    fn only_low_volume_key_with_critical_trigger_bypasses_backlog() {
         let mut queue = vec![event(1, 0, true); QUIET_EVENTS_MAX + 1];
         queue.extend([event(2, 1, false), None, event(3, 2, true)]);
         assert_eq!(selected(&[queue]), [(0, QUIET_EVENTS_MAX + 3)]);
     }
 
     #[test]
-    fn batches_are_small_only_after_a_few_events_have_overtaken() {
+    fn batch_limit_drops_briefly_when_a_few_events_bypass_backlog() {
         let now = Duration::from_secs(100);
         for (candidates, seconds_later, expected) in
             [(0, 0, 4096), (1, 0, 512), (64, 9, 512), (1, 10, 4096), (65, 0, 4096)]
@@ -123,12 +125,12 @@ mod tests {
             let mut throttle = BatchThrottle::default();
             throttle.observe(candidates, now);
             let limit = throttle.limit(4096, now + Duration::from_secs(seconds_later));
-            assert_eq!(limit, expected, "{candidates} candidates, {seconds_later} s later");
+            assert_eq!(limit, expected, "wrong limit for {candidates} candidates after {seconds_later} s");
         }
     }
 
     #[test]
-    fn the_quietest_key_goes_first() {
+    fn key_with_fewest_events_is_selected_first() {
         let queue = vec![event(1, 0, true), event(1, 1, true), event(2, 2, true)];
         assert_eq!(selected(&[queue]), [(0, 2), (0, 0), (0, 1)]);
     }
@@ -140,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn all_events_of_a_key_overtake_together_in_order() {
+    fn all_events_for_selected_key_bypass_backlog_in_order() {
         let first_server = vec![event(1, 20, false), event(1, 15, true), event(2, 30, false)];
         let second_server = vec![event(1, 10, false), event(1, 40, false)];
         assert_eq!(selected(&[first_server, second_server]), [(1, 0), (0, 0), (0, 1), (1, 1)]);

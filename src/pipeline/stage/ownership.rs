@@ -1,10 +1,10 @@
 //! Pure logic that decides which process does which work when several share a journal, based on whether the work is
 //! progressing or has stalled.
 //!
-//! A process stays away from work that it sees others doing. Due work that makes no progress within the timeout has
-//! stalled. A process then takes it over after a random delay, and keeps doing that kind of work until it sees
-//! another process do it. There are no elections or leases: two processes may work at the same time, and the first
-//! to append wins.
+//! A process does not compete for work that it sees other processes doing. Due work that makes no progress within
+//! the timeout counts as stalled. A process then takes the work over after a random delay, and keeps doing that
+//! kind of work until it sees another process do it. There are no elections or leases: two processes may work at
+//! the same time, and the first to append wins.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,7 +28,7 @@ pub(super) struct DueWork {
     pub(super) kind: WorkKind,
     /// Identifies the first pending item. An unchanged value means that there has been no progress.
     pub(super) head: u128,
-    /// Whether this process could only fail the work, in which case it gives other processes a long head start.
+    /// Whether this process expects to fail at the work, in which case it gives other processes a long head start.
     pub(super) last_choice: bool,
     /// How long the work had already been due when this process noticed it.
     pub(super) unnoticed_for: Duration,
@@ -46,11 +46,12 @@ pub(super) struct TakeoverInput<'a> {
     pub(super) dead_peers: &'a BTreeSet<Uuid>,
 }
 
-/// How many times longer a process waits before taking over work that it could only fail.
+/// Multiplies the timeout before a process takes over work that it expects to fail at.
 const LAST_CHOICE_FACTOR: u32 = 3;
 
-/// The random delay before a takeover is at most the stall timeout divided by this. It should exceed a poll and an
-/// append, so that the other processes usually see the first takeover in time.
+/// The random delay before a takeover is at most the stall timeout divided by this value. The delay should exceed
+/// the time for a poll plus an append, so that the other processes usually see the first takeover before they start
+/// their own.
 const JITTER_DIVISOR: u32 = 4;
 
 /// Tracks which kinds of work this process owns, and the progress it has observed for each.
@@ -79,12 +80,12 @@ struct WorkState {
 }
 
 impl Ownership {
-    /// Creates the ownership for a process that has the journal to itself.
+    /// Creates a tracker for a process that has exclusive use of the journal.
     pub(super) fn alone() -> Self {
         Self { alone: true, work: BTreeMap::new() }
     }
 
-    /// Creates the ownership for one of several processes. It starts out owning no work.
+    /// Creates a tracker for one of several processes. The process starts out owning no work.
     pub(super) fn among_many() -> Self {
         Self { alone: false, work: BTreeMap::new() }
     }
@@ -160,8 +161,9 @@ impl Ownership {
         self.takes_over_from(kind).is_some()
     }
 
-    /// Returns the process that this one takes the work over from with its next entry. Returns `None` if this
-    /// process does not own the work or has already completed the takeover.
+    /// Returns the previous owner of work that this process is taking over. The takeover completes with this
+    /// process's next entry. Returns `None` if this process does not own the work or has already completed the
+    /// takeover.
     pub(super) fn takes_over_from(&self, kind: WorkKind) -> Option<Uuid> {
         self.work.get(&kind).filter(|work| work.owned && !work.proven).map(|work| work.last_worker)
     }
@@ -178,7 +180,7 @@ impl Ownership {
         }
     }
 
-    /// Releases work that produced no entry, or that should produce no more than one.
+    /// Gives up ownership of work that produced no entry, or that was taken over for a single entry only.
     pub(super) fn release(&mut self, kind: WorkKind, now: Duration) {
         if let Some(work) = self.work.get_mut(&kind) {
             *work = WorkState { last_worker: work.last_worker, progress_at: now, ..WorkState::default() };
@@ -206,7 +208,8 @@ impl WorkState {
         };
         let skew_penalty = stall_timeout * u32::from(clock_is_off);
         let takeover_at = if dead_peers.contains(&self.last_worker) && !due.last_choice {
-            // That process has already timed out and is known to be dead, so there is no need to wait for it again.
+            // The previous owner has already timed out and is known to be dead, so there is no need to wait for it
+            // again.
             since + skew_penalty
         } else {
             *self.takeover_at.get_or_insert_with(|| {
@@ -236,7 +239,7 @@ mod tests {
         Idle,
         /// This item is due.
         Head(u128),
-        /// This item is due, and the process could only fail it.
+        /// This item is due, and the process expects to fail at it.
         LastChoice(u128),
         /// Another process's entry performed some of the work.
         RemoteWork,
@@ -306,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn timeout_starts_at_later_of_due_time_and_last_progress() {
+    fn stall_timeout_counts_from_due_time_or_last_progress() {
         let noticed_late = Case { unnoticed_for: 2, ..USUAL };
         check(&noticed_late, &[(10, Head(1), false), (12, Head(1), false), (13, Head(1), true)]);
         check(
@@ -339,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn displaced_owner_waits_full_timeout_before_taking_over_again() {
+    fn displaced_owner_waits_full_timeout_to_reclaim_work() {
         let overtaken = [
             (0, Head(1), false),
             (5, Head(1), true),
@@ -358,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn takeover_that_produces_no_entry_is_released() {
+    fn released_work_is_not_immediately_taken_over_again() {
         check(&USUAL, &[(0, Head(1), false), (5, Head(1), true), (5, Released, false), (6, Head(1), false)]);
         check(&USUAL, &[(0, Head(1), false), (5, Head(1), true), (5, Released, false), (11, Head(1), false)]);
     }
@@ -372,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn dead_peers_work_is_taken_over_without_waiting() {
+    fn takeover_is_immediate_when_peer_is_dead() {
         let dead_peers = Case { dead_peers: &[OTHER], jitter_percent: 100, ..USUAL };
         check(&dead_peers, &[(0, RemoteWork, false), (1, Head(1), true)]);
         check(&dead_peers, &[(0, Head(1), false), (1, RemoteWork, false), (2, Head(1), true)]);
@@ -380,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn last_choice_process_waits_longer_and_releases_after_one_entry() {
+    fn last_resort_takeover_is_delayed_and_covers_only_one_entry() {
         check(&USUAL, &[(0, LastChoice(1), false), (14, LastChoice(1), false), (15, LastChoice(1), true)]);
         let once = [
             (0, LastChoice(1), false),
@@ -392,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn work_kinds_are_taken_over_independently() {
+    fn each_kind_of_work_is_taken_over_independently() {
         let mut ownership = Ownership::among_many();
         let dead_peers = BTreeSet::new();
         let input = |now| TakeoverInput {

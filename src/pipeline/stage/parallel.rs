@@ -1,4 +1,5 @@
-//! Parses items on helper threads while the current thread applies them. Startup time is dominated by JSON parsing.
+//! Parses items on helper threads while the current thread applies them. This speeds up startup, which is dominated
+//! by JSON parsing.
 
 use std::sync::mpsc;
 use std::thread;

@@ -10,7 +10,7 @@ const BATCHES_MAX: u32 = 256;
 #[derive(Clone, Default)]
 pub(super) struct PendingCursors {
     cursors: Vec<(JournalName, Cursor)>,
-    /// Number of batches that moved them.
+    /// Number of batches that have advanced the cursors since they were last recorded.
     batches: u32,
 }
 
@@ -25,8 +25,8 @@ impl PendingCursors {
 
     /// Returns the cursors for the next entry, or `None` if no entry is needed.
     ///
-    /// Intake cursors are recorded immediately. The cursor on the other stage's journal may wait for the next fact,
-    /// because otherwise the two stages would keep responding to each other's entries forever.
+    /// Intake cursors are recorded immediately. The cursor on the other stage's journal may wait for the next fact.
+    /// If it did not wait, each stage's entry would cause the other stage to append one, forever.
     pub(super) fn for_entry(&self, has_facts: bool) -> Option<Vec<(JournalName, Cursor)>> {
         let may_wait =
             self.cursors.iter().all(|(log, _)| WakeReason::for_journal(log) == WakeReason::OtherStage);
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn intake_cursors_are_recorded_immediately_and_stage_cursors_lazily() {
+    fn only_intake_cursors_are_recorded_immediately() {
         let mut unrecorded = PendingCursors::default();
         assert_eq!(unrecorded.for_entry(false), None);
         assert_eq!(unrecorded.for_entry(true), Some(Vec::new()));

@@ -13,9 +13,10 @@ use super::{Cursor, InputPosition, Stage, Suspects};
 /// How to handle an input that cannot be decided.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PoisonAction {
-    /// The rules get a quarantine input instead.
+    /// Replace the input with a placeholder that records that it was quarantined.
     Quarantine,
-    /// The quarantine input also failed, so it is itself quarantined, which asks even less of the rules.
+    /// The substitute also failed, so it is quarantined in turn. The second substitute is even simpler for the
+    /// rules to decide.
     Fallback,
     /// The fallback also failed, so the cursor skips the input without producing a fact.
     Skip,
@@ -29,7 +30,7 @@ pub(super) struct PoisonTracker {
 }
 
 impl PoisonTracker {
-    /// Starts with the inputs that the previous process was deciding when it crashed.
+    /// Creates a tracker whose suspects are the inputs that the previous process was deciding when it crashed.
     pub(super) fn new(suspects: Suspects) -> Self {
         let (positions, quarantined) = match suspects {
             Suspects::None => (Vec::new(), None),
@@ -61,7 +62,8 @@ impl PoisonTracker {
         })
     }
 
-    /// Records that the rules failed on this input alone. Each failure escalates to the next action.
+    /// Records that the rules failed on this input when it was decided alone. Each further failure escalates to the
+    /// next `PoisonAction`.
     pub(super) fn quarantine(&mut self, place: &InputPosition, reason: &str) {
         let action = match self.quarantined.as_ref().filter(|(known, _)| known == place) {
             None => PoisonAction::Quarantine,

@@ -45,12 +45,12 @@ impl ProcessEnv {
     }
 }
 
-/// Maximum backoff before the first retry of a store operation. It doubles with each attempt.
+/// Maximum backoff before the first retry of a store operation. The backoff doubles with each attempt.
 const RETRY_FIRST: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// How often sources are read without a wakeup.
+    /// How often sources are polled if there is no wakeup.
     pub poll: Duration,
     /// Minimum time between two entries, unless there is a large backlog. Inputs that arrive in the meantime share
     /// the next entry, so the store gets fewer, larger commits. An idle stage does not wait at all.
@@ -106,7 +106,8 @@ pub struct Handle<S: Stage> {
     pub synced_at: watch::Receiver<Duration>,
     /// Accepts local inputs.
     pub local: mpsc::Sender<S::Input>,
-    /// Replicas at positions that other processes also keep. Empty if this is the only process.
+    /// Replicas at positions where other processes also keep one, for comparing states. Empty if this is the only
+    /// process.
     pub history: watch::Receiver<Arc<ReplicaHistory<S>>>,
     /// Sending an error stops the stage and signals that its state must not be used.
     pub halt: mpsc::Sender<Error>,

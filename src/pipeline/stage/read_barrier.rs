@@ -11,15 +11,16 @@ use tokio::sync::watch;
 
 use super::{WakeReason, Wakeup};
 
-/// Version 0.3.0 clients give up after two seconds, and a stale response is more useful to them than none.
+/// How long a request waits for the replica to catch up. Version 0.3.0 clients time out after two seconds, and a
+/// stale response is more useful to them than no response.
 const TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// How often a waiting request wakes the stage again. A busy stage may ignore a wakeup, and a replica that is far
 /// behind needs several reads.
 const WAKE_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A read barrier for a stage on a shared store. A stage with exclusive use of its store is always up to date and
-/// needs none.
+/// A read barrier for a stage on a shared store. A stage with exclusive use of its store is always up to date, so
+/// it needs no barrier.
 #[derive(Clone)]
 pub struct ReadBarrier {
     synced_at: watch::Receiver<Duration>,
@@ -29,7 +30,7 @@ pub struct ReadBarrier {
     clock: SharedClock,
 }
 
-/// The replica may lack recent entries.
+/// The error returned when the replica may be missing recent entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Stale {
     /// The time since the replica was last known to be up to date.
@@ -37,7 +38,7 @@ pub struct Stale {
 }
 
 impl ReadBarrier {
-    /// `synced_at` comes from the stage's [`Handle`](super::Handle).
+    /// Creates a barrier. `synced_at` comes from the stage's [`Handle`](super::Handle).
     pub fn new(synced_at: watch::Receiver<Duration>, wakeup: Wakeup, clock: SharedClock) -> Self {
         Self { synced_at, stalled_at: Arc::default(), wakeup, clock }
     }
@@ -52,7 +53,7 @@ impl ReadBarrier {
         let mut synced_at = self.synced_at.clone();
         loop {
             let last_sync = *synced_at.borrow_and_update();
-            // A read that was already in flight on arrival may have missed the client's write.
+            // A read that was already in flight when the request arrived may have missed the client's write.
             if last_sync > arrived_at {
                 return Ok(());
             }
@@ -89,7 +90,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn concurrent_requests_share_a_read_that_starts_after_they_arrive() {
+    async fn concurrent_requests_share_one_fresh_read() {
         let (barrier, publish) = barrier();
         let reads = AtomicU32::new(0);
         let stage = async {
@@ -110,17 +111,25 @@ mod tests {
             _ = stage => unreachable!(),
             results = requests => assert!(results.iter().all(Result::is_ok)),
         }
-        assert_eq!(reads.load(Ordering::Relaxed), 2, "the read in flight, and one for all requests");
+        assert_eq!(
+            reads.load(Ordering::Relaxed),
+            2,
+            "expected the in-flight read plus one read shared by all requests"
+        );
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_the_first_request_of_an_outage_waits() {
+    async fn only_first_request_during_outage_waits_for_timeout() {
         let (barrier, publish) = barrier();
         assert_eq!(barrier.wait().await, Err(Stale { age: TIMEOUT }));
         assert_eq!(barrier.wait().await, Err(Stale { age: TIMEOUT }));
 
         publish.send_replace(barrier.clock.monotonic());
         assert!(barrier.wait().await.is_err());
-        assert_eq!(barrier.clock.monotonic(), 2 * TIMEOUT, "a new outage");
+        assert_eq!(
+            barrier.clock.monotonic(),
+            2 * TIMEOUT,
+            "a new outage should wait for the full timeout again"
+        );
     }
 }

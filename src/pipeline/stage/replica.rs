@@ -17,7 +17,8 @@ use super::{Body, Cursor, Error, Stage};
 
 /// Bytes read from a journal at a time.
 const READ_BYTES: usize = 4 << 20;
-/// No store caps a read below this many entries, so a shorter read was not cut off by the entry limit.
+/// A read that returns fewer entries than this was not cut short by an entry limit, because every store's limit is
+/// at least this high.
 const COMPLETE_READ_ENTRIES: usize = 256;
 
 /// A stage's state at one position of its journal. Cheap to clone.
@@ -71,7 +72,7 @@ impl<S: Stage> NewEntries<S> {
     }
 }
 
-/// The first line of a snapshot. The others are the stage's records; all lines are JSON.
+/// The first line of a snapshot. The remaining lines are the stage's records. Every line is JSON.
 #[derive(Serialize, Deserialize)]
 struct Header {
     next: Seq,
@@ -140,7 +141,7 @@ impl<S: Stage> Replica<S> {
             ReadResult::Truncated { .. } if mutants::is(Mutant::TruncatedIsNothingNew) => {
                 Ok(NewEntries::Entries(Vec::new()))
             }
-            // This process was suspended for so long that the next entries are truncated.
+            // This process was suspended for so long that the next entries have been truncated.
             ReadResult::Truncated { .. } => self.reload(journal, log).await,
         }
     }
@@ -286,7 +287,7 @@ impl<S: Stage> Replica<S> {
         )
     }
 
-    /// Fails if the journal does not continue from this state.
+    /// Fails if the journal's entry before `next` is not the one that this replica last applied.
     pub(super) async fn check_position(
         &self,
         journal: &dyn JournalStore,

@@ -8,13 +8,13 @@ use pd_store::journal::Seq;
 
 use super::{Replica, Stage};
 
-/// The intervals, in entries, at which replicas are kept. Only the newest replica is kept for each interval. Coarse
-/// intervals keep a replica around for longer, and fine ones provide a replica even on a quiet system.
+/// The intervals, in entries, at which replicas are kept. Only the newest replica is kept for each interval. Long
+/// intervals keep a replica around for longer, and short intervals provide a replica even on a quiet system.
 const STEPS: [u64; 3] = [64, 1024, 16 * 1024];
 
 /// One replica per interval. The replicas share their unchanged data.
 pub struct ReplicaHistory<S: Stage> {
-    /// The newest replica, keyed by interval.
+    /// The newest replica for each interval.
     newest: BTreeMap<u64, Arc<Replica<S>>>,
 }
 
@@ -47,8 +47,8 @@ impl<S: Stage> ReplicaHistory<S> {
         self.newest.values().find(|replica| replica.next == at)
     }
 
-    /// Returns the replica after this position with the coarsest interval, which is the one that other processes
-    /// keep the longest.
+    /// Returns a replica that is past position `at`. It prefers the longest interval, because other processes keep
+    /// that replica the longest.
     pub fn beyond(&self, at: Seq) -> Option<&Arc<Replica<S>>> {
         self.newest.values().rev().find(|replica| replica.next > at)
     }

@@ -1,4 +1,5 @@
-//! The loop itself: follow, gather, decide, append, publish.
+//! A stage's main loop, which follows other processes, gathers inputs, decides them, appends the result and
+//! publishes the new state.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +27,8 @@ use super::{
 
 /// Maximum number of waiting local inputs.
 const LOCAL_MAX: usize = 16 * 1024;
-/// A store that fails for this long is considered down. A single failed request must not delay a page.
+/// How long a store must keep failing before it is considered down. The grace period keeps a single failed request
+/// from delaying a page.
 pub(super) const CUT_OFF_AFTER: Duration = Duration::from_secs(1);
 
 /// Runs one stage. Each step of the loop has its own file: `load`, `follow`, `batch`, `append`, `isolation`, `cursor_check`
@@ -214,22 +216,23 @@ impl<S: Stage> Loop<S> {
 
     fn watch_clock(&mut self) {
         let Some(step) = self.clock_watch.check(&*self.env.clock) else { return };
-        // A passive process has set no timers. Also, if the clocks of several servers step together, the timers
-        // must not be moved once per server.
+        // Only the active process corrects timers. A passive process has not set any, and if the clocks of several
+        // servers step together, the timers must be moved only once.
         if !self.ownership.owns(WorkKind::Consuming) && !self.ownership.owns(WorkKind::Timers) {
             return;
         }
         if let Some(input) = self.stage.clock_set_back(step) {
             tracing::warn!(seconds = step.back_by.as_secs(), "the clock was set back; correcting timers");
-            // Insert at the front, so that it is in the next batch no matter how many inputs are pending.
+            // Insert the input at the front, so that it is in the next batch no matter how many inputs are pending.
             self.local_inputs.insert(0, input);
         }
     }
 
     /// Whether the store has been down for a while.
     ///
-    /// The stage must not decide in this state. The decision would be appended when the store returns, before the
-    /// input that reports the outage, and would flag every heartbeat that came due as missing.
+    /// The stage must not decide anything while the store is down. The decision would be appended when the store
+    /// recovers, ahead of the input that reports the outage, so every heartbeat that came due during the outage
+    /// would be flagged as missing.
     fn is_cut_off(&self) -> bool {
         self.following.follow_failed
             && self.env.clock.monotonic() > self.following.known_until + CUT_OFF_AFTER
@@ -293,8 +296,8 @@ impl<S: Stage> Loop<S> {
         }
     }
 
-    /// Returns the earliest due time among the timers and lanes that this process owns. The stage must decide then
-    /// even without input.
+    /// Returns the earliest due time among the timers and lanes that this process owns. At that time, the stage
+    /// must decide even if there is no input.
     pub(super) fn next_due(&self) -> Option<Timestamp> {
         let state = &self.replica.state;
         let needs_correction = self.stage.has_timers_to_correct(state, self.env.clock.now());
@@ -330,7 +333,7 @@ impl<S: Stage> Loop<S> {
         }
     }
 
-    /// Adds the replica to the history if it is at a position that other processes also keep.
+    /// Adds the replica to the history if it is at a position where other processes also keep one.
     pub(super) fn record_history(&mut self) {
         if !self.ownership.is_alone() && self.history.record(&self.replica) {
             self.publishers.history.send_replace(Arc::new(self.history.clone()));

@@ -19,7 +19,7 @@ pub enum Sharing {
     Shared(PeerSettings),
 }
 
-/// How processes share journals. The stages of one process share a clone.
+/// Settings for sharing journals with other processes. Both stages of a process use clones of the same value.
 #[derive(Clone, Debug)]
 pub struct PeerSettings {
     /// Interval between reads of the stage's own journal, regardless of load. An active process reads its sources
@@ -33,8 +33,9 @@ pub struct PeerSettings {
     pub stall_p99_factor: u32,
     /// Upper bound on the stall timeout, however slow the store is, because callers are waiting.
     ///
-    /// A needless takeover costs only one append, since only one of two competing appends succeeds. Losing a
-    /// datacenter also slows some appends down, so this is the timeout that applies in that case.
+    /// An unnecessary takeover costs only one wasted append, since only one of two competing appends succeeds.
+    /// Losing a datacenter slows some appends and so raises the p99 latency, which makes this bound the effective
+    /// timeout in that case.
     pub stall_timeout_max: Duration,
     /// The p99 latency of this process's other appends, such as those to its intake, or zero if unknown.
     pub append_p99: watch::Receiver<Duration>,
@@ -71,8 +72,9 @@ const PEERS_MAX: usize = 64;
 
 /// Tracks peers whose work was taken over and that have been silent for a while.
 ///
-/// Both stages of a process share this, so once one has waited out the timeout, the other does not have to. A
-/// takeover counts only for work that every process can do, and only if its entry proves that work was pending.
+/// Both stages of a process share this tracker, so once one stage has waited out the timeout, the other does not
+/// have to. A takeover marks a peer as dead only if the work is of a kind that every process can do, and the
+/// resulting entry proves that work was pending.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DeadPeers(Arc<watch::Sender<BTreeMap<Uuid, PeerState>>>);
 
@@ -113,17 +115,17 @@ impl DeadPeers {
     }
 }
 
-/// A kind of a stage's work that is taken over separately.
+/// A category of a stage's work that can be taken over independently of the rest.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Lane {
     /// The name that the stage gives this lane.
     pub name: &'static str,
-    /// When its first item is due.
+    /// When the lane's first item is due.
     pub due: Timestamp,
     /// Identifies the first pending item. A change in this value means progress.
     pub head: u128,
-    /// Whether this process could only fail the work, for example because it has no provider for the channel. It
-    /// then gives other processes a long head start.
+    /// Whether this process expects to fail at the work, for example because it has no provider for the channel. If
+    /// so, it gives other processes a long head start.
     pub last_choice: bool,
 }
 
@@ -156,7 +158,7 @@ mod tests {
     const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 
     #[test]
-    fn peer_is_dead_only_while_silent_past_timeout() {
+    fn timed_out_peer_is_considered_dead_until_seen_again() {
         let dead_peers = DeadPeers::default();
         let peer = Uuid::from_u128(7);
         let at = Duration::from_secs;

@@ -17,9 +17,9 @@ use super::{Cursor, Error, InputPosition, SourceInput, Stage, WakeReason};
 /// Bytes read from one source at a time.
 const READ_BYTES: usize = 1 << 20;
 
-/// Reading from a source pauses at this many undecided inputs. Only inputs that have been read can overtake a
-/// flood, so this covers the largest backlog that a server admits (65,536) plus the inputs that it accepts from
-/// quiet alert sources beyond that.
+/// Reading from a source pauses at this many undecided inputs. An input can overtake a flood only after it has been
+/// read, so the limit covers the largest backlog that a server admits (65,536) plus the extra inputs that it
+/// accepts from quiet alert sources.
 const WAITING_MAX: usize = 80 * 1024;
 
 /// Reading also pauses at this many undecided bytes, so that a backlog of large events cannot exhaust memory.
@@ -108,7 +108,7 @@ impl<S: Stage> Sources<S> {
         Self { sources: Vec::new() }
     }
 
-    /// Sets the journals to consume. New ones start at the replica's cursors.
+    /// Sets the journals to consume. Newly added journals start at the replica's cursors.
     pub(super) fn set(&mut self, stage: &S, logs: &[JournalName], cursors: &OrdMap<JournalName, Cursor>) {
         if self.sources.iter().map(|source| &source.journal).eq(logs) {
             return;
@@ -129,7 +129,7 @@ impl<S: Stage> Sources<S> {
         cursors.keys().filter(|log| !consumed(log)).cloned().collect()
     }
 
-    /// Discards what was read, and starts again at the cursors.
+    /// Discards all buffered inputs, and resumes reading from the cursors.
     pub(super) fn rewind(&mut self, cursors: &OrdMap<JournalName, Cursor>) {
         for source in &mut self.sources {
             let checked = source.checked;
@@ -192,8 +192,8 @@ impl<S: Stage> Sources<S> {
         last_store_failure(join_all(reads).await)
     }
 
-    /// Checks for work with a small read from each source. Reads further into the other stage's journal, because
-    /// irrelevant entries may precede those that concern this stage.
+    /// Checks for work with a small read from each source. It reads further into the other stage's journal, because
+    /// the entries that concern this stage may come after irrelevant ones.
     pub(super) async fn check_for_work(
         &mut self,
         stage: &S,
@@ -222,7 +222,7 @@ impl<S: Stage> Sources<S> {
     }
 
     /// Starts a batch with up to `max` inputs that may overtake the backlog. They are placed first, so that their
-    /// pages are also sent first. Each leaves a gap in its queue, which the cursor passes later.
+    /// pages are also sent first. Each one leaves a gap in its queue, which the cursor skips when it gets there.
     pub(super) fn take_overtaking(&mut self, max: usize) -> Batch<S::Input> {
         let queues = self.sources.iter().map(|source| {
             source.waiting.iter().map(|item| Some((item.accepted_at, S::priority(item.input.as_ref()?)?)))
@@ -238,7 +238,7 @@ impl<S: Stage> Sources<S> {
             passed: vec![0; self.sources.len()],
         };
         for (queue, position) in candidates.into_iter().take(max) {
-            // Skipping only this source could reorder the inputs of a routing key.
+            // Stop altogether, because continuing with the other sources could reorder the inputs of a routing key.
             if batch.gaps[queue].len() >= overtaking::AHEAD_MAX {
                 break;
             }
@@ -297,7 +297,7 @@ impl<S: Stage> Sources<S> {
     }
 }
 
-/// Returns the last store failure among `reads`. Any other error fails the whole read.
+/// Returns the last store failure among `reads`. Any other kind of error is returned as `Err`.
 fn last_store_failure(reads: Vec<Result<(), Error>>) -> Result<Option<journal::Error>, Error> {
     let mut failure = None;
     for read in reads {

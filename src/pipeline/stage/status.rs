@@ -1,4 +1,4 @@
-//! A stage's status, for users and metrics.
+//! A stage's status, as shown to users and exported as metrics.
 
 use pd_base::time::Timestamp;
 use pd_domain::span::Span;

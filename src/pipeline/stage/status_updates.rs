@@ -31,8 +31,8 @@ impl<S: Stage> Loop<S> {
         });
     }
 
-    /// Records that the store responded to an append. Losing the slot to another process does not count as being
-    /// blocked.
+    /// Records that the store responded to an append. This clears the blocked status even if another process took
+    /// the slot.
     pub(super) fn note_append_responded(&mut self) {
         let reads_succeed = !self.following.read_failed;
         self.publishers.status.send_if_modified(|status| reads_succeed && status.blocked.take().is_some());

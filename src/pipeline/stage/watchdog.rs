@@ -1,4 +1,4 @@
-//! Detects rules that run for too long. A process in that state is unresponsive and should exit.
+//! Detects when deciding a batch takes too long. The process is unresponsive in that state, and should exit.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counts_only_while_the_rules_run() {
+    fn watchdog_measures_elapsed_time_only_between_begin_and_end() {
         let watchdog = Watchdog::default();
         let at = Duration::from_secs;
         assert_eq!(watchdog.running(at(5)), Duration::ZERO);

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 pub(crate) struct LocalReplicas {
     pub(crate) incidents: Handle<Incidents>,
     pub(crate) notify: Handle<Notify>,
-    /// `None` on SQLite.
+    /// The read barrier, or `None` on SQLite.
     pub(crate) barrier: Option<ReadBarrier>,
     /// Canceled when startup has finished.
     pub(crate) started: CancellationToken,
@@ -25,12 +25,13 @@ pub(crate) struct LocalReplicas {
 impl LatestState for LocalReplicas {
     fn latest(&self) -> BoxFuture<'_, Option<Arc<State>>> {
         Box::pin(async move {
-            // Wait without a timeout, because a slow startup is not a reason to accept an unknown key.
+            // Wait without a timeout. Otherwise a slow startup would cause unknown routing keys to be accepted.
             self.started.cancelled().await;
             if let Some(barrier) = &self.barrier {
                 barrier.wait().await.ok()?;
             }
-            // The replica is published just before the state, and a caller may already have seen its cursors.
+            // Prefer the replica's state. The replica is published just before the state, so a caller that has seen
+            // its cursors could otherwise get an older state.
             let in_replica = Arc::clone(&self.incidents.replica.borrow().state);
             let is_loaded = in_replica.account.is_some();
             Some(if is_loaded { in_replica } else { Arc::clone(&self.incidents.state.borrow()) })

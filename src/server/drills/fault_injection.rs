@@ -77,7 +77,8 @@ impl ActiveFault {
             InjectedFault::Clock(skew) => {
                 faults.clock.set(if on { self.offset.saturating_add(*skew) } else { self.offset });
                 for store in self.stores.iter().filter_map(Database::cassandra).map(Arc::clone) {
-                    // Otherwise the reported clock skew could be half a minute out of date.
+                    // Refresh the store's report now. Otherwise the reported clock skew could be half a minute out
+                    // of date.
                     tokio::spawn(async move { store.refresh_report().await });
                 }
             }

@@ -369,7 +369,7 @@ fn count_messages(incident: &Incident, to: UserId) -> (u64, u64) {
     (sent.values().sum(), sent.values().map(|count| count - 1).sum())
 }
 
-/// Describes a drill, on any process, that has been announced and has not finished.
+/// Returns a description of a drill that any process has announced and not yet finished, if there is one.
 fn running_drill(state: &State, now: Timestamp) -> Option<String> {
     let mut open = open_alerts(state, "drill/").filter(|(key, _)| key.matches('/').count() == 1);
     open.find_map(|(_, number)| {

@@ -35,8 +35,8 @@ use crate::config::{Acme, Tls};
 
 const CHALLENGE_PROTOCOL: &[u8] = b"acme-tls/1";
 const NO_ACCOUNT: &str = "urn:ietf:params:acme:error:accountDoesNotExist";
-/// How often to check whether renewal is due. The wall clock can jump, so it is polled instead of sleeping until
-/// the due time.
+/// How often to check whether renewal is due. The task polls instead of sleeping until the due time, because the
+/// wall clock can jump.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 const ORDER_TIMEOUT: Duration = Duration::from_secs(180);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
@@ -56,8 +56,8 @@ pub(crate) struct Renewal {
 }
 
 impl Renewal {
-    /// Starts with the certificate from an earlier run. If there is none, handshakes fail until one has been
-    /// obtained.
+    /// Loads the certificate saved by an earlier run. If there is no saved certificate, handshakes fail until one
+    /// has been obtained.
     pub(crate) fn open(settings: &Acme, data: &Path) -> Self {
         let authority = &settings.directory[url::Position::BeforeHost..url::Position::AfterPort];
         let current = watch::Sender::new(Resolver::default().into_config());
@@ -93,7 +93,8 @@ impl Renewal {
             }
             tracing::info!(domain, "obtained a certificate");
             backoff.reset();
-            // If a new certificate is already due, the clock is probably wrong. Pause to avoid ordering in a loop.
+            // If a new certificate is already due for renewal, the clock is probably wrong. Pause to avoid ordering
+            // certificates in a loop.
             if is_due(self.validity(), clock.now()) {
                 clock.sleep(WRONG_CLOCK_PAUSE).await;
             }
@@ -132,7 +133,8 @@ impl Renewal {
         }
         let key = order.finalize().await?;
         let chain = order.poll_certificate(&retry_policy).await?;
-        // Store both in one file, so that a crash cannot leave a key paired with the wrong certificate.
+        // Store the key and the certificate in one file, so that a crash cannot leave a key paired with the wrong
+        // certificate.
         disk::replace(&self.certificate_file(), format!("{key}\n{chain}").as_bytes())?;
         self.key = Some(self.read()?);
         Ok(())
@@ -194,7 +196,8 @@ fn challenge_certificate(domain: &str, digest: &[u8]) -> Result<CertifiedKey, Bo
     let signer = rustls::crypto::aws_lc_rs::sign::any_supported_type(&PrivateKeyDer::Pkcs8(
         key.serialize_der().into(),
     ))?;
-    // Skip parsing the certificate, because only certificate authorities recognize its critical extension.
+    // Skip parsing the certificate. It has a critical extension that only certificate authorities recognize, so
+    // parsing would fail.
     Ok(CertifiedKey::new(vec![params.self_signed(&key)?.der().clone()], signer))
 }
 

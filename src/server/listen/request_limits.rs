@@ -15,12 +15,13 @@ use pd_pipeline::overload::reads_allowed;
 
 use crate::status::load::Load;
 
-/// Health endpoints, which are served from memory. They matter most under load, so their limit is not reduced then.
+/// Health endpoints, which are served from memory. Their limit is not reduced under load, because that is when they
+/// matter most.
 const HEALTH_PATHS: &[&str] = &["/health", "/metrics", "/status"];
 /// Path prefixes where users reply to notifications. Opening the page behind a link is part of acknowledging, so it
 /// does not count as a read.
 const REPLY_PATHS: &[&str] = &["/a/", "/answers/"];
-/// Anyone can send sign-in requests, so they have a small, separate limit.
+/// The sign-in path. It has a small, separate limit, because anyone can send sign-in requests.
 const SIGN_IN: &str = "/login";
 const SIGN_INS_MAX: usize = 256;
 /// Maximum number of live page refreshes in progress or queued. They are counted separately, so that they cannot
@@ -118,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn replies_count_as_commands_and_posted_queries_as_reads() {
+    fn method_and_path_determine_whether_request_is_read_only() {
         for (method, path, expected) in [
             (Method::GET, "/incidents", true),
             (Method::HEAD, "/i/4", true),

@@ -16,14 +16,15 @@ use tower::ServiceExt as _;
 
 use crate::startup::key_guard::{self, KeyGuard};
 
-/// These describe the server itself, so they must respond regardless of the store's condition.
+/// Paths that bypass the gate. They report on the server itself, so they must respond regardless of the store's
+/// condition.
 const UNGATED_PATHS: &[&str] = &["/health", "/metrics"];
 
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
 pub(crate) struct StateGate {
     pub(crate) incidents: Handle<Incidents>,
-    /// `None` on SQLite.
+    /// The read barrier, or `None` on SQLite.
     pub(crate) barrier: Option<ReadBarrier>,
     pub(crate) key_guard: KeyGuard,
     pub(crate) buffer: Option<Buffer>,
@@ -86,8 +87,8 @@ async fn respond_when_current(State(gate): State<Arc<StateGate>>, request: Reque
     response
 }
 
-/// Whether the request is for the status, which lists the buffered alerts, or is one that `pd trigger --service`
-/// makes.
+/// Whether the request can be served while the database is down. This covers the status endpoint, which lists the
+/// buffered alerts, and the requests that `pd trigger --service` makes.
 fn works_without_database(request: &Request) -> bool {
     let segments: Vec<_> = request.uri().path().split('/').skip(1).collect();
     matches!(

@@ -56,7 +56,8 @@ impl FileCertificates {
         Ok(Self { http, email, resource_health })
     }
 
-    /// Reloads the certificates for new connections. If any fails to load, none is replaced.
+    /// Reloads the certificates for new connections. If any certificate fails to load, all the current ones are
+    /// kept.
     pub(crate) fn reload(&self, config: &Config) {
         let mut seen = Vec::new();
         let pairs =
@@ -111,8 +112,8 @@ pub(crate) fn load(tls: &Tls) -> Result<CertifiedKey, Error> {
     })
 }
 
-/// Returns the certificate's validity period. The TLS library exposes these dates only in errors, so this verifies
-/// the certificate at a time in the far past and one in the far future.
+/// Returns the certificate's validity period. The TLS library exposes these dates only in errors, so this provokes
+/// the errors by verifying the certificate once in the far past and once in the far future.
 pub(super) fn validity(key: &CertifiedKey) -> Option<Span> {
     let leaf = webpki::EndEntityCert::try_from(key.cert.first()?).ok()?;
     let bound_beyond = |seconds| {

@@ -2,7 +2,7 @@
 //!
 //! All journals are copied at a single point in time. Stores in separate files cannot be opened at the same
 //! instant, so every cursor is checked against its journal, and the stores are reopened if an entry was written in
-//! between. The archive is copied last, because the journals refer to it but it never refers to them.
+//! between. The archive is copied last, because the journals refer to the archive but not the other way around.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -14,8 +14,8 @@ use super::manifest::{self, BackupFile, Manifest};
 use super::stores::{self, StoresByRole};
 use super::{Error, Installation, Summary, database, files, progress, recover, verify};
 
-/// Maximum number of attempts to open the stores with matching cursors. If they still do not match, the
-/// installation itself needs `pd recover`.
+/// Maximum number of attempts to open the stores at a point where their cursors match. If the cursors never match,
+/// the installation itself is inconsistent and needs `pd recover`.
 pub(super) const OPEN_ATTEMPTS_MAX: u32 = 20;
 
 /// Copies all stores and the key file into the new directory `to`, at a single point in time. The server may be
@@ -34,13 +34,13 @@ pub fn backup(installation: &Installation, to: &Path) -> Result<Summary, Error> 
         copy_all(installation, to)
     };
     if result.is_err() {
-        // A partial backup is useless. If it cannot be removed, the first error is still the one to report.
+        // A partial backup is useless, so remove it. If the removal fails too, report the original error.
         drop(std::fs::remove_dir_all(to));
     }
     result
 }
 
-/// Where [`backup_atomically`] writes until the backup is complete.
+/// Returns the temporary path that [`backup_atomically`] writes to until the backup is complete.
 pub(super) fn partial_path(to: &Path) -> PathBuf {
     disk::with_suffix(&normalized(to), ".partial")
 }
@@ -56,7 +56,7 @@ fn normalized(path: &Path) -> PathBuf {
 /// Returns an error if [`backup`] fails, or if an earlier backup to `to` has not finished.
 pub fn backup_atomically(installation: &Installation, to: &Path) -> Result<Summary, Error> {
     let (to, partial) = (&normalized(to), partial_path(to));
-    // This also finds a dangling symbolic link.
+    // Unlike `exists`, this also detects a dangling symbolic link.
     if to.symlink_metadata().is_ok() {
         return Err(Error::BackupExists(to.to_owned()));
     }

@@ -1,5 +1,5 @@
-//! Finds the API tokens that a restore would bring back or remove, and schedules their revocation. The server
-//! revokes them at its next start, before it serves any requests.
+//! Finds the API tokens that a restore would reinstate or remove, and schedules the revocation of reinstated
+//! tokens. The server revokes them at its next start, before it serves any requests.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::REVOKED_TOKENS;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct TokenChanges {
     /// Tokens that were revoked after the backup and would be valid again. If there is no current data to compare
-    /// with, all tokens in the backup.
+    /// with, this lists all tokens in the backup.
     pub restored: Vec<Arc<Token>>,
     /// Tokens that were created after the backup and would no longer be valid.
     pub removed: Vec<Arc<Token>>,
@@ -32,7 +32,7 @@ pub struct TokenChanges {
     pub returning_feeds: Vec<FeedId>,
 }
 
-/// Determines which API tokens a restore would bring back, and which it would remove.
+/// Determines which API tokens a restore would reinstate, and which it would remove.
 ///
 /// # Errors
 /// Returns an error if the backup cannot be read.

@@ -24,8 +24,8 @@ use super::restore::replace_files;
 use super::stores::block_on_local;
 use super::{Error, Finding, Installation, Summary, files};
 
-/// A copy from Cassandra fails if a server deletes expired data just as it is being read. That is unlikely to
-/// happen twice, so the copy is retried.
+/// Maximum number of attempts to copy from a live Cassandra cluster. A copy fails if a server deletes expired data
+/// just as it is being read, which is unlikely to happen twice.
 const LIVE_COPY_ATTEMPTS: u32 = 3;
 const LIVE_COPY_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(5));
 
@@ -43,7 +43,7 @@ fn with_stores(installation: &Installation, stores: Stores, data: &Path) -> Inst
     other
 }
 
-/// Runs the work in a new directory, which is removed afterwards.
+/// Runs `work` with a new staging directory, which is removed afterward.
 fn in_staging<T>(staging: &Path, work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
     drop(std::fs::remove_dir_all(staging));
     files::create_dir(staging)?;
@@ -99,8 +99,8 @@ fn copy_to_files(installation: &Installation, to: &Path) -> Result<Installation,
     Ok(copy)
 }
 
-/// Restores a backup to a shared database. An interrupted restore must be run again. It leaves behind the old data,
-/// empty tables, or an unfinished copy that no server will accept.
+/// Restores a backup to a shared database. An interrupted restore must be run again. Depending on when it was
+/// interrupted, it leaves behind the old data, empty tables, or an unfinished copy that no server will accept.
 pub(super) fn restore(installation: &Installation, from: &Path, replace: bool) -> Result<Summary, Error> {
     let manifest = Manifest::verify(from)?;
     files::create_dir(&installation.data)?;
@@ -128,8 +128,8 @@ pub(super) fn restore(installation: &Installation, from: &Path, replace: bool) -
     in_staging(&staging, || {
         let unpacked = with_stores(installation, stores_of(&manifest), &staging);
         let summary = replace_files(&unpacked, from, false)?;
-        // After a key rotation, the current key file still decrypts older backups, and the other servers already
-        // have it.
+        // Keep the current key file if it can decrypt the backup, since the other servers already have that file.
+        // It can decrypt older backups even after a key rotation.
         let keeps_key = super::check_key(&unpacked, &key).is_ok();
         let replaces_anything = holds_data || (key.exists() && !keeps_key);
         let replaced =
@@ -173,14 +173,15 @@ fn check_all_nodes_up(stores: &OpenStores) -> Result<(), Error> {
 }
 
 async fn clear(stores: &OpenStores) -> Result<(), Error> {
-    // A new keyspace is left alone, so that it can be restored to while a datacenter is down.
+    // Skip clearing a new keyspace, so that a backup can be restored to it while a datacenter is down.
     if !stores.is_empty().await? {
         for store in stores.on_cassandra() {
             store.clear().await?;
         }
     }
     for store in stores.on_postgres() {
-        // Do this first, so that a process that has been suspended until now cannot write into the emptied tables.
+        // Begin a new generation before clearing the tables. Otherwise a suspended process could wake up and write
+        // into the emptied tables.
         store.resume().await?;
         store.clear().await?;
     }
@@ -227,8 +228,8 @@ fn stores_of(manifest: &Manifest) -> Stores {
     Stores { intakes: file("doors"), incidents: file("incidents"), ..Stores::from_default(file("notify")) }
 }
 
-/// Runs recovery on PostgreSQL. Servers may be running. They cannot append during the recovery, and restart
-/// afterward.
+/// Runs recovery on PostgreSQL. Servers may be running, but they cannot append during the recovery, and they
+/// restart afterward.
 pub(super) fn recover(installation: &Installation, apply: bool) -> Result<Vec<Finding>, Error> {
     block_on_local(async || {
         let snapshot = open(installation, Purpose::Reading).await?;

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::Error;
 
-/// What was done for one store.
+/// The result of initializing one store.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct InitResult {
     /// The store's URL.
@@ -23,7 +23,7 @@ pub struct InitResult {
     pub replication: Option<String>,
 }
 
-/// Creates any missing keyspaces and tables, and leaves existing ones alone. If `replication` is `None`, five
+/// Creates any missing keyspaces and tables, and leaves existing ones unchanged. If `replication` is `None`, five
 /// replicas are spread across the cluster's datacenters.
 ///
 /// # Errors

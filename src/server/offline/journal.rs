@@ -98,7 +98,7 @@ fn entries(
     Ok(())
 }
 
-/// Returns an entry's metadata, along with its content or the reason why that cannot be read.
+/// Returns an entry's metadata, along with its content or the reason why the content cannot be read.
 fn line(log: &JournalName, seq: Seq, entry: &Entry) -> Value {
     let mut line = Map::new();
     line.insert("log".to_owned(), json!(log));
@@ -154,7 +154,7 @@ fn entry_content(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Map<Strin
     Ok([(key.to_owned(), Value::from(items))].into_iter().collect())
 }
 
-/// An event with its body as JSON, or as text if it is not JSON.
+/// Returns an event as JSON. The body is embedded as JSON if it parses, and as text otherwise.
 fn event(record: intake_journal::Record<'_>) -> Result<Value, String> {
     let mut event = serde_json::to_value(&record.head).map_err(|error| error.to_string())?;
     event["body"] = serde_json::from_slice(record.body)

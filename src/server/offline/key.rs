@@ -15,8 +15,8 @@ use crate::startup::has_matching_keys;
 
 /// Rotates the installation's key. Data that was encrypted with the old key can still be decrypted.
 ///
-/// If other processes have copies of the key file, rotation takes two steps. The first announces the new key, and
-/// the second, with `finish`, starts using it.
+/// If other processes have copies of the key file, rotation takes two steps. The first step announces the new key,
+/// and the second step, with `finish` set, starts using it.
 ///
 /// # Errors
 /// Returns an error if the key cannot be rotated, in which case the key file is unchanged.
@@ -26,8 +26,8 @@ pub fn rotate_key(installation: &Installation, finish: bool) -> Result<RotationR
         return Err(Error::NoInstallation(path));
     }
     let is_shared = installation.config.store.are_shared();
-    // Verify the key first. The operator copies the result to every server, so a wrong key would overwrite their
-    // working ones.
+    // Verify the key first. The operator copies the rotated key file to every server, so rotating the wrong key
+    // would overwrite their working keys.
     if is_shared {
         check_key(installation, &path)?;
     }
@@ -52,8 +52,8 @@ pub fn check_key(installation: &Installation, file: &Path) -> Result<(), Error> 
     if has_matching_keys(&keyring, &state) { Ok(()) } else { Err(Error::WrongKey(file.to_owned())) }
 }
 
-/// Copies a key file into the data directory. A different existing key is kept under another name, because it may
-/// be the only copy.
+/// Copies a key file into the data directory. If a different key is already there, it is kept under another name,
+/// because it may be the only copy.
 ///
 /// # Errors
 /// Returns an error if the key does not belong to this installation or cannot be copied. The existing key is then
@@ -70,7 +70,8 @@ pub fn install_key(installation: &Installation, from: &Path) -> Result<(), Error
             Ok(()) => {}
             Err(error @ Error::WrongKey(_)) => return Err(error),
             Err(error) if path.exists() => return Err(Error::KeyUnverified(Box::new(error))),
-            // There is no existing key to lose, and the server checks this one once the store is reachable again.
+            // There is no existing key to lose, and the server verifies the new key once the store is reachable
+            // again.
             Err(_) => {}
         }
         files::create_dir(&installation.data)?;

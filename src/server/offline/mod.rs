@@ -59,8 +59,8 @@ pub struct Installation {
     pub data: PathBuf,
 }
 
-/// A boxed future. An `async fn`, along with everything it calls, would be compiled again in each crate that awaits
-/// it.
+/// A boxed future, used instead of `async fn`. An `async fn` and everything it calls would be compiled again in
+/// each crate that awaits it.
 type Work<'a, T> = futures_util::future::LocalBoxFuture<'a, Result<T, Error>>;
 
 /// Result of a backup or a restore.

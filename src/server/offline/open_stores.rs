@@ -20,15 +20,15 @@ use super::{Error, files};
 use crate::{archive_path, journal_path};
 use pd_wire::status::Process;
 
-/// Number of concurrent appends to SQLite, which commits them together. `join_all` preserves polling order only up
-/// to this many futures.
+/// Number of concurrent appends to SQLite, which commits them together. It cannot be higher, because `join_all`
+/// preserves polling order only up to this many futures.
 const CONCURRENT_APPENDS: usize = 30;
 
-/// A process that has reported within this time is assumed to be running.
+/// A process that has written a status report within this time is assumed to be running.
 const RECENTLY_SEEN: Duration = Duration::from_secs(60);
 
 pub(super) struct OpenStores {
-    /// The distinct store URLs. The archive's comes last, unless it shares a store with journals.
+    /// The distinct store URLs. The archive's URL comes last, unless the archive shares a store with journals.
     pub(super) names: Vec<String>,
     pub(super) stores: Vec<OpenStore>,
     /// `None` if the installation has never had an archive.
@@ -104,8 +104,8 @@ impl OpenStores {
     ) -> Result<Self, Error> {
         let clock: SharedClock = Arc::new(SystemClock::new());
         let mut opened = Self { names: Vec::new(), stores: Vec::new(), archive: None, databases: Vec::new() };
-        // Open each reader before the journal that it reads, so that no cursor is ahead of its journal. The archive
-        // comes last, because all the others refer to it.
+        // Open each reader's store before the store that it reads from, so that no cursor is ahead of its journal.
+        // The archive comes last, because all the journals refer to it.
         for (_, url) in urls.journals().into_iter().rev().chain([("archive", &urls.archive)]) {
             if !matches!(url, StoreUrl::Sqlite(_)) && opened.database(url).is_none() {
                 let database =
@@ -160,7 +160,7 @@ impl OpenStores {
         StoresByRole { intakes, incidents, notify: journal_for(JournalName::notify()) }
     }
 
-    /// Fails if any process has recently reported to one of the shared stores.
+    /// Fails if any process has recently written a status report to one of the shared stores.
     pub(super) async fn check_no_processes(&self) -> Result<(), Error> {
         let since = SystemClock::new().now().minus(RECENTLY_SEEN);
         for (name, database) in &self.databases {
@@ -186,8 +186,8 @@ impl OpenStores {
         self.stores.iter().find(|store| store.has(role)).expect("every role has a store")
     }
 
-    /// Returns the names of the installation's journals, ignoring any that are in a store that does not have their
-    /// role.
+    /// Returns the names of the installation's journals. A journal is ignored if its store is not configured for
+    /// that journal's role.
     pub(super) async fn journal_names(&self) -> Result<Vec<JournalName>, Error> {
         let mut logs = Vec::new();
         for store in &self.stores {

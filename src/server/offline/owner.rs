@@ -1,5 +1,5 @@
-//! Fixes file ownership. Administrators often run as root and the server does not, so files that root creates are
-//! given to the data directory's owner.
+//! Fixes file ownership. Administrators often run commands as root while the server runs as another user, so files
+//! created by root are transferred to the data directory's owner.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, lchown};
@@ -9,7 +9,7 @@ use pd_base::disk;
 
 use super::{Error, Installation, stores};
 
-/// Runs `work`, then gives the files that it created to the data directory's owner, even if it failed.
+/// Runs `work`, then transfers the files that it created to the data directory's owner, even if `work` failed.
 pub(super) fn keeping_owner<T>(
     installation: &Installation,
     work: impl FnOnce() -> Result<T, Error>,

@@ -1,4 +1,4 @@
-//! Estimates the progress of a backup or restore from file sizes, because the copy itself reports none.
+//! Estimates the progress of a backup or restore from file sizes, because the copy itself does not report progress.
 
 use std::path::Path;
 
@@ -18,11 +18,12 @@ pub(super) fn space_needed(installation: &Installation, to: &Path) -> u64 {
     if !installation.config.store.are_shared() {
         return backup_progress(installation, to).1;
     }
-    // A database's own size says little about its compressed copy, so the previous backup is the estimate.
+    // A database's size is a poor predictor of the size of its compressed copy, so estimate from the previous
+    // backup.
     let siblings = std::fs::read_dir(disk::parent_dir(to)).into_iter().flatten().flatten();
     let previous =
         siblings.map(|entry| entry.path()).filter(|path| path.join(super::manifest::NAME).exists()).max();
-    // Double it, because the data is staged before the backup is written.
+    // Double the size, because the data is staged before the backup is written.
     previous.map_or(0, |path| 2 * dir_size(&path))
 }
 

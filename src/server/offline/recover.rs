@@ -1,11 +1,11 @@
 //! Finds cursors that do not match the journals they point into, and corrects them on request.
 //!
 //! A cursor stops matching when one store is restored from an older backup than the others. Entries that were read
-//! and then lost remain processed, because their facts are in the reader's journal. Entries written since then
-//! still have to be read.
+//! before they were lost still count as processed, because their facts are in the reader's journal. Entries written
+//! since the restore still have to be read.
 //!
-//! Nothing records which entries those are, but each of the reader's entries has a timestamp. Everything in the
-//! source up to the time of the last read is treated as read, and everything newer as unread.
+//! Nothing records which entries are still unread, but each of the reader's entries has a timestamp. Source entries
+//! up to the time of the last read are treated as read, and newer entries as unread.
 
 use std::sync::Arc;
 
@@ -72,8 +72,8 @@ fn correct_cursors(installation: &Installation) -> Result<Vec<Finding>, Error> {
     let journals = StoresByRole::new(&open);
     let found = stores::block_on(find_mismatches(&journals))?;
     if found.iter().any(Mismatch::is_repairable) {
-        // Write the marker first, so that messages that may have been sent are not sent again, even if this process
-        // is killed.
+        // Write the restore marker first. Even if this process is killed, the marker prevents resending messages
+        // that may already have been sent.
         files::write(&installation.data.join(RESTORED), format!("{}\n", clock.now().to_iso()).as_bytes())?;
         files::sync_dir(&installation.data)?;
         stores::block_on(write_cursors(&journals, &found, clock.now()))?;
@@ -170,7 +170,7 @@ async fn id_before(journal: &dyn JournalStore, log: &JournalName, at: Seq) -> Re
 }
 
 /// Returns the time of the reader's last entry with a cursor into `source`. If no such entry remains, returns the
-/// time of its oldest entry.
+/// time of the reader's oldest entry.
 async fn last_read_at(
     journal: &dyn JournalStore,
     reader: &JournalName,
@@ -195,7 +195,7 @@ async fn last_read_at(
     Ok(read_until.unwrap_or(Timestamp::EPOCH))
 }
 
-/// The first entry written after `read_until`, and the number of entries from there on.
+/// Returns the slot of the first entry written after `read_until`, and the number of entries from that slot onward.
 async fn first_entry_after(
     journal: &dyn JournalStore,
     source: &JournalName,

@@ -1,8 +1,8 @@
 //! Replaces an installation's data with a backup.
 //!
 //! Each file is first copied next to its destination. Then the old files are moved aside and the copies are renamed
-//! into place. If that fails partway, it is rolled back. The marker that starts a new epoch is written before the
-//! renames, so that nothing is sent twice even if power is lost during them.
+//! into place. If a rename fails, the earlier renames are rolled back. The marker that starts a new epoch is
+//! written before the renames, so that nothing is sent twice even if power is lost partway through.
 
 use std::path::{Path, PathBuf};
 
@@ -22,8 +22,9 @@ struct FileRestore {
     to: PathBuf,
 }
 
-/// Replaces an installation's data with a backup and starts a new epoch, so that nothing is sent again. Existing
-/// data is an error unless `replace` is set, in which case it is moved aside within the data directory.
+/// Replaces an installation's data with a backup, and starts a new epoch so that no notification is resent. If
+/// there is existing data, this fails unless `replace` is set, in which case the data is moved aside within the
+/// data directory.
 ///
 /// # Errors
 /// Returns an error if the backup does not match the configuration, a server is running, or files cannot be
@@ -108,7 +109,7 @@ fn destinations(
         }
         restores.push(FileRestore { from: from.join(&part.name), to });
     }
-    // An installation that never opened its archive has none.
+    // The backup has no archive if the installation never opened one.
     if let Some(part) = manifest.file_with("archive") {
         restores.push(FileRestore { from: from.join(&part.name), to: stores::archive_file(installation)? });
     }

@@ -90,7 +90,7 @@ pub(super) fn open_read_only(installation: &Installation) -> Result<Vec<StoreWit
     Ok(stores)
 }
 
-/// Opens all journal stores for reading while a server may be running. On PostgreSQL, they show a consistent
+/// Opens all journal stores for reading while a server may be running. On PostgreSQL, the stores show a consistent
 /// snapshot.
 pub(super) fn open_for_reading(installation: &Installation) -> Result<StoresByRole, Error> {
     if !installation.config.store.are_shared() {

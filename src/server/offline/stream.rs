@@ -11,7 +11,8 @@ use super::{Error, Installation, checked_backup, files};
 /// Maximum number of entries in a stream. A backup contains only its stores, its key and its manifest.
 const FILES_MAX: usize = 16;
 
-/// A backup staged in the data directory. It is removed on drop or, failing that, when the next one is staged.
+/// A backup staged in the data directory. It is removed on drop. If that does not happen, it is removed when the
+/// next backup is staged.
 pub struct Staged {
     path: PathBuf,
     _lock: File,
@@ -66,7 +67,8 @@ pub fn read_stream(installation: &Installation, from: &mut dyn Read, source: &Pa
     let staged = Staged::new(installation)?;
     files::create_dir(staged.path())?;
     for (count, entry) in tar::Archive::new(from).entries().map_err(stream_error)?.enumerate() {
-        // If the input is not a tar file, the library's error quotes its content, which may be binary or secret.
+        // If the input is not a tar file, replace the library's error. That error quotes the input, which may be
+        // binary or secret.
         let unreadable =
             |error| if count == 0 { Error::NotTar(source.to_owned()) } else { Error::UnreadableTar(error) };
         let mut entry = entry.map_err(unreadable)?;
@@ -88,8 +90,8 @@ pub fn read_stream(installation: &Installation, from: &mut dyn Read, source: &Pa
     Ok(staged)
 }
 
-/// Converts the I/O error to text, so that a broken pipe is not ignored as it is elsewhere. Here it means that the
-/// backup was not made.
+/// Wraps an I/O error as text, so that a broken pipe is reported. Other commands ignore a broken pipe, but here it
+/// means that the backup was not delivered.
 fn stream_error(error: io::Error) -> Error {
     Error::Stream(error.to_string())
 }

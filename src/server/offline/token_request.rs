@@ -18,7 +18,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TokenState {
     Active,
-    /// No server is running. The token will work once one starts.
+    /// No server is running. The token will work once a server starts.
     Pending,
 }
 

@@ -35,7 +35,7 @@ pub(super) fn verify(backup: &Path) -> Result<Manifest, Error> {
     if !has_matching_keys(&Keyring::load(&backup.join("key"))?, &state) {
         return Err(invalid("the backup's key file cannot decrypt the user data".to_owned()));
     }
-    // SQLite creates these files even for reading, but only a writer removes them.
+    // Remove the WAL files. SQLite creates them even for a reader, but only a writer removes them.
     for file in &manifest.files {
         for suffix in ["-wal", "-shm"] {
             drop(std::fs::remove_file(backup.join(format!("{}{suffix}", file.name))));

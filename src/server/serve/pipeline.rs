@@ -22,8 +22,8 @@ use crate::stores::StoreKind;
 pub(super) struct Pipeline {
     pub(super) stages: Tasks,
     pub(super) jobs: BoxFuture<'static, ()>,
-    /// This process's intake, which is opened lazily. An event may open it during startup. If none arrives, a
-    /// failed startup leaves no intake journals behind.
+    /// This process's intake. It is opened lazily, so that a failed startup leaves no intake journals behind unless
+    /// an event has already arrived.
     pub(super) intake: FirstIntake,
     pub(super) intake_deps: Deps,
 }
@@ -40,8 +40,8 @@ impl Server {
         pipeline.stages.finish_loading().await?;
         if matches!(self.stores.kind, StoreKind::Files(_)) {
             upgrade.prepare().await?;
-            // Enable compression only after the backup, because the release that restores it may be unable to read
-            // compressed entries.
+            // Enable compression only after the pre-upgrade backup, because the older release that would restore
+            // the backup may be unable to read compressed entries.
             self.stores.files.iter().for_each(|file| file.start_packing());
         } else {
             let peers = self.peers.subscribe();
@@ -59,14 +59,14 @@ impl Server {
         } = pipeline;
         self.stages.spawn_on(self.loops.watch("incidents", Incidents::run(incidents)), threads);
         if matches!(self.stores.kind, StoreKind::Files(_)) {
-            // This must happen before anything can be sent, because the messages in a restored backup may have been
-            // sent already.
+            // Determine the epoch before anything can be sent, because the messages in a restored backup may have
+            // been sent already.
             self.epoch.send_replace(Some(epoch::epoch(&self.data_dir, &self.env, &self.incidents).await?));
         }
         if let Some(buffer) = intake_deps.buffer.clone() {
             let outage_task = outage::run(buffer, intake_deps.clone(), self.commands.clone(), messenger);
-            // Its dry runs are as CPU-heavy as a stage, so it runs on the stage threads. It keeps the command
-            // intake open, so it must stop with the listener.
+            // The outage task runs on the stage threads, because its dry runs are as CPU-heavy as a stage. It must
+            // stop with the listener, because it keeps the command intake open.
             threads.spawn(self.serving.clone().run_until_cancelled_owned(outage_task));
         }
         // If this fails, for example on a full disk, the process still serves reads and tries again when the next

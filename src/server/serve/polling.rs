@@ -1,4 +1,5 @@
-//! Starts the tasks that poll providers for replies and stop notifications that no longer need to ring.
+//! Starts the tasks that poll providers for replies, and that cancel ringing notifications once they are no longer
+//! needed.
 
 use std::sync::Arc;
 

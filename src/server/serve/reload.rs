@@ -1,7 +1,7 @@
 //! Reloads the configuration on SIGHUP.
 //!
-//! Certificates, `[backup]` and `[watch]` are applied immediately. All other settings are wired into the stages and
-//! the API and require a restart, which only delays alert sources.
+//! Certificates, `[backup]` and `[watch]` are applied immediately. All other settings are built into the stages and
+//! the API at startup, so changing them requires a restart. For alert sources, a restart causes only a delay.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -52,7 +52,8 @@ impl Reloader {
             }
         };
         server.sources.reload_hint.send_replace(hint);
-        // Do this even if the reload failed, so that an unrelated mistake does not hold up a renewed certificate.
+        // Reload the certificates even if the configuration is invalid, so that an unrelated mistake does not hold
+        // up a renewed certificate.
         self.certificates.reload(&server.sources.config.borrow());
     }
 
@@ -79,7 +80,8 @@ fn fixed_part(file: &Path) -> Table {
     let mut table: Table =
         encoding::read_file(file).ok().and_then(|text| text.parse().ok()).unwrap_or_default();
     table.retain(|key, _| !RELOADABLE_SECTIONS.contains(&key));
-    // Mask the paths, because only adding or removing them requires a restart.
+    // Mask the certificate and key paths, because changing a path does not require a restart. Only adding or
+    // removing one does.
     for section in ["tls", "smtp"] {
         for key in ["cert", "key"] {
             if let Some(path) = table.get_mut(section).and_then(|section| section.get_mut(key)) {

@@ -43,7 +43,7 @@ impl Server {
         (process, Predecessor::Reports(first_reports))
     }
 
-    /// Starts the activity recorder. The command intake stays open until it has written its final record.
+    /// Starts the activity recorder. The command intake stays open until the recorder has written its final record.
     pub(super) fn start_recorder(
         &mut self,
         predecessor: Predecessor,

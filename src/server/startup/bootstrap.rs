@@ -62,8 +62,8 @@ impl BootstrapResult {
     }
 }
 
-/// Creates everything that a new installation needs. The context is written first, because a token that was never
-/// saved is useless.
+/// Creates everything that a new installation needs. The CLI context is saved first, so that an interruption cannot
+/// leave the installation with a token that was never saved.
 pub(crate) async fn create_installation(
     (commands, incidents): (&CommandIntake, &watch::Receiver<Arc<State>>),
     keyring: &Keyring,
@@ -155,8 +155,9 @@ fn local_time_zone() -> String {
 
 /// Restores the previous context after a rejected bootstrap.
 ///
-/// Another startup has already succeeded, possibly one that was interrupted right after submitting its command. Our
-/// token is therefore useless, and the previous context may hold the valid one.
+/// A rejection means that another startup has already created the installation, possibly one that was interrupted
+/// right after submitting its command. Our token is therefore invalid, and the previous context may hold the valid
+/// token.
 fn restore_context(contexts: &mut Contexts, name: &str, before: &Contexts) -> Result<(), Error> {
     match before.get(name) {
         Ok(context) => contexts.add(context.clone(), true)?,

@@ -94,7 +94,7 @@ impl DataDir {
     }
 }
 
-/// Whether the directory has a layout file, which a new one does not. Fails if the layout is unsupported.
+/// Whether the directory has a layout file. A new directory has none. Fails if the layout is unsupported.
 fn has_layout(path: &Path) -> Result<bool, Error> {
     match read(&path.join("layout"))? {
         Some(found) if found.parse() != Ok(LAYOUT) => Err(Error::Layout { path: path.to_owned(), found }),
@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn open_creates_locks_and_validates_directory() {
+    fn open_creates_and_locks_data_directory() {
         let parent = tempfile::tempdir().unwrap();
         let path = parent.path().join("a/b");
         let open = || DataDir::open(&path, None, &SystemIds);

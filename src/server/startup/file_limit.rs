@@ -7,7 +7,8 @@ use crate::config::DEFAULT_CONNECTIONS;
 /// File descriptors reserved for everything other than client connections: 50 for the stores, up to 300 for
 /// in-flight messages, some for cluster nodes, and 64 for connections that are being rejected or closed.
 const RESERVED_FILES: u64 = 512;
-/// If the limit is low, half of the file descriptors are reserved instead, but never fewer than this.
+/// The minimum reserve. If the open file limit is low, only half of the file descriptors are reserved, but never
+/// fewer than this.
 const RESERVED_FILES_MIN: u64 = 160;
 /// Minimum number of connections, however low the limit is.
 const CONNECTIONS_MIN: u64 = 16;
@@ -43,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn connection_limit_leaves_reserved_file_descriptors() {
+    fn connection_limit_is_lowered_to_keep_file_descriptors_in_reserve() {
         for (configured, files, expected) in [
             (20_000, None, 20_000),
             (20_000, Some(1 << 20), 20_000),

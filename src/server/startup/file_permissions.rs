@@ -1,5 +1,6 @@
 //! Checks whether other OS users can read the data directory, the key file, or any store outside the data
-//! directory. Each warning includes the command that fixes the problem. None of them stops the server from running.
+//! directory. Each warning includes the command that fixes the problem. These warnings never stop the server from
+//! running.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -70,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn warns_about_readable_paths_and_suggests_chmod() {
+    fn warning_suggests_chmod_for_paths_readable_by_other_users() {
         let parent = tempfile::tempdir().unwrap();
         let data = parent.path().join("it's");
         let other = parent.path().join("db");

@@ -34,7 +34,7 @@ pub(crate) struct FormatUpgrade {
     pub(crate) incidents: watch::Receiver<Arc<State>>,
     pub(crate) clock: SharedClock,
     pub(crate) backup: Backup,
-    /// Shown by `pd status`.
+    /// A problem with the upgrade, which `pd status` shows.
     pub(crate) problem: watch::Sender<Option<String>>,
     pub(crate) has_backup: bool,
 }
@@ -131,8 +131,8 @@ fn check_supported(state: &State) -> Result<(), Error> {
 }
 
 fn migration_blocker(reports: &[ProcessReport], now: Timestamp) -> Option<String> {
-    // An empty list means that status reports have not been exchanged yet. Afterward, it includes at least this
-    // server's.
+    // An empty list means that status reports have not been exchanged yet. After the first exchange, the list
+    // includes at least this server's report.
     if reports.is_empty() {
         return Some("checking the versions of the other servers before migrating the data".to_owned());
     }
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn migration_waits_only_for_running_servers_that_cannot_read_the_result() {
+    fn migration_is_blocked_while_an_outdated_server_is_running() {
         let blocker_with = |peer| migration_blocker(&[report("a", "0.4.0", NEWEST, 0), peer], NOW);
         assert!(migration_blocker(&[], NOW).is_some());
         assert_eq!(blocker_with(report("b", "0.3.0", 6, 10)), None);

@@ -1,7 +1,8 @@
 //! API tokens requested from the server's own machine.
 //!
 //! A request is a file in the data directory, which the server picks up to create the token. This works with every
-//! kind of store. Write access to that directory is sufficient authorization, because it also holds the key file.
+//! kind of store. Write access to that directory is sufficient authorization, because the directory also holds the
+//! key file.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -25,8 +26,8 @@ use super::data_dir::DataDir;
 
 /// The subdirectory of the data directory that holds token requests. It exists only while there are requests.
 pub const TOKEN_REQUESTS: &str = "asked-tokens";
-/// How often to check for requests. It is short because a user is waiting, and a check that finds nothing costs
-/// only one system call.
+/// How often to check for requests. The interval is short because a user is waiting, and a check that finds nothing
+/// costs only one system call.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum size of a request file. Larger files are ignored.
 const REQUEST_BYTES_MAX: u64 = 4096;

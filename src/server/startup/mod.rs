@@ -36,7 +36,7 @@ pub(super) struct Startup {
     pub(super) contexts: Option<PathBuf>,
     pub(super) url: Url,
     pub(super) key_guard: key_guard::KeyGuard,
-    /// Nothing is sent until this is set.
+    /// The current epoch. No notification is sent until it is set.
     pub(super) epoch: watch::Sender<Option<u32>>,
     /// The reason that this process is not sending, which is shown in its status.
     pub(super) problem: watch::Sender<Option<String>>,
@@ -90,10 +90,11 @@ impl Startup {
         self.watch_key().await;
     }
 
-    /// Watches for another server re-encrypting everything with a key that this one never received.
+    /// Detects when another server has re-encrypted all user data with a key that this server does not have.
     async fn watch_key(&self) {
         let keyring = &self.data_dir.keyring;
-        // A running server should not stop paging everyone else because one user's data cannot be decrypted.
+        // Require every user to be affected. A running server should not stop paging everyone else just because one
+        // user's data cannot be decrypted.
         let is_locked_out = |state: &Arc<State>| {
             !state.users.is_empty() && state.users.values().all(|user| needs_other_key(keyring, user))
         };
@@ -114,7 +115,7 @@ impl Startup {
         let unreadable: Vec<_> =
             state.users.values().filter(|user| needs_other_key(&self.data_dir.keyring, user)).collect();
         if let Some(user) = unreadable.first().filter(|_| unreadable.len() < state.users.len()) {
-            // An ID rather than a name, because `/health` is public.
+            // Identify the user by ID rather than by name, because `/health` is public.
             problem += &format!(
                 ". Only some users are affected, such as {}; if the right key is lost, delete and recreate them",
                 user.id
@@ -126,7 +127,7 @@ impl Startup {
     }
 
     /// Sets up the installation. Returns `false` if an operator must intervene. If several processes try
-    /// concurrently, only one of them creates it.
+    /// concurrently, only one of them creates the installation.
     async fn ensure_installed(&self) -> bool {
         let contexts = self.contexts.as_deref();
         let handles = (&self.commands, &self.incidents);
@@ -158,8 +159,8 @@ impl Startup {
 
 /// Sets up an installation and returns what was created.
 ///
-/// Returns `None` if it was already set up, either by another process or by an earlier run that was interrupted
-/// before the state reflected it.
+/// Returns `None` if the installation was already set up, either by another process or by an earlier run that was
+/// interrupted before the setup appeared in the state.
 pub(super) async fn ensure_installation(
     (commands, incidents): (&CommandIntake, &Handle<Incidents>),
     data_dir: &DataDir,

@@ -16,8 +16,8 @@ use crate::status::internal_service;
 /// per line.
 pub const REVOKED_TOKENS: &str = "revoke-tokens";
 
-/// Maximum number of keys that one command re-encrypts, so that it stays small and does not delay other commands
-/// for long.
+/// Maximum number of keys that one command re-encrypts, so that the command stays small and does not delay other
+/// commands for long.
 const RESEAL_BATCH_SIZE: usize = 500;
 
 /// Revokes the tokens listed by a restore. A failure must not prevent paging, so it is only logged, and the next
@@ -41,7 +41,8 @@ pub(crate) async fn revoke_tokens(data_dir: &DataDir, commands: &CommandIntake, 
 }
 
 /// Re-encrypts user keys with the newest key in the key file. If this is interrupted, it resumes at the next
-/// startup. That is safe because a user key can be decrypted both before and after.
+/// startup. An interruption is harmless, because the key file can decrypt a user key whether or not it has been
+/// re-encrypted.
 pub(crate) async fn reseal_user_keys(
     data_dir: &DataDir,
     commands: &CommandIntake,

@@ -6,8 +6,8 @@ use std::time::Duration;
 use pd_domain::state::State;
 use pd_domain::user::channel::Channel;
 
-/// How long failures are remembered. Another server may have taken over the channel, so old failures say nothing
-/// about its provider.
+/// How long failures are remembered. They must expire because another server may have taken over the channel, in
+/// which case this server never sees the provider recover.
 const FAILURE_RETENTION: Duration = Duration::from_mins(15);
 
 #[derive(Default)]
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn channel_is_failing_until_send_succeeds_or_failures_expire() {
+    fn failing_status_clears_when_send_succeeds_or_failures_expire() {
         let mut channels = FailingChannels::default();
         for (minute, sent, failed, is_failing) in [
             (0, 5, 2, false),
@@ -76,7 +76,11 @@ mod tests {
             (20, 6, 12, false),
         ] {
             channels.observe(Channel::Sms, sent, failed, Duration::from_mins(minute));
-            assert_eq!(channels.failing(3).contains(&Channel::Sms), is_failing, "at minute {minute}");
+            assert_eq!(
+                channels.failing(3).contains(&Channel::Sms),
+                is_failing,
+                "wrong SMS failure status at minute {minute}"
+            );
         }
     }
 }

@@ -11,12 +11,12 @@ use pd_wire::status::Health;
 use super::{StatusSources, failing_channels};
 use crate::stores::clusters::Cluster;
 
-/// How long a failure or backlog must last to count as a problem. Brief ones are normal, for example after a
-/// restart.
+/// How long a failure or backlog must last to count as a problem. Brief failures and backlogs are normal, for
+/// example after a restart.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// The stages poll a shared store five times per second, so going this long without a sync means that reads are
-/// failing or hanging.
+/// Maximum time since a stage last synced with a shared store. The stages poll five times per second, so a longer
+/// gap means that reads are failing or hanging.
 const SYNC_AGE_MAX: Duration = Duration::from_secs(5);
 
 /// The possible reasons that a server cannot page, in causal order: each one may cause those below it.
@@ -33,7 +33,7 @@ struct Observations {
     delivery: Option<String>,
 }
 
-/// Reports only the root cause, so that the reader gets one thing to fix.
+/// Determines the server's health. Only the root cause is reported, so that the operator has one thing to fix.
 fn evaluate(observed: Observations) -> Health {
     let stall = observed.stall.filter(|(_, lasted)| *lasted >= GRACE).map(|(reason, _)| reason);
     let cause =
@@ -77,7 +77,8 @@ impl StatusSources {
         *since
     }
 
-    /// Why events cannot be stored. A server that cannot page may still store them for the other servers to process.
+    /// Returns why events cannot be stored, if they cannot. This is separate from readiness, because a server that
+    /// cannot page may still store events for the other servers to process.
     pub(super) fn intake_outage(&self) -> Option<String> {
         if self.can_buffer() && !self.shutdown.is_cancelled() {
             return None;
@@ -104,8 +105,8 @@ impl StatusSources {
         self.intake_blocker().is_none() && self.lost_quorum("doors").is_none() && !self.is_out_of_sync()
     }
 
-    /// Returns the store's error if it has lost quorum. Busy nodes can miss a status query, so the stages' reads
-    /// must be failing as well.
+    /// Returns the store's error if it has lost quorum. Busy nodes can miss a status query, so the error counts
+    /// only if the stages' reads are failing as well.
     fn lost_quorum(&self, usage: &str) -> Option<String> {
         let store = self.cluster(usage);
         // A store with nodes reports an error only when it has no quorum.
@@ -182,7 +183,8 @@ impl StatusSources {
         Some(self.stage_error().unwrap_or(fallback))
     }
 
-    /// An idle server writes nothing, so only its reads can show that the store is down.
+    /// Whether a stage has gone too long without a successful read of a shared store. An idle server writes
+    /// nothing, so only its reads can show that the store is down.
     fn is_out_of_sync(&self) -> bool {
         let stages = [
             (&self.incidents.status, &self.incidents.synced_at),
@@ -217,7 +219,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reports_the_root_cause_and_ignores_a_brief_stall() {
+    fn unready_server_reports_only_the_root_cause() {
         let mut observed =
             Observations { stall: Some(("late".to_owned(), GRACE / 2)), ..Observations::default() };
         assert_eq!(evaluate(observed.clone()), Health { ready: true, why_not: Vec::new() });

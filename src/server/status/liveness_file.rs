@@ -14,8 +14,8 @@ use crate::startup::data_dir::DataDir;
 const STOPPED: &str = "stopped\n";
 const RUNNING: &str = "running\n";
 
-/// The liveness file. I/O errors are ignored, because without the file, downtime is counted from the last record in
-/// the store.
+/// The liveness file. I/O errors are ignored, because if the file is missing, downtime is simply counted from the
+/// last record in the store.
 pub(crate) struct LivenessFile(PathBuf);
 
 impl LivenessFile {

@@ -62,8 +62,8 @@ pub(crate) fn settings(watch: &config::Watch, node: &str) -> Settings {
     }
 }
 
-/// Creates the self-monitoring service if it does not exist, so that users can see it and check who it pages before
-/// it is needed. If that fails, the process runs without it and tries again when it has a problem to report.
+/// Creates the self-monitoring service if it does not exist, so that users can check who it pages before a problem
+/// occurs. If creation fails, the process runs without the service and tries again when it has a problem to report.
 pub(crate) async fn ensure_service(
     commands: &CommandIntake,
     state: &State,
@@ -128,8 +128,8 @@ impl LocalMonitorHost {
         Ok(Self { sources, events, commands, ids, store_health, http, email, settings })
     }
 
-    /// Compares the local clock with the one at `[watch] clock_url`, both periodically and soon after the local
-    /// clock jumps. Runs forever if that URL is set.
+    /// Compares the local clock with that of the server at `[watch] clock_url`, both periodically and soon after
+    /// the local clock jumps. Runs forever if that URL is set.
     pub(crate) async fn compare_clock(&self) {
         let (Some(url), clock) = (&self.settings.clock_url, &self.sources.clock) else { return };
         loop {
@@ -209,7 +209,7 @@ impl MonitorHost for LocalMonitorHost {
         let monotonic = self.sources.clock.monotonic();
         let age = |stage: &'static str, oldest: Option<Timestamp>| {
             let pending_for = oldest.map_or(Duration::ZERO, |at| now.since(at));
-            // If a stage's appends are failing, its work has been pending for at least that long.
+            // If a stage's appends are failing, its work has been pending at least since the failures began.
             let failing = self.sources.load.appends.failing_since(stage);
             (stage, pending_for.max(failing.map_or(Duration::ZERO, |since| monotonic.saturating_sub(since))))
         };
@@ -241,8 +241,8 @@ impl MonitorHost for LocalMonitorHost {
             providers: self.sources.provider_counts(),
             relays: relays
                 .into_iter()
-                // A relay outage may be temporary and has its own rule, so it neither opens nor resolves an
-                // incident about relay settings.
+                // Skip relays that are merely down. An outage may be temporary and is covered by a separate rule,
+                // so it neither opens nor resolves an incident about relay settings.
                 .filter(|status| status.problem.as_ref().is_none_or(|problem| problem.remedy.is_some()))
                 .map(|status| (status.relay, status.problem.map(|problem| problem.to_string())))
                 .collect(),
@@ -275,7 +275,8 @@ impl MonitorHost for LocalMonitorHost {
     fn send_event<'a>(&'a self, action: &'a Action) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             if matches!(action, Action::Trigger { .. }) {
-                // `pd apply --prune` deletes the service if the files do not list it.
+                // Recreate the service if necessary, because `pd apply --prune` deletes it if the files do not list
+                // it.
                 let state = Arc::clone(&self.sources.incidents.state.borrow());
                 ensure_service(&self.commands, &state, &*self.ids, &self.sources.clock).await;
             }
@@ -297,7 +298,8 @@ impl MonitorHost for LocalMonitorHost {
                 }),
                 Action::Resolve { .. } | Action::Probe => None,
             };
-            // Probes must not use the disk reserve. A closed intake detects on its own when it can reopen.
+            // Do not probe a closed intake, because probes must not use the disk reserve. The intake detects
+            // automatically when it can reopen.
             if let Some(reason) =
                 self.sources.intake_problem.borrow().clone().filter(|_| *action == Action::Probe)
             {

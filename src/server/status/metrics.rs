@@ -1,4 +1,4 @@
-//! Metrics in the Prometheus text format. The first one is the age of the oldest unprocessed work, because it shows
+//! Metrics in the Prometheus text format. The age of the oldest unprocessed work is listed first, because it shows
 //! whether pages are being delayed.
 
 use std::fmt;

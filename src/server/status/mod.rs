@@ -66,7 +66,7 @@ pub(super) struct StatusSources {
     pub(super) peers: watch::Receiver<Arc<Vec<ProcessReport>>>,
     /// The reason that this process cannot do all of its work, if any.
     pub(super) problem: watch::Receiver<Option<String>>,
-    /// Nothing is sent until this is set.
+    /// The current epoch. No notification is sent until it is set.
     pub(super) epoch: watch::Receiver<Option<u32>>,
     /// When the current store errors or overdue work were first seen, in monotonic time.
     pub(super) stalled_since: Mutex<Option<Duration>>,
@@ -120,7 +120,7 @@ impl StatusSources {
                 hints.push(summary);
             }
         }
-        // During an outage these would only repeat its cause.
+        // Omit these hints during an outage, because they would only repeat the cause of the outage.
         if health.ready {
             hints.extend(self.failed_jobs());
             hints.extend(self.incidents.status.borrow().blocked.clone());
@@ -183,7 +183,7 @@ impl StatusSources {
         needs_upgrade.then(|| "the outage buffer is inactive until you run `pd store upgrade`".to_owned())
     }
 
-    /// Returns a hint if the clock skew is so large that other processes take priority.
+    /// Returns a hint if the clock skew is so large that this process lets other processes take over work first.
     fn clock_hint(&self) -> Option<String> {
         let databases = self.kind.databases();
         let ahead = databases.iter().filter_map(Database::ahead_ms);
@@ -320,7 +320,7 @@ fn cassandra_status(store: &pd_store::cassandra::Store) -> Store {
         version: node.info.as_ref().map(|info| info.version.clone()),
         ahead_ms: node.info.as_ref().map(|info| info.ahead_ms),
     });
-    // A single node has no margin.
+    // A single-node cluster reports no margin, so also check that at least one node is up.
     let is_any_up = report.nodes.is_empty() || report.nodes.iter().any(|node| node.info.is_some());
     let has_quorum = is_any_up && report.margin().is_none_or(|margin| margin >= 0);
     let risk = store.risks(&report).next().map(|(node, risk)| format!("node {}: {risk}", node.address));

@@ -13,7 +13,8 @@ use super::peers::is_recent;
 /// balancers do not react to shorter interruptions.
 const OUTAGE_MIN: Duration = Duration::from_secs(3);
 
-/// A server that waits this long for the status reports is assumed to have started during a store outage.
+/// If a server has to wait this long to read the status reports, it is assumed to have started during a store
+/// outage.
 const SLOW_STARTUP: Duration = Duration::from_secs(5);
 
 /// Finds the periods in which this server did not accept events.
@@ -41,7 +42,7 @@ pub(super) fn shared_part(outage: Span, reports: &[ProcessReport], node: &str) -
     for report in reports.iter().filter(|report| report.process.node != node) {
         let reported_at = Timestamp::parse(&report.told_at);
         let accepting_since = report.process.accepting_since.as_deref().and_then(Timestamp::parse);
-        // A report from before the outage says nothing about it.
+        // Ignore reports from before the outage, which do not show whether the peer accepted events during it.
         if let Some(since) = accepting_since
             && reported_at > Some(outage.start)
         {
@@ -60,7 +61,7 @@ pub(super) fn down_since(
 ) -> Option<(Timestamp, DowntimeCause)> {
     // If the store was down, running servers could not renew their reports.
     let was_store_down = startup.end.since(startup.start) >= SLOW_STARTUP;
-    // The report with this server's name is from the process that it replaces.
+    // Ignore the report with this server's name, which comes from the previous process on this node.
     let is_running = |report: &ProcessReport| {
         let may_be_alive = is_recent(report, startup.start)
             || (was_store_down
@@ -143,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_brief_interruption_is_not_an_outage() {
+    fn brief_interruption_is_not_an_outage() {
         let mut tracker = OutageTracker::default();
         let mut observe =
             |second, problem: Option<&str>| tracker.observe(at(second), problem.map(str::to_owned));

@@ -78,7 +78,7 @@ pub(crate) fn peer_settings(
     (PeerSettings::new(p99, skewed), health)
 }
 
-/// Waits for the store to open, and then polls its servers for their state.
+/// Waits for the store to open, and then polls the state of its database servers.
 async fn watch_servers(cluster: Cluster) {
     if let Some(database) = cluster.opened().await {
         database.watch().await;
@@ -104,10 +104,10 @@ pub(super) fn duplicate_name_hint(reports: &[ProcessReport], node: &str) -> Opti
     })
 }
 
-/// Returns `rows`, plus the `known` reports that they overwrote whose processes are still running.
+/// Returns `rows`, plus any `known` report that a row has overwritten even though its process is still running.
 ///
 /// Rows are keyed by node name, so processes that share a name keep overwriting each other's row. A restart is not
-/// mistaken for this, because a process's predecessor never reports after that process has started.
+/// mistaken for a shared name, because the old process never reports after the new one has started.
 fn with_overwritten_reports(
     mut rows: Vec<ProcessReport>,
     known: &[ProcessReport],
@@ -127,8 +127,8 @@ fn with_overwritten_reports(
     rows
 }
 
-/// Publishes this process's status and reads its peers' until shutdown. The reports are shown to users, and
-/// indicate when polling must be taken over from another process.
+/// Publishes this process's status and reads its peers' status reports until shutdown. The reports are shown to
+/// users, and indicate when polling must be taken over from another process.
 ///
 /// `intakes` is the store that holds the reports. `first_reports` receives the reports that existed before this
 /// process wrote its own. `refresh` triggers an early read.
@@ -180,7 +180,7 @@ pub(crate) async fn exchange_status(
     };
     shutdown.run_until_cancelled(exchange).await;
     if let Some(presence) = presence.as_deref() {
-        // Without this report, the other servers would open an incident about a crash.
+        // Report the clean exit. Otherwise the other servers would open an incident about a crash.
         let health = Health { ready: false, why_not: Vec::new() };
         let row = Process {
             health,
@@ -194,7 +194,7 @@ pub(crate) async fn exchange_status(
 }
 
 async fn write_report(presence: &dyn Presence, mut row: Process, at: Timestamp) {
-    // Jobs are shown only by the process that runs them.
+    // Leave out the jobs, which are shown only by the process that runs them.
     row.jobs.clear();
     let text = serde_json::to_string(&row).expect("numbers and strings");
     if let Err(failure) = presence.report(&row.node, shared::ProcessReport { at, text }).await {
@@ -230,7 +230,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn duplicate_node_name_is_detected_but_restart_is_not() {
+    fn restart_is_not_mistaken_for_duplicate_node_name() {
         let at = |second: i64| Timestamp::from_millis(second * 1000);
         let mut known = Vec::new();
         // Each case is: the read time, the row (process ID, start time, write time), and the processes considered

@@ -30,7 +30,7 @@ use super::unrecorded::{Unrecorded, UnrecordedFile};
 
 const RECORD_INTERVAL: Duration = Duration::from_secs(60);
 const OBSERVE_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a report or the shutdown waits for pending activity to be recorded.
+/// How long report generation or shutdown waits for pending activity to be recorded.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long to wait for fresh peer status reports when an outage ends.
 const PEER_READ_TIMEOUT: Duration = Duration::from_secs(3);
@@ -39,7 +39,7 @@ const WAITING_MAX: usize = 64;
 const PENDING_DISRUPTIONS_MAX: usize = 100;
 const REASON_CHARS_MAX: usize = 300;
 
-/// How a process learns that no server was running before it started.
+/// The source from which a process learns whether there was downtime before it started.
 pub(crate) enum Predecessor {
     File(LivenessFile),
     /// The status reports on a shared store, as read before this process wrote its own.
@@ -76,7 +76,8 @@ impl ActivityRecorder for Handle {
 struct Task {
     deps: Recorder,
     pending: Mutex<Pending>,
-    /// Triggers an early record. Heartbeat checks wait only briefly for outages and rejected pings to be recorded.
+    /// Triggers an early record. This is needed because heartbeat checks wait only briefly for outages and rejected
+    /// pings to be recorded.
     urgent: Notify,
 }
 
@@ -217,8 +218,8 @@ impl Task {
                 }
                 *known = latest;
             }
-            // Only a successful write clears "writes are failing", and a load balancer sends no events until then,
-            // so the recorder has to make that write.
+            // The "writes are failing" status is cleared only by a successful write. A load balancer sends no
+            // events while that status is set, so the recorder has to make the write itself.
             let needs_write = !is_accepting && sources.has_only_failed_writes();
             self.pending.lock().needs_write = needs_write;
             if needs_write || (is_accepting && self.has_urgent_record()) {
@@ -244,8 +245,8 @@ impl Task {
             within(&*sources.clock, PEER_READ_TIMEOUT, peers.changed()).await;
         }
         let shared = outages::shared_part(span, &peers.borrow(), &sources.node);
-        // A new installation waits for its tables to be created, but has no alert sources yet, so that is not an
-        // outage.
+        // The time that a new installation spends waiting for its tables to be created is not an outage, because it
+        // has no alert sources yet.
         let founded_at = self.state().account.as_ref().map(|account| account.founded_at);
         let is_new = founded_at.is_some_and(|at| at >= span.start);
         if let Some(span) = shared.filter(|_| !is_new) {
@@ -311,7 +312,7 @@ impl Task {
         }
     }
 
-    /// Submits the unconfirmed record, if there is one. Returns `true` if none remains.
+    /// Submits the unconfirmed record, if there is one. Returns `true` if no unconfirmed record remains.
     async fn confirm(&self) -> bool {
         let Some((key, activity)) = self.pending.lock().unconfirmed.clone() else { return true };
         let operation = Operation::RecordActivity(Box::new(activity));

@@ -1,5 +1,5 @@
-//! Keeps counts of rejected events in a file until they reach the store, because a store failure is often the
-//! reason for the rejections.
+//! Keeps counts of rejected events in a file until the counts reach the store. They cannot always be stored
+//! immediately, because a store failure is often the reason for the rejections.
 
 use std::fs;
 use std::path::PathBuf;
@@ -16,8 +16,8 @@ pub(super) struct Unrecorded {
     pub(super) rejections: Vec<Disruption>,
 }
 
-/// The file that holds the counts. I/O errors are ignored, because the report marks its counts as incomplete after
-/// any outage.
+/// The file that holds the counts. I/O errors are ignored, because the SLO report already marks its counts as
+/// incomplete after any outage.
 pub(crate) struct UnrecordedFile {
     path: PathBuf,
     saved: Unrecorded,

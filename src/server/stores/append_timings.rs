@@ -23,7 +23,8 @@ use super::lazy_store::OpenState;
 #[derive(Clone, Debug)]
 pub(crate) struct AppendTimings {
     clock: SharedClock,
-    // A lock rather than a task: it is held to record one number, and never across an await.
+    // A lock is used instead of a separate task, because it is held only to record one number, and never across an
+    // await.
     stores: Arc<Mutex<BTreeMap<&'static str, Latency>>>,
     injected: StoreFaults,
 }

@@ -1,4 +1,4 @@
-//! Opens shared stores. Each is opened once, as soon as it responds, without delaying the others.
+//! Opens shared stores. Each store is opened once, as soon as it responds, without delaying the others.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +35,7 @@ impl Cluster {
         self.store.borrow().store().ok()
     }
 
-    /// Waits for the database to open. Returns `None` if it never will.
+    /// Waits for the database to open. Returns `None` if it will never open.
     pub(crate) async fn opened(&self) -> Option<Database> {
         let mut store = self.store.clone();
         let settled = store.wait_for(|state| matches!(state, OpenState::Open(_) | OpenState::Unusable(_)));

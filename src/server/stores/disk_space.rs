@@ -18,13 +18,13 @@ use tokio_util::sync::CancellationToken;
 use super::{StoreKind, clusters};
 use crate::config::Config;
 
-/// How often free space is checked. At one gigabyte per second, the 256 MiB reserve could be used up between two
-/// checks, in which case SQLite itself rejects the writes.
+/// How often free space is checked. If the disk fills at one gigabyte per second, the 256 MiB reserve can be used
+/// up between two checks, in which case SQLite itself rejects the writes.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const RESOURCE_HEALTH_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Starts publishing the reason that events are not being accepted, if any. What is checked depends on the kind of
-/// intake store.
+/// Starts publishing the reason that events are not being accepted, if any. The checks depend on the kind of intake
+/// store.
 pub(crate) fn watch_intake(
     kind: &StoreKind,
     config: &Config,
@@ -115,7 +115,7 @@ fn nearly_full(space: Space, reserve: u64) -> Option<String> {
     })
 }
 
-/// Returns the reason that the disk is rejecting writes despite having free space, if it is.
+/// Returns the reason, if any, that the disk is rejecting writes despite having free space.
 async fn write_problem(store: &SqliteStore, space: Space) -> Option<String> {
     if space.read_only {
         return Some(disk::READ_ONLY.to_owned());
@@ -123,8 +123,8 @@ async fn write_problem(store: &SqliteStore, space: Space) -> Option<String> {
     store.rejection().await.unwrap_or_else(|error| Some(error.to_string()))
 }
 
-/// Returns the free space. `cached` holds the last result and the commit count at that time, so that an idle store
-/// is not queried again, which would wake its threads.
+/// Returns the free space. `cached` holds the last result and the commit count at that time. It avoids querying an
+/// idle store, which would wake the store's threads.
 async fn read_space(store: &SqliteStore, cached: &mut Option<(Space, u64)>) -> Result<Space, Error> {
     let commits = store.commits();
     let space = match *cached {

@@ -18,7 +18,7 @@ use pd_store::journal::{Error, FailureKind};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// Maximum delay before the first retry. It doubles with each further retry, up to the limit below.
+/// Maximum delay before the first retry. The delay doubles with each further retry, up to `RETRY_DELAY_MAX`.
 const RETRY_DELAY_INITIAL: Duration = Duration::from_millis(500);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(10);
 
@@ -59,7 +59,7 @@ impl LazyArchive {
     }
 }
 
-/// Why an attempt failed, and whether another may succeed.
+/// Why an attempt to open a store failed, and whether a retry may succeed.
 pub(crate) struct OpenFailure {
     pub(crate) retry: bool,
     pub(crate) reason: String,
@@ -104,7 +104,7 @@ pub(crate) async fn open_with_retries<T, F>(
 }
 
 /// Waits until `dependency` is open, forwarding its failures to `publish` in the meantime so that errors report the
-/// real cause. Returns `None` if it is unusable or the process shuts down.
+/// real cause. Returns `None` if the dependency is unusable or the process shuts down.
 pub(crate) async fn wait_until_open<D: Clone, T>(
     mut dependency: watch::Receiver<OpenState<D>>,
     publish: &watch::Sender<OpenState<T>>,

@@ -47,7 +47,7 @@ pub enum Error {
     ClusterFile(pd_store::shared::FileError),
     #[error("{store}: {reason}")]
     Rejected { store: String, reason: StoreUnusable },
-    /// The marker that says whether a store may be used cannot be read.
+    /// The marker that indicates whether a store may be used cannot be read.
     #[error("cannot read the store: {0}")]
     Unreadable(#[from] pd_store::journal::Error),
     /// SQLite files belong to one process, whereas databases are shared by many, so the two cannot be mixed.
@@ -184,8 +184,8 @@ pub(crate) fn check_settings(urls: &Urls) -> Result<(), Error> {
     }
 }
 
-/// Aborts the process, as a failed journal sync does, because the contents of the disk are unknown until the store
-/// is reopened.
+/// Aborts the process, just as a failed journal sync does. After such a failure, the contents of the disk are
+/// unknown until the store is reopened.
 fn abort_process(reason: &str) {
     tracing::error!(reason, "fatal error; exiting");
     std::process::abort();

@@ -1,7 +1,8 @@
 //! Listening sockets that outlive the process, so that during a restart, connections wait instead of being refused.
 //!
 //! The sockets come from a `.socket` unit or from systemd's file descriptor store, where the server puts every
-//! socket that it binds. Using that store keeps the configuration file the only place where addresses are set.
+//! socket that it binds. With that store, no `.socket` unit is needed, so addresses are set only in the
+//! configuration file.
 
 use std::io;
 use std::net::SocketAddr;
@@ -73,7 +74,7 @@ impl Sockets {
         Ok(sockets)
     }
 
-    /// Whether the sockets outlive this process, so that connections wait for the next one.
+    /// Whether the sockets outlive this process, so that connections wait for the next process to start.
     pub(crate) fn outlive_process(&self) -> bool {
         self.outlive_process
     }

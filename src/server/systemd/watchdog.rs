@@ -1,7 +1,7 @@
 //! Pings systemd's watchdog as long as all of the server's loops are alive.
 //!
-//! A loop that is waiting for its store counts as alive, because a restart would not bring the store back. A loop
-//! that blocks its thread or has panicked does not.
+//! A loop that is waiting for its store counts as alive, because a restart would not fix a store outage. A loop
+//! that blocks its thread or has panicked counts as stalled.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -15,8 +15,8 @@ use super::NotifyState;
 
 #[derive(Clone)]
 pub(crate) struct Loops {
-    /// How often each loop checks in, or `None` if there is no watchdog. The watchdog is pinged at twice this
-    /// interval.
+    /// How often each loop checks in, or `None` if there is no watchdog. The watchdog is pinged once every two
+    /// intervals.
     interval: Option<Duration>,
     /// Whether each loop has checked in since the last watchdog check.
     checked_in: Arc<Mutex<BTreeMap<&'static str, bool>>>,
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn panicked_loop_is_stalled_but_waiting_or_finished_is_not() {
+    async fn panicked_loop_is_reported_as_stalled_but_waiting_loop_is_not() {
         let loops = Loops::new(Some(Duration::from_millis(8)), Arc::new(SystemClock::new()));
         tokio::spawn(loops.watch("waits for its store", std::future::pending::<()>()));
         assert!(tokio::spawn(loops.watch("ends", async {})).await.is_ok());

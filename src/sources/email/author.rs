@@ -31,8 +31,8 @@ impl Author {
         if header(head, "Content-Type").starts_with("multipart/report")
             || has("X-Failed-Recipients")
             || from.starts_with("mailer-daemon")
-            // Virus scanners and email delivery services also send alerts as postmaster, but with an envelope
-            // sender.
+            // Virus scanners and email delivery services also send alerts as postmaster, but unlike bounces, those
+            // alerts have an envelope sender.
             || (has_no_sender && (mailbox(&from) == "postmaster" || !email.attached_text.is_empty()))
         {
             Self::Bounce
@@ -42,7 +42,8 @@ impl Author {
             || has("X-Autorespond")
             || header(head, "X-Apple-Action") == "vacation"
             || (has_no_sender && !email.references.is_empty())
-            // Exchange also adds this header to alerts that a mailbox forwards or redirects.
+            // This header is not enough on its own, because Exchange also adds it to alerts that a mailbox forwards
+            // or redirects.
             || (!from.is_empty()
                 && header(head, "X-MS-Exchange-Inbox-Rules-Loop") == from
                 && (has_no_sender || is_exchange_reply(email, head)))
@@ -51,8 +52,8 @@ impl Author {
         } else if has_no_sender
             || !matches!(&*submitted, "" | "no")
             || matches!(&*precedence, "bulk" | "junk" | "list")
-            // This header asks Exchange mailboxes not to auto-reply to a program. Exchange's own out-of-office
-            // replies also carry it.
+            // Programs set this header to stop Exchange mailboxes from auto-replying to them. Exchange's own
+            // out-of-office replies also carry it.
             || header(head, "X-Auto-Response-Suppress") == "all"
         {
             Self::Program
@@ -62,10 +63,11 @@ impl Author {
     }
 }
 
-/// Whether an email from an Exchange mailbox rule is a reply, such as an out-of-office notice, rather than a forward. Its
-/// subject depends on the language, but its headers do not.
+/// Whether an email sent by an Exchange mailbox rule is a reply, such as an out-of-office notice, rather than a
+/// forward. The subject is not used, because it varies with the mailbox's language while the headers do not.
 fn is_exchange_reply(email: &Email, head: &Message<'_>) -> bool {
-    // A forward attaches the original, or quotes it below a line of underscores or its address headers.
+    // A forward either attaches the original email or quotes it. The quote starts with a line of underscores or
+    // with the original's address headers.
     let is_quote_start = |line: &str| {
         let is_address_header = line.split_once([':', '：']).is_some_and(|(name, value)| {
             let has_named_address =

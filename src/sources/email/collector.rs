@@ -1,10 +1,10 @@
-//! Buffers an incoming email, keeping only the start of each MIME part. A large attachment therefore uses little
-//! memory, does not hide the text after it, and does not get the email rejected. Line endings (LF, CR LF, CR CR LF
-//! or CR) are normalized to LF.
+//! Buffers an incoming email, keeping only the start of each MIME part. As a result, a large attachment uses little
+//! memory, does not crowd out the text after it, and does not cause the email to be rejected. Line endings (LF, CR
+//! LF, CR CR LF or CR) are normalized to LF.
 
 /// Maximum number of bytes kept per email.
 const KEPT_BYTES_MAX: usize = 1 << 20;
-/// Maximum number of bytes kept of a text part. For other parts, only the headers are needed.
+/// Maximum number of bytes kept from a text part. For other parts, only the headers are needed.
 const TEXT_BYTES_MAX: usize = 256 << 10;
 const OTHER_BYTES_MAX: usize = 4 << 10;
 /// Input after this many parts is discarded, which also limits the nesting depth.
@@ -28,7 +28,7 @@ impl Collector {
             let end = memchr::memchr2(b'\r', b'\n', bytes);
             let text = &bytes[..end.unwrap_or(bytes.len())];
             if !text.is_empty() {
-                // Several blank lines mean the same as one.
+                // Collapse consecutive blank lines, which are equivalent to a single one.
                 for _ in 0..std::mem::take(&mut self.pending_crs).min(2) {
                     self.end_line();
                 }

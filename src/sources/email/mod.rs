@@ -16,7 +16,7 @@ pub(super) use rules::Rules;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Email {
-    /// `Message-ID`.
+    /// The `Message-ID` header.
     pub id: Option<String>,
     /// The `Date` header, unparsed.
     pub date: Option<String>,
@@ -27,7 +27,7 @@ pub struct Email {
     pub to: Vec<String>,
     pub subject: String,
     pub text: String,
-    /// The subjects and bodies of attached emails. They count as part of an alert, but not as part of a reply.
+    /// The subjects and bodies of attached emails. This text is included in alerts, but is ignored in replies.
     pub attached_text: String,
     /// The file name and media type of each attachment.
     pub attachments: Vec<String>,
@@ -40,8 +40,8 @@ pub struct Email {
 const HOPS_MAX: usize = 50;
 
 impl Email {
-    /// Returns the reason if the email is in a mail loop, in which case no integration may accept it. `own_domain`
-    /// is the domain that this installation sends email from.
+    /// Detects mail loops. Returns the reason if the email is in a loop, in which case no integration may accept
+    /// it. `own_domain` is the domain that this installation sends email from.
     pub fn in_loop(&self, own_domain: Option<&str>) -> Option<&'static str> {
         let own_suffix = own_domain.map(|own| format!("@{own}"));
         let is_own =
@@ -57,8 +57,9 @@ impl Email {
         }
     }
 
-    /// Returns a key that is the same when an email is redelivered, or `None` if it has neither an ID nor a date.
-    /// Some devices use one message ID for all their emails, so the key also includes the date, sender and content.
+    /// Returns an idempotency key that identifies redeliveries of this email, or `None` if the email has neither an
+    /// ID nor a date. Some devices use one message ID for all their emails, so the key also includes the date,
+    /// sender and content.
     pub fn identity(&self) -> Option<String> {
         let Self { id, date, from, subject, text, attached_text, .. } = self;
         let [id, date] = [id, date].map(|header| header.as_deref().unwrap_or_default());

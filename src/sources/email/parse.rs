@@ -133,7 +133,7 @@ fn content(raw: &[u8]) -> Content {
     let attachments = attached.take(LISTED_MAX).map(attachment).collect();
     let attached_emails = message.parts.iter().filter(|part| is_email(part)).take(LISTED_MAX);
     let attached_emails = attached_emails.filter_map(|part| attached_email(raw, part)).collect();
-    // Dropping nested emails would also recurse, so take them apart iteratively.
+    // Dropping deeply nested emails would recurse and could overflow the stack, so take them apart iteratively.
     let mut parts = message.parts;
     while let Some(part) = parts.pop() {
         if let PartType::Message(inner) = part.body {
@@ -170,7 +170,8 @@ fn body<'r>(raw: &'r [u8], part: &MessagePart<'_>) -> Option<Cow<'r, [u8]>> {
         .unwrap_or_default();
     let body = raw.get(part.offset_body as usize..part.offset_end as usize)?;
     let decoded = match transfer.to_lowercase().as_str() {
-        // The library looks for headers inside an encoded email, and so runs past the next boundary.
+        // Stop at the next boundary. The library looks for headers inside a base64-encoded email, so the end offset
+        // that it reports can lie beyond that boundary.
         "base64" => base64_decode(&body[..memchr::memmem::find(body, b"\n--").unwrap_or(body.len())]),
         "quoted-printable" => quoted_printable_decode(body),
         _ => None,

@@ -1,4 +1,4 @@
-//! Tests with emails as real devices and people write them.
+//! Tests that use emails like those that real devices and people send.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use proptest::prelude::*;
@@ -116,7 +116,7 @@ fn attached_email_is_included_in_alerts_but_not_replies() {
 }
 
 #[test]
-fn exchange_out_of_office_replies_are_recognized_but_forwarded_alerts_are_not() {
+fn exchange_auto_replies_are_distinguished_from_forwarded_alerts() {
     let head = "From: Ann <ann@x>\nIn-Reply-To: <1@y>\nX-MS-Exchange-Inbox-Rules-Loop: ann@x\n\
                 auto-submitted: auto-generated\nx-ms-exchange-generated-message-source: Mailbox Rules Agent";
     let suppress = "X-Auto-Response-Suppress: All\n";
@@ -276,7 +276,7 @@ const PIECES: [&str; 24] = [
 
 proptest! {
     #[test]
-    fn fuzz_emails(
+    fn fuzz_email_is_read_identically_for_any_chunk_size(
         pieces in prop::collection::vec(prop_oneof![
             5 => select(PIECES.to_vec()).prop_map(|fragment| fragment.as_bytes().to_vec()),
             1 => prop::collection::vec(any::<u8>(), 0..6),

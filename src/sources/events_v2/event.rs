@@ -1,4 +1,5 @@
-//! Parses an Events API v2 event into the fields that `pd` makes decisions on. Invalid events are normalized first.
+//! Parses an Events API v2 event and extracts the fields that `pd` needs for its decisions. Invalid events are
+//! normalized first.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -17,7 +18,7 @@ pub(super) const DEDUP_KEY_CHARS_MAX: usize = 255;
 /// Maximum length of the list of assumptions in characters.
 const ASSUMED_CHARS_MAX: usize = 2_000;
 
-/// An event that can be accepted.
+/// A successfully parsed event, ready to be accepted.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ParsedEvent {
     /// The routing key in the body, if there is one.
@@ -26,7 +27,7 @@ pub struct ParsedEvent {
     pub dedup_key: Option<DedupKey>,
     /// `None` unless the event is a trigger.
     pub excerpt: Option<EventExcerpt>,
-    /// A user-facing description of what was assumed during parsing and which fields were truncated. `None` for
+    /// A user-facing description of the assumptions made during parsing and of any truncated fields. `None` for
     /// most events.
     pub assumed: Option<Arc<str>>,
 }
@@ -35,7 +36,7 @@ pub struct ParsedEvent {
 pub enum EventError {
     #[error("JSON parse error: {0}")]
     Syntax(String),
-    /// The body is JSON but not an event. There is one message per problem.
+    /// The body is valid JSON but not a valid event. Holds one message per problem.
     #[error("{}", .0.join("; "))]
     Invalid(Vec<String>),
 }
@@ -67,8 +68,10 @@ pub fn read(
     }
 }
 
-/// Finds the first routing key in a body without parsing it. The result may not be the event's real key. An event
-/// can be throttled early because of this guess, but it is only ever counted against its parsed key.
+/// Finds the first routing key in a body without parsing the body.
+///
+/// The result is only a guess and may not be the event's real key. It can be used to throttle an event early, but
+/// the event is only ever counted against the rate limit of its parsed key.
 pub fn guess_routing_key(body: &[u8]) -> Option<RoutingKey> {
     const NAME: &[u8] = b"\"routing_key\"";
     const KEY_LEN: usize = 32;
@@ -101,7 +104,7 @@ fn read_valid(body: &[u8], key_given: bool) -> Option<ParsedEvent> {
     let mut assumed = event.pd_assumed.map(|text| text.0.into_owned()).unwrap_or_default();
     let excerpt = match action {
         EventAction::Trigger => Some(read_excerpt(&event.payload?, &mut assumed)?),
-        // Alertmanager, Grafana and Sensu repeat the whole payload here, but it adds no information.
+        // Alertmanager, Grafana and Sensu repeat the whole payload in these events, but it adds no information.
         EventAction::Acknowledge | EventAction::Resolve => None,
     };
     let assumed = Some(assumed).filter(|text| !text.is_empty());

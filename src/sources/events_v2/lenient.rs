@@ -1,5 +1,5 @@
-//! Makes the intake's tolerance for encodings, malformed JSON and synonyms available for payloads that are not
-//! Events API v2.
+//! Exposes the lenient parsing of Events API v2 (character encodings, malformed JSON and synonyms) for use with
+//! other payload formats.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use serde_json::value::RawValue;
 use super::{EVENT_BYTES_MAX, event, nesting, normalize, repair, synonyms, truncate};
 use crate::events_v2::values;
 
-/// A body with more values than this is truncated before it is parsed, because each parsed value takes many times
-/// its size in memory.
+/// Maximum number of JSON values in a body. A body with more is truncated before it is parsed, because a parsed
+/// value takes many times its text size in memory.
 pub const VALUES_MAX: usize = 200_000;
 
 /// Parses JSON in any encoding, repairing it if necessary.
@@ -59,7 +59,7 @@ pub fn time(text: &str) -> Option<Timestamp> {
     values::parse_unix_timestamp(text).or_else(|| Timestamp::parse(text))
 }
 
-/// Returns the dedup key that is stored for `key`, which is shortened if it is too long.
+/// Returns the dedup key to store for `key`, shortening it if it is too long.
 pub fn dedup_key(key: &str) -> DedupKey {
     DedupKey::new(normalize::shortened(key.to_owned()))
 }

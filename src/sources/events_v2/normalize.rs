@@ -19,18 +19,18 @@ use super::synonyms::{self, folded};
 use super::{EVENT_BYTES_MAX, nesting, repair, truncate};
 use crate::events_v2::values::{kind, parse_unix_timestamp, quote_truncated, raw_of, text_of, value_of};
 
-/// The number of bytes kept of an event that arrives too long to store. This leaves room for the list of
-/// assumptions and for missing field names.
+/// The number of bytes to keep from an event that is too large to store. This leaves room to add the list of
+/// assumptions and any missing fields.
 const LONG_KEPT: usize = 400_000;
-/// The number of characters of custom details kept if rewriting makes an event too large.
+/// The number of characters to keep from the custom details if rewriting makes an event too large.
 const DETAILS_KEPT: usize = 60_000;
-/// The number of characters of every other string kept if rewriting makes an event too large.
+/// The number of characters to keep from each other string if rewriting makes an event too large.
 const TEXT_KEPT: usize = 4_000;
 
 /// Fields by name, as raw JSON, so that numbers keep their digits and objects keep their key order.
 type Object = BTreeMap<String, Box<RawValue>>;
 
-/// Rewrites an event so that every release can read it.
+/// Rewrites an event as valid Events API v2, which every release can read.
 ///
 /// # Errors
 /// Returns an error that lists every problem that prevents the event from being understood.
@@ -67,7 +67,7 @@ struct Fields {
 
 impl Fields {
     fn of(all: Object) -> Self {
-        // Lowercase names sort last, so the correct spelling wins over its variants.
+        // Lowercase names sort last, so the correct spelling overwrites any variants of it in the map.
         let names = all.keys().map(|name| (folded(name), name.clone())).collect();
         Self { all, names }
     }
@@ -259,8 +259,8 @@ impl Normalizer {
         self.event.put("dedup_key", key.map(shortened).as_deref());
     }
 
-    /// Normalizes the string fields of the payload and the client. A trigger requires some of them, so missing ones
-    /// get a default instead of causing a rejection.
+    /// Normalizes the string fields of the payload, and the client fields. If a field that a trigger requires is
+    /// missing, it gets a default value so that the event is not rejected.
     fn texts(&mut self, payload_text: Option<String>, required: bool) {
         for name in ["client", "client_url"] {
             let text = self.text(&[name], false);

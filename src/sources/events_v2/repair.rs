@@ -1,11 +1,13 @@
 //! Repairs the almost-valid JSON that scripts and templates produce, where the intended meaning is clear.
 
-/// Whether `text` contains an unpaired surrogate escape. That is not a valid character, and most parsers reject it.
+/// Whether `text` contains an unpaired surrogate escape. Such an escape is not a valid character, and most parsers
+/// reject it.
 pub(super) fn has_lone_surrogate(text: &str) -> bool {
     let bytes = text.as_bytes();
     let mut after = 0;
     memchr::memmem::find_iter(bytes, b"\\u").any(|at| {
-        // Skip a low surrogate that was consumed with its high surrogate, and a backslash that is itself escaped.
+        // Skip this match if it is a low surrogate that was already consumed as part of a pair, or if its backslash
+        // is itself escaped.
         let Some(before) = bytes.get(after..at) else { return false };
         if before.iter().rev().take_while(|byte| **byte == b'\\').count() % 2 == 1 {
             return false;
@@ -188,7 +190,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn valid_json_is_unchanged_and_malformed_json_is_repaired() {
+    fn only_malformed_json_is_changed_by_repair() {
         for (text, expected, expected_problems) in [
             (r#"{"a\"\\b\/\n\u00e9\ud83d\udd25": [1.5e3, -2, true, null, "//,}"]}"#, "", ""),
             (

@@ -8,8 +8,8 @@ use super::{nesting, truncate};
 /// Approximate size to which an event is truncated when it exceeds the remaining budget.
 pub const SHORTENED_BYTES: usize = 4 << 10;
 
-/// The remaining budget for event bodies, in bytes. In a body that does not fit, long strings are truncated in the
-/// middle.
+/// The remaining budget for event bodies, in bytes. If a body exceeds the budget, its long strings are truncated in
+/// the middle.
 #[derive(Clone, Copy, Debug)]
 pub struct EventSizeLimit(usize);
 
@@ -18,7 +18,7 @@ impl EventSizeLimit {
         Self(bytes)
     }
 
-    /// Returns the event in full if it fits the budget, or else truncated to about [`SHORTENED_BYTES`].
+    /// Returns the event in full if it fits the budget. Otherwise, truncates it to about [`SHORTENED_BYTES`].
     pub fn fit(&mut self, event: StoredEvent) -> StoredEvent {
         // An event that an earlier release stored verbatim may be nested too deeply for clients to parse.
         let event = match nesting::flatten(&event.body, nesting::NESTED_MAX) {
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn events_over_budget_are_truncated() {
+    fn event_is_truncated_when_size_budget_is_exceeded() {
         let event = |length: usize| StoredEvent {
             address: EventAddress { intake: uuid::Uuid::nil(), seq: 1, index: 0 },
             accepted_at: Timestamp::EPOCH,

@@ -6,16 +6,17 @@ pub(super) const EVENT_ACTION: &[&str] = &["event_action", "event_type", "action
 pub(super) const DEDUP_KEY: &[&str] = &["dedup_key", "incident_key", "deduplication_key"];
 pub(super) const SUMMARY: &[&str] =
     &["summary", "description", "title", "subject", "message", "text", "msg", "alertname", "name"];
-/// In a webhook, the title identifies the problem, whereas the description changes as the problem develops.
+/// Names of a title field, which is preferred as a webhook's summary. A title identifies the problem, whereas a
+/// description changes as the problem develops.
 pub(super) const TITLE: &[&str] = &["summary", "title", "subject"];
 pub(super) const SOURCE: &[&str] =
     &["source", "host", "hostname", "instance", "node", "server", "device", "machine", "computername"];
 pub(super) const SEVERITY: &[&str] = &["severity", "level", "priority"];
 
-/// Severity of an event whose own is missing or unrecognized. It is high enough to page.
+/// The severity to use when an event's severity is missing or unrecognized. It is high enough to page.
 pub(super) const SEVERITY_UNKNOWN: &str = "error";
 
-/// Words for each action, normalized: letters and digits only, in lower case.
+/// The synonyms of each action, in normalized form: only lowercase letters and digits.
 const ACTIONS: &[(&str, &str)] = &[
     (
         "trigger",

@@ -61,7 +61,7 @@ fn valid_events_are_stored_unchanged() {
 }
 
 #[test]
-fn sloppy_fields_are_accepted_and_assumptions_reported() {
+fn nonstandard_field_is_accepted_and_assumption_is_reported() {
     let disk = "Trigger - error db1 disk full";
     for (field, value, expected, assumed) in [
         ("event_action", json!(" Trigger."), disk, "'event_action' \" Trigger.\" was treated as trigger"),
@@ -171,7 +171,7 @@ fn rewritten_events_conform_to_events_v2() {
 }
 
 #[test]
-fn malformed_json_from_scripts_is_repaired() {
+fn common_json_mistakes_are_repaired() {
     let body = event().to_string();
     let check = |body: String, assumed: &str| {
         let (summary, reported, _) = parse_event(body.as_bytes()).unwrap();
@@ -200,7 +200,7 @@ fn malformed_json_from_scripts_is_repaired() {
 }
 
 #[test]
-fn unintelligible_events_are_rejected() {
+fn invalid_event_is_rejected_with_specific_error() {
     for (body, error) in [
         ("", "JSON parse error: EOF while parsing a value at line 1 column 0"),
         ("{", "JSON parse error: EOF while parsing an object at line 1 column 1"),

@@ -13,9 +13,9 @@ use serde_json::value::RawValue;
 const FIELDS_MAX: usize = 1_000;
 /// An object that must fit into fewer bytes than this is stored as a string.
 const OBJECT_BYTES_MIN: usize = 1_000;
-/// Minimum number of bytes for every name and value, so that short ones are never changed.
+/// Minimum number of bytes allotted to each name and value, so that short ones are never truncated.
 const SHARE_MIN: usize = 100;
-/// Fields that identify an event, which are kept even beyond the field limit.
+/// Fields that identify an event. They are kept even if the object exceeds the field limit.
 const REQUIRED_FIELDS: [&str; 5] = ["routing_key", "event_action", "dedup_key", "payload", "summary"];
 
 /// Truncates an event to roughly `room` bytes. Returns `None` if it is not an object.
@@ -69,7 +69,8 @@ fn value(json: &str, room: usize) -> String {
     text(unquoted.as_deref().unwrap_or(json), room)
 }
 
-/// Truncates an object. Its long fields share the space that the short ones leave.
+/// Truncates an object to roughly `room` bytes. Short fields are kept whole, and long fields share the remaining
+/// space equally.
 fn object(fields: &BTreeMap<String, &RawValue>, room: usize) -> String {
     let names: usize = fields.keys().map(|name| name.len() + 4).sum();
     let mut remaining = room.saturating_sub(names);

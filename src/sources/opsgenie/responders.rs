@@ -22,7 +22,7 @@ use crate::json::{first_text, text};
 pub const ID_MARK: &str = "Opsgenie id: ";
 const RESPONDERS_MAX: usize = 50;
 
-/// The data in which responders are looked up.
+/// The context needed to look up responders.
 #[derive(Clone, Copy)]
 pub struct Directory<'a> {
     pub state: &'a State,
@@ -40,8 +40,8 @@ pub struct ResolvedResponders {
 }
 
 impl ResolvedResponders {
-    /// Returns the responders with each team's service replaced by its escalation policy. Used where the services'
-    /// rules do not run.
+    /// Returns the responders, with each team's service replaced by that service's escalation policy. Use this for
+    /// requests that do not go through the services' event rules.
     pub fn by_policies(self, state: &State) -> Responders {
         let mut policies = Vec::new();
         add(
@@ -54,7 +54,7 @@ impl ResolvedResponders {
 }
 
 impl Directory<'_> {
-    /// Looks up the responders. `kind` is the default for those that have no `type`.
+    /// Looks up the responders. `kind` is the default type for responders that have no `type` field.
     pub fn find(self, responders: &[Value], kind: &str) -> ResolvedResponders {
         let state = self.state;
         let mut found = ResolvedResponders::default();
@@ -112,8 +112,8 @@ fn add<T: PartialEq>(all: &mut Vec<T>, more: impl IntoIterator<Item = T>) -> boo
     is_any
 }
 
-/// Returns all objects imported from the same Opsgenie object as the one called `name`. If none has that name,
-/// returns those with the Opsgenie ID `id`.
+/// Finds the object called `name`, and returns every object that was imported from the same Opsgenie object. If no
+/// object has that name, returns the objects whose Opsgenie ID is `id`.
 fn objects<'s, T: InState>(
     state: &'s State,
     name: &str,

@@ -1,4 +1,4 @@
-//! The fields of a closed incident that lists need.
+//! The fields of a closed incident that list queries use.
 
 use pd_base::time::Timestamp;
 use pd_domain::event::DedupKey;

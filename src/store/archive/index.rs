@@ -1,9 +1,10 @@
 //! In-memory index for listing archived incidents. It uses 32 bytes per incident and is loaded from the store at
 //! startup.
 //!
-//! Fetching a page with any filter and sort order takes one scan, which is a few milliseconds for a million
-//! incidents. The database would need an index per filter and sort order, would write more to those indexes than to
-//! the incident document itself, and would still be slow for unanticipated combinations.
+//! Fetching a page with any filter and sort order takes one scan, which lasts a few milliseconds for a million
+//! incidents. Running these queries in the database instead would require an index for each filter and sort order.
+//! Maintaining those indexes would take more writes than the incident document itself, and unanticipated
+//! combinations would still be slow.
 
 use std::sync::Arc;
 
@@ -58,7 +59,7 @@ impl UserSets {
         number
     }
 
-    /// Returns, for each set in order of its number, whether it contains any of `users`.
+    /// Returns one flag per set, indexed by set number, that is `true` if the set contains any of `users`.
     pub(super) fn with_any(&self, users: &[UserId]) -> Vec<bool> {
         self.sets.iter().map(|set| users.iter().any(|user| set.binary_search(user).is_ok())).collect()
     }
@@ -112,7 +113,8 @@ impl Index {
         }
     }
 
-    /// Returns the entries for those `numbers` that exist, in the given order. Fastest if `numbers` is sorted.
+    /// Returns the entries for `numbers` in the given order, skipping any that do not exist. Fastest if `numbers`
+    /// is sorted.
     pub(super) fn select<'a>(
         &'a self,
         numbers: &'a [IncidentNumber],
@@ -147,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entry_is_32_bytes_and_service_codes_are_base_36() {
+    fn entry_size_and_service_code_encoding_are_stable() {
         assert_eq!(size_of::<Entry>(), 32);
         let code = |text: &str| service_code(text.parse().unwrap());
         assert_eq!(code("P00000A"), 10);

@@ -1,7 +1,7 @@
-//! Stores closed incidents with their timelines, and the bodies of events whose intake journal segment was
-//! truncated.
+//! Stores closed incidents with their timelines. Also keeps the bodies of events after their intake journal segment
+//! has been truncated.
 //!
-//! Everything here is idempotent, so that archiving can be repeated after a crash.
+//! All operations are idempotent, so archiving can safely be repeated after a crash.
 
 pub mod facets;
 pub(crate) mod index;
@@ -28,8 +28,8 @@ pub struct Filter {
     pub urgencies: Vec<Urgency>,
     /// The incident key, or the dedup key of an alert.
     pub key: Option<DedupKey>,
-    /// Users who were assigned to the incident, acknowledged it or resolved it. PagerDuty's user filter matches
-    /// only open incidents.
+    /// Matches incidents that any of these users was assigned to, acknowledged or resolved. This differs from
+    /// PagerDuty, whose user filter matches only open incidents.
     pub users: Vec<UserId>,
     /// Created at or after this time.
     pub since: Option<Timestamp>,
@@ -45,8 +45,8 @@ pub trait Archive: Send + Sync + 'static {
 
     fn get(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>>;
 
-    /// Like [`Self::get`], but always up to date. `get` may briefly return an incident that another process has
-    /// replaced.
+    /// Like [`Self::get`], but always up to date. `get` may briefly return a stale version of an incident that
+    /// another process has replaced.
     fn get_latest(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>> {
         self.get(number)
     }
@@ -79,7 +79,8 @@ pub trait Archive: Send + Sync + 'static {
 
     fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>>;
 
-    /// Removes up to `max` incidents resolved before `before` and up to `max` events accepted before it, oldest
-    /// first. Returns the number removed, which is 0 once none remain.
+    /// Removes up to `max` incidents that were resolved before the cutoff `before`, and up to `max` events that
+    /// were accepted before the cutoff, oldest first. Returns the number of items removed, which is 0 once none
+    /// remain.
     fn expire(&self, before: Timestamp, max: usize) -> BoxFuture<'_, Result<u64, Error>>;
 }

@@ -26,7 +26,7 @@ pub(crate) struct Query<'a> {
 }
 
 impl<'a> Query<'a> {
-    /// `keyed` lists the incidents that have the filter's key, newest first.
+    /// Prepares a query for `filter`. `keyed` lists the incidents that have the filter's key, newest first.
     pub(crate) fn new(index: &'a Index, filter: &Filter, mut keyed: Option<Vec<IncidentNumber>>) -> Self {
         if let Some(keyed) = &mut keyed {
             keyed.reverse();
@@ -159,7 +159,7 @@ fn row(number: IncidentNumber, entry: &Entry) -> Row {
     Row { number, urgency: entry.urgency, resolved_at: Timestamp::from_millis(entry.resolved_at) }
 }
 
-/// Keeps the first `max` rows, in sort order, of those that it is offered.
+/// Collects rows, keeping only the first `max` in sort order.
 struct FirstRows {
     rows: Vec<Row>,
     max: usize,

@@ -191,7 +191,8 @@ impl ArchiveTables for CassandraArchiveTables {
         Box::pin(async move {
             let writing = for_each(events, |event| async move {
                 let EventPosition { accepted_at, intake, seq, item } = event_position(&event);
-                // Write the by-day row first, because an event without one would never expire.
+                // Write the by-day row first. Expiry finds events through that row, so an event stored without it
+                // would never expire.
                 let day_row = (self.namespace.0, day(accepted_at), accepted_at, intake, seq, item);
                 self.store.write(&self.put_day, day_row).await?;
                 let row = (self.namespace.0, intake, seq, item, accepted_at, pack(event.body.as_bytes()));

@@ -1,13 +1,14 @@
 //! The token bucket that limits retries and hedged requests.
 //!
-//! Sizing: the driver detects a frozen node after 1 s of silence plus a 2 s keepalive timeout. Until then, each
-//! caller that hits the node spends one token and marks it, and a marked node is never tried first. With two frozen
-//! nodes in the preferred datacenter, a caller spends two tokens. A process has about a dozen concurrent callers
-//! (two intake journals, two stages, and the journals that they follow), so [`TOKENS_MAX`] covers all of them twice
-//! over.
+//! The bucket is sized to cover the time it takes the driver to detect a frozen node: 1 s of silence plus a 2 s
+//! keepalive timeout. During that time, each caller that hits the node spends one token and marks the node as slow,
+//! after which the node is no longer tried first. If two nodes in the preferred datacenter are frozen, each caller
+//! spends two tokens. A process has about a dozen concurrent callers (two intake journals, two stages, and the
+//! journals that they follow), so [`TOKENS_MAX`] is twice what they need.
 //!
-//! When the whole cluster is slow, marking does not help and every statement would be hedged. The bucket then
-//! drains, and from there on at most a fraction [`PER_SUCCESS`] of the successful statements is sent twice.
+//! When the whole cluster is slow, marking nodes does not help, and without a limit every statement would be
+//! hedged. In that case the bucket drains, after which at most a fraction [`PER_SUCCESS`] of successful statements
+//! are sent twice.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -64,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn allows_a_burst_then_one_retry_per_ten_successes() {
+    fn budget_allows_burst_then_one_retry_per_ten_successes() {
         let budget = Budget::new();
         assert_eq!((0..1000).filter(|_| budget.take()).count(), 48);
         let mut taken = 0;

@@ -29,8 +29,8 @@ use super::route::{IsolatedDatacenter, Route};
 
 /// Minimum delay before hedging, however fast the cluster is.
 const HEDGE_MIN: Duration = Duration::from_millis(400);
-/// The hedge delay is at least this multiple of the statement kind's p99 latency. Before then, the cluster may just
-/// be slow.
+/// The hedge delay is at least this multiple of the p99 latency for the statement's kind. Until that much time has
+/// passed, a missing response may only mean that the cluster is slow.
 const HEDGE_FACTOR: u32 = 3;
 /// Maximum number of attempts per statement.
 const ATTEMPTS_MAX: usize = 5;
@@ -134,7 +134,7 @@ impl Caller {
 struct Call<'a> {
     caller: &'a Caller,
     kind: StatementKind,
-    /// The nodes that earlier attempts tried first.
+    /// The node that each earlier attempt was first sent to.
     tried: Vec<Uuid>,
     attempts: usize,
     /// Whether any failed attempt may have been applied.

@@ -49,7 +49,7 @@ pub enum OpenError {
          the risk with commitlog_sync = \"any\" in [store.cassandra]"
     )]
     Volatile { store: String, keyspace: String },
-    /// A node is unsafe.
+    /// A node's version or configuration makes it unsafe to use.
     #[error("{store}: node {node}: {risk}")]
     Node { store: String, node: String, risk: super::Risk },
     #[error("{store}: {failure}")]
@@ -99,7 +99,8 @@ fn explain_db_error(error: &DbError, message: &str) -> String {
     }
 }
 
-/// How Cassandra starts the message when it cannot read `system_auth`, for both logins and permissions.
+/// The prefix of the error message that Cassandra returns when it cannot read `system_auth` to check a login or a
+/// permission.
 const AUTH_UNAVAILABLE: &str = "Unable to perform auth";
 
 /// Substrings of the driver's messages, each with the explanation to report instead. The driver wraps the same
@@ -123,7 +124,7 @@ const EXPLANATIONS: &[(&str, &str)] = &[
     ("a driver bug", "no Cassandra node is reachable"),
 ];
 
-/// Replaces a driver message that is written for programmers with one for operators.
+/// Returns an operator-friendly explanation of a known driver error, or the error's own message if it is not known.
 pub(super) fn explain(error: &dyn std::fmt::Display) -> String {
     let message = error.to_string();
     let known = EXPLANATIONS.iter().find(|(part, _)| message.contains(part));
@@ -165,9 +166,10 @@ fn classify_db_error(error: &DbError, v2: bool) -> (FailureKind, bool) {
         | DbError::ConfigError
         | DbError::ProtocolError
         | DbError::TruncateError => REJECTED,
-        // With Paxos v2, the coordinator counts the live replicas before contacting any of them, in every round of
-        // a conditional write. A round whose proposal may have been accepted ends in a timeout instead. With v1, it
-        // counts them again for the commit, after the write has already been accepted.
+        // With Paxos v2, `Unavailable` is a definite failure: in every round of a conditional write, the
+        // coordinator counts the live replicas before contacting any of them, and a round whose proposal may have
+        // been accepted ends in a timeout instead. With v1, the coordinator counts the replicas again for the
+        // commit, so it can report `Unavailable` after the write has been accepted.
         DbError::Unavailable { .. } if !v2 => UNKNOWN,
         DbError::Unavailable { .. } | DbError::IsBootstrapping | DbError::Unprepared { .. } => NOT_SENT,
         // A coordinator may report overload after it has sent the write to some replicas.
@@ -200,7 +202,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_unsent_statements_are_definite_failures() {
+    fn failure_is_definite_only_if_statement_cannot_have_been_applied() {
         let db_error = |error| {
             ExecutionError::LastAttemptError(RequestAttemptError::DbError(error, "as it says".to_owned()))
         };
@@ -238,11 +240,15 @@ mod tests {
         }
         let unavailable = db_error(DbError::Unavailable { consistency, required: 3, alive: 2 });
         let failure = classify(&unavailable, false);
-        assert_eq!((failure.kind, failure.retryable), (FailureKind::Unknown, true), "with Paxos v1");
+        assert_eq!(
+            (failure.kind, failure.retryable),
+            (FailureKind::Unknown, true),
+            "with Paxos v1, Unavailable should be a retryable unknown outcome"
+        );
     }
 
     #[test]
-    fn driver_errors_are_explained_and_an_auth_outage_is_retried() {
+    fn auth_outage_is_retryable_but_missing_permission_is_not() {
         assert_eq!(classify(&ExecutionError::EmptyPlan, true).reason, "no Cassandra node is reachable");
         let unauthorized = |message: &str| {
             classify(

@@ -1,4 +1,5 @@
-//! Tracks nodes that recently failed to respond in time. Other nodes are tried first until these respond again.
+//! Tracks nodes that recently failed to respond in time. Such nodes are marked, and are tried last until they
+//! respond again.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,7 +7,7 @@ use std::time::Duration;
 use pd_base::mutex::Mutex;
 use uuid::Uuid;
 
-/// How long a node stays marked. By then, the driver has detected a frozen node itself.
+/// How long a node stays marked. This is long enough for the driver to detect a frozen node on its own.
 const MARK_TTL: Duration = Duration::from_secs(3);
 
 /// Maps the ID of each marked node to the monotonic time at which its mark expires.
@@ -36,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn marks_expire_or_are_cleared_by_a_response() {
+    fn node_is_marked_unresponsive_until_ttl_expires_or_it_responds() {
         let health = Health::default();
         let at = Duration::from_secs;
         let a = Uuid::from_u128(1);

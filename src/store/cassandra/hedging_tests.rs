@@ -1,5 +1,5 @@
-//! Simulates many concurrent callers, with virtual time and a seed, on nodes that freeze briefly and then work off
-//! a backlog. The callers' hedges and retries must not keep the nodes overloaded afterward.
+//! A seeded, virtual-time simulation of many concurrent callers whose nodes freeze briefly and then work through a
+//! backlog. The callers' hedges and retries must not keep the nodes overloaded afterward.
 
 #![allow(clippy::unwrap_used, clippy::cast_precision_loss, reason = "tests")]
 
@@ -36,7 +36,7 @@ impl Ids for Seeded {
     fn fill(&self, bytes: &mut [u8]) {
         let mut state = self.0.lock().unwrap();
         for byte in bytes {
-            // The usual constants of a linear congruential generator; the high bits are the good ones.
+            // A linear congruential generator with the standard constants. Its high bits are the most random.
             *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             *byte = state.to_le_bytes()[7];
         }
@@ -114,7 +114,10 @@ fn cluster_recovers_quickly_from_a_brief_freeze() {
     for seed in 1..4 {
         let (sent, success_rate) = run(seed, None);
         assert!(sent < 1.05, "seed {seed}: {sent} statements for each that was asked for");
-        assert!(success_rate > 0.99, "seed {seed}: {success_rate} are answered when all is well again");
+        assert!(
+            success_rate > 0.99,
+            "seed {seed}: the success rate after recovery should exceed 0.99, got {success_rate}"
+        );
     }
 }
 

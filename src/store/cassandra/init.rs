@@ -206,7 +206,7 @@ async fn change(session: &Session, cql: &str) -> Result<(), InitError> {
     execute_on_all(session, cql).await.map_err(failed)
 }
 
-/// Runs a statement that involves every node, and so needs a long timeout.
+/// Runs a statement that involves every node, using a long timeout.
 pub(super) async fn execute_on_all(
     session: &Session,
     cql: &str,
@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn schema_differences_name_the_table() {
+    fn schema_mismatch_error_mentions_the_table() {
         let mut present: ExistingTables =
             TABLES.iter().map(|table| (table.name.to_owned(), table.listed())).collect();
         assert_eq!((foreign(&present), altered(&present), missing(&present)), (None, None, None));

@@ -1,13 +1,13 @@
 //! The Cassandra store: the session for a keyspace, and the single layer that retries, hedges and classifies
 //! errors.
 //!
-//! Every statement uses `QUORUM`, and conditional ones also use `SERIAL`, so no datacenter decides alone. The
-//! driver neither retries nor hedges. `Caller::call` does both, with one budget for all of `pd`. Clocks are not
-//! trusted: statements carry no client-side timestamps, and a table that gets conditional writes never gets
-//! unconditional ones.
+//! Every statement uses `QUORUM`, and conditional statements also use `SERIAL`, so a write is never decided by a
+//! datacenter-local quorum. The driver neither retries nor hedges. `Caller::call` does both, under one budget
+//! shared by all of `pd`. Clocks are not trusted: statements carry no client-side timestamps, and conditional and
+//! unconditional writes are never mixed on one table.
 //!
-//! Public functions return boxed futures, because any crate that awaited an `async fn` would compile the driver's
-//! code again.
+//! Public functions return boxed futures. If they were `async fn`s, every crate that awaited one would compile the
+//! driver's code again.
 
 mod archive_tables;
 mod budget;

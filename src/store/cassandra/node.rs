@@ -41,7 +41,7 @@ pub struct NodeInfo {
     pub paxos: String,
     /// The `commitlog_sync` setting, or `unknown` if the role may not read the node's settings.
     pub commitlog_sync: String,
-    /// `auth_read_consistency_level`.
+    /// The `auth_read_consistency_level` setting.
     pub auth_consistency: String,
     pub is_scylla: bool,
     /// How far the node's clock is ahead of ours, accurate to half of `took`.
@@ -50,10 +50,10 @@ pub struct NodeInfo {
     pub took: Duration,
 }
 
-/// Why a node is unsafe.
+/// The reason why a node is unsafe to use.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Risk {
-    /// In this version, conditional writes can resurrect deleted rows.
+    /// The node runs a Cassandra version in which conditional writes can resurrect deleted rows.
     TooOld { version: String },
     /// The node acknowledges writes before they reach its disk.
     Periodic { commitlog_sync: String },
@@ -132,7 +132,8 @@ impl Report {
         for (datacenter, replicas) in &replication.0 {
             let nodes = self.nodes.iter().filter(|node| node.datacenter == *datacenter);
             let down = nodes.clone().filter(|node| node.info.is_none()).count();
-            // Cassandra accepts more replicas than nodes. The extra ones count toward the quorum, but do not exist.
+            // Cassandra allows more replicas than there are nodes. The extra replicas raise the quorum size, but
+            // can never respond.
             available += nodes.count().min(*replicas).saturating_sub(down);
         }
         let number = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
@@ -190,7 +191,7 @@ async fn query_node(session: &Session, node: &Arc<Known>, clock: &dyn Clock) -> 
     let commitlog_sync = setting(session, node, "commitlog_sync").await?;
     let paxos = setting(session, node, "paxos_variant").await?;
     let auth_consistency = setting(session, node, "auth_read_consistency_level").await?;
-    // Only ScyllaDB announces shards.
+    // Only ScyllaDB reports shard information.
     let is_scylla = node.sharder().is_some();
     let now = "SELECT toTimestamp(now()) FROM system.local WHERE key = 'local'";
     // Warm up first, so that preparing the statement is not included in the measurement.
@@ -203,10 +204,10 @@ async fn query_node(session: &Session, node: &Arc<Known>, clock: &dyn Clock) -> 
     Ok(NodeInfo { version, paxos, commitlog_sync, auth_consistency, is_scylla, ahead_ms, took })
 }
 
-/// Reads a setting from one node. If the node denies the query or lacks the setting, the result is `unknown`
-/// instead of an error: the node is up, and must not be mistaken for a down node that can be checked later.
+/// Reads a setting from one node. Returns `unknown` instead of an error if the node denies the query or lacks the
+/// setting. An error would make the node look down, which would postpone its safety check even though it is up.
 async fn setting(session: &Session, node: &Arc<Known>, name: &str) -> Result<String, QueryError> {
-    // Unprepared, so that an error comes from this node.
+    // Do not prepare the statement, so that any error is known to come from this node.
     let mut statement =
         Statement::new(format!("SELECT value FROM system_views.settings WHERE name = '{name}'"));
     let target = SingleTargetLoadBalancingPolicy::new(NodeIdentifier::Node(Arc::clone(node)), None);
@@ -304,10 +305,10 @@ mod tests {
         }
         assert_eq!(report.margin(), Some(-1));
         report.nodes.extend([node("dc4", None), node("dc4", None)]);
-        assert_eq!(report.margin(), Some(-1), "a datacenter without replicas does not count");
+        assert_eq!(report.margin(), Some(-1), "a datacenter without replicas should not affect the margin");
 
         report.nodes = vec![node("dc1", Some(0))];
         report.replication = "dc1=3".parse().ok();
-        assert_eq!(report.margin(), Some(-1), "one node holds only one of three replicas");
+        assert_eq!(report.margin(), Some(-1), "a single node should count as only one of three replicas");
     }
 }

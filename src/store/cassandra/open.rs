@@ -20,8 +20,8 @@ use super::session::{Access, connect};
 
 /// How often the nodes are queried.
 const WATCH_EVERY: Duration = Duration::from_secs(30);
-/// How often the nodes are queried while there is no quorum. It is shorter, so that the status shows a recovery
-/// promptly.
+/// How often the nodes are queried while there is no quorum. This interval is shorter so that the status reflects a
+/// recovery promptly.
 const OUTAGE_WATCH_EVERY: Duration = Duration::from_secs(2);
 
 /// A validated keyspace. The journals and archives that are opened on it share its session and retry budget.
@@ -36,8 +36,8 @@ pub struct Store {
 }
 
 impl Store {
-    /// Connects, and checks the tables and every node that responds. A node that is down is checked by
-    /// [`watch_nodes`](Self::watch_nodes) once it is back. Until then, it only reduces the failure margin.
+    /// Connects to the cluster, and checks the tables and every node that responds. A node that is down only
+    /// reduces the failure margin, and is checked by [`watch_nodes`](Self::watch_nodes) once it is back up.
     ///
     /// # Errors
     /// Returns an error if the cluster is unreachable, lacks the expected tables, or has an unsafe node.
@@ -96,7 +96,7 @@ impl Store {
         })
     }
 
-    /// Removes all data of the installation. Cassandra requires every node to be up for this.
+    /// Deletes all of the installation's data. Cassandra requires every node to be up for this.
     pub fn clear(&self) -> BoxFuture<'_, Result<(), OpenError>> {
         Box::pin(async move {
             // Truncate the journals last, so that the keyspace does not look empty if this is interrupted.
@@ -136,9 +136,11 @@ impl Store {
         }
     }
 
-    /// Simulates a network partition from `datacenter`, starting now, or ends the simulation if it is `None`.
-    /// Statements sent to its nodes get no response until a real outage would have been detected, after which other
-    /// nodes are used. Its replicas still take part in statements that other nodes coordinate.
+    /// Starts simulating a network partition from `datacenter`, or ends the simulation if `datacenter` is `None`.
+    ///
+    /// Statements sent to the datacenter's nodes get no response for as long as it would take to detect a real
+    /// outage. After that, other nodes are used. The datacenter's replicas still take part in statements that other
+    /// nodes coordinate.
     pub fn isolate_datacenter(&self, datacenter: Option<&str>) {
         let since = self.caller.clock.monotonic();
         let isolated =

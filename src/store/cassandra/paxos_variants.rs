@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_v2_requires_every_node_to_have_reported_v2() {
+    fn cluster_counts_as_paxos_v2_only_if_every_node_reported_v2() {
         let node = |address: &str, paxos: &str| {
             let info = NodeInfo {
                 auth_consistency: String::new(),

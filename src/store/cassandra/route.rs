@@ -1,4 +1,5 @@
-//! Routes one attempt, using the driver's node order with the nodes to avoid moved to the end.
+//! Chooses the node order for one attempt. It is the driver's order, except that nodes to be avoided are moved to
+//! the end.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,8 +12,8 @@ use uuid::Uuid;
 
 use super::session::SILENCE_MAX;
 
-/// Returns the driver's load balancing policy, which prefers replicas, and the preferred datacenter over all
-/// others.
+/// Returns the driver's load balancing policy. It tries replicas before other nodes, and the preferred datacenter
+/// before other datacenters.
 pub(super) fn order(datacenter: Option<&str>) -> Arc<dyn LoadBalancingPolicy> {
     let policy = DefaultPolicy::builder().token_aware(true);
     match datacenter {
@@ -55,7 +56,7 @@ struct FirstNode {
 }
 
 impl Route {
-    /// `now` is in monotonic time.
+    /// Creates the route for an attempt that starts at `now`, in monotonic time.
     pub(super) fn new(
         order: Arc<dyn LoadBalancingPolicy>,
         avoid: Vec<Uuid>,

@@ -2,12 +2,14 @@
 //!
 //! All tables use the same options:
 //!
-//! - `pd` compresses bodies itself, so the default compression only adds the checksums that detect disk corruption.
+//! - The default compression stays on only for its checksums, which detect disk corruption. `pd` compresses bodies
+//!   itself.
 //! - Size-tiered compaction suits rows that are written once, read soon after, and dropped a segment at a time.
 //!   Tombstones alone also trigger compaction, so that dropped segments free their disk space.
-//! - Tombstones are kept for [`GRACE_S`], which is longer than hints (3 h). After a longer outage, a node can only
-//!   resurrect rows of a segment that is sealed as truncated, and those are never read.
-//! - Read repair is blocking (the default), so a quorum read sees everything that an earlier one saw.
+//! - Tombstones are kept for [`GRACE_S`], which is longer than hints are kept (3 h). A node that is down for longer
+//!   than that can resurrect rows, but only in segments that are sealed as truncated, and those rows are never
+//!   read.
+//! - Read repair is blocking (the default), so a quorum read sees everything that an earlier quorum read saw.
 
 /// How long tombstones are kept.
 const GRACE_S: u32 = 3 * 24 * 60 * 60;
@@ -23,7 +25,8 @@ pub(super) struct Table {
     pub(super) comment: &'static str,
 }
 
-/// The tables up to and including `snapshots` get only conditional writes. The others get only unconditional ones.
+/// All tables. Those up to and including `snapshots` receive only conditional writes, and the rest receive only
+/// unconditional writes.
 pub(super) const TABLES: &[Table] = &[
     Table {
         name: "journal",
@@ -168,6 +171,9 @@ mod tests {
         assert!(cql.contains("PRIMARY KEY ((log, segment), slot))"), "{cql}");
         assert_eq!(journal.listed().len(), 11);
         assert!(TABLES[2].create("pd").contains("PRIMARY KEY ((log)))"));
-        assert!(TABLES.iter().all(|table| !table.comment.contains('\'')), "a quote would end the comment");
+        assert!(
+            TABLES.iter().all(|table| !table.comment.contains('\'')),
+            "table comments must not contain a single quote, which would end the CQL string"
+        );
     }
 }

@@ -78,7 +78,7 @@ struct Login {
     password_file: PathBuf,
 }
 
-/// The first message of a login, and the handler for the rest.
+/// The initial authentication message, and the handler for the rest of the exchange.
 type LoginStart = (Option<Vec<u8>>, Box<dyn AuthenticatorSession>);
 
 impl AuthenticatorProvider for Login {
@@ -98,7 +98,8 @@ impl AuthenticatorProvider for Login {
     }
 }
 
-/// Disables the driver's retries and speculative execution, because `Caller` retries and hedges within a budget.
+/// Builds the execution profile. The driver's retries and speculative execution are disabled, because `Caller` does
+/// its own retrying and hedging within a budget.
 fn profile(datacenter: Option<&str>) -> ExecutionProfile {
     ExecutionProfile::builder()
         .consistency(CONSISTENCY)
@@ -124,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn profile_uses_global_quorum_and_disables_driver_retries() {
+    fn profile_uses_global_quorum_without_driver_retries() {
         for datacenter in [None, Some("dc1")] {
             let profile = profile(datacenter);
             assert_eq!(profile.get_consistency(), Consistency::Quorum);

@@ -1,4 +1,4 @@
-//! Prepared statements with strict consistency, and their results.
+//! Prepared statements that run at `QUORUM` or `SERIAL` consistency, and their result types.
 
 use std::sync::Arc;
 
@@ -44,8 +44,8 @@ impl Response {
         Ok(self.rows::<R>()?.into_iter().next())
     }
 
-    /// Returns `None` if a conditional statement was applied, or else the existing row. Which columns the row has
-    /// depends on the statement.
+    /// Returns the existing row if a conditional statement was rejected, or `None` if it was applied. The row's
+    /// columns depend on the statement.
     pub(crate) fn rejected(&self) -> Result<Option<Columns>, Failure> {
         let row =
             self.0.as_ref().ok_or_else(|| Failure::unreadable("a conditional write returned no result"))?;
@@ -66,7 +66,7 @@ impl Response {
 pub(crate) struct Columns(Vec<(String, Option<scylla::value::CqlValue>)>);
 
 impl Columns {
-    /// `None` if the column is null or missing.
+    /// Returns a column's value, or `None` if the column is null or missing.
     pub(crate) fn get(&self, name: &str) -> Option<&scylla::value::CqlValue> {
         self.0.iter().find(|(column, _)| column == name).and_then(|(_, value)| value.as_ref())
     }
@@ -127,7 +127,8 @@ impl Store {
         self.execute(StatementKind::Read, statement, &values).await
     }
 
-    /// Executes a write. It may be applied more than once, and even after this returns. See [`FailureKind`].
+    /// Executes a write. The write may be applied more than once, and may even be applied after this call returns.
+    /// See [`FailureKind`].
     pub(crate) async fn write(
         &self,
         statement: &PreparedStatement,

@@ -118,7 +118,8 @@ pub enum ReadResult {
 pub struct Snapshot {
     /// The state includes every entry below this slot.
     pub at: Seq,
-    /// ID of the entry before `at`, or nil if `at` is 0. Used to detect a store that was restored from a backup.
+    /// ID of the entry before `at`, or nil if `at` is 0. It is used to detect that the store was restored from a
+    /// backup.
     pub previous: Uuid,
     /// Number of parts. Parts are numbered from 0.
     pub parts: u32,
@@ -152,7 +153,7 @@ impl Extent {
 pub enum FailureKind {
     /// The operation did not take effect and never will.
     NotDone,
-    /// The operation may have taken effect, or may still. Append the same entry again to find out.
+    /// The operation may have taken effect, or may still do so. To find out, append the same entry again.
     Unknown,
 }
 
@@ -201,9 +202,9 @@ pub trait JournalStore: Send + Sync + 'static {
         SEGMENT_SLOTS
     }
 
-    /// Reads consecutive entries starting at `from`. Returns the first entry regardless of its size, and then as
-    /// many as fit in `bytes_max`. A run may stop early, so the end has been reached only if it is empty or
-    /// `closed`.
+    /// Reads consecutive entries starting at `from`. Returns the first entry regardless of its size, followed by as
+    /// many as fit in `bytes_max`. A read may stop early, so the caller has reached the end of the journal only if
+    /// the returned run is empty or `closed`.
     fn read<'a>(
         &'a self,
         log: &'a JournalName,
@@ -238,8 +239,8 @@ pub trait JournalStore: Send + Sync + 'static {
     /// Returns the sorted names of all journals that have been written and not dropped.
     fn journals(&self) -> BoxFuture<'_, Result<Vec<JournalName>, Error>>;
 
-    /// Removes all whole segments below `below` and seals them. Returns the first remaining slot. Entries that are not
-    /// written yet cannot be truncated. Idempotent.
+    /// Removes and seals all segments that lie entirely before slot `below`. Returns the first remaining slot.
+    /// Entries that are not written yet cannot be truncated. Idempotent.
     fn truncate<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<Seq, Error>>;
 
     /// Closes the journal permanently and returns its tail, the first slot that will never be written. Idempotent.
@@ -280,6 +281,6 @@ pub trait JournalStore: Send + Sync + 'static {
         part: u32,
     ) -> BoxFuture<'a, Result<Option<Bytes>, Error>>;
 
-    /// Removes every snapshot, sealed or not, below `below`.
+    /// Removes every snapshot, sealed or not, whose position is before `below`.
     fn drop_snapshots<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<(), Error>>;
 }

@@ -72,8 +72,8 @@ impl JournalName {
         self.as_str() == INTAKE_INDEX
     }
 
-    /// Returns the intake that writes this journal and the journal's kind, or `None` if this is not an intake
-    /// journal.
+    /// Returns the ID of the intake that writes this journal, together with the journal's kind, or `None` if this
+    /// is not an intake journal.
     pub fn intake(&self) -> Option<(Uuid, IntakeJournal)> {
         let (intake, journal) = self.0.strip_prefix("door/")?.split_once('/')?;
         let journal = match journal {
@@ -84,7 +84,8 @@ impl JournalName {
         Some((intake.parse().ok()?, journal))
     }
 
-    /// Returns the role of the store that holds this journal, or `None` if any store may hold it, as with markers.
+    /// Returns the role of the store that holds this journal, or `None` for a journal that any store may hold, such
+    /// as a marker.
     pub fn role(&self) -> Option<StoreRole> {
         match self.as_str() {
             INCIDENTS => Some(StoreRole::Incidents),

@@ -1,7 +1,7 @@
-//! Markers for stores that must not be served, because they were moved elsewhere or are an incomplete copy.
+//! Markers for stores that a server must not use, because they were moved elsewhere or are an incomplete copy.
 //!
-//! Each marker is a separate journal with a single entry. The marker of a moved store is permanent. The marker of a
-//! copy is closed once the copy is complete.
+//! Each marker is a separate journal with a single entry. A "moved" marker is permanent. A "copying" marker is
+//! cleared by closing its journal once the copy is complete.
 
 use bytes::Bytes;
 use pd_base::time::Timestamp;
@@ -14,7 +14,7 @@ const FORMAT: u16 = 1;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct StoreMarker {
-    /// Addresses of the stores that this one was moved to or is being copied from.
+    /// Addresses of the stores that this store was moved to or is being copied from.
     pub stores: Vec<String>,
     /// When the marker was written, in ISO 8601 format.
     pub at: String,
@@ -22,7 +22,7 @@ pub struct StoreMarker {
     pub is_restore: bool,
 }
 
-/// Why a store must not be served.
+/// The reason why a server must not use a store.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum StoreUnusable {
     #[error("this installation was moved to {} at {}: update [store] to point there", .0.stores.join(", "), .0.at)]
@@ -65,7 +65,7 @@ impl StoreMarker {
     }
 }
 
-/// Returns the reason why this store must not be served, or `None` if it is usable.
+/// Returns the reason why a server must not use this store, or `None` if it is usable.
 pub async fn find_unusable(journal: &dyn JournalStore) -> Result<Option<StoreUnusable>, Error> {
     if let Some(marker) = StoreMarker::read(journal, &JournalName::moved()).await? {
         return Ok(Some(StoreUnusable::Moved(marker)));

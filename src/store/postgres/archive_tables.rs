@@ -139,8 +139,8 @@ impl ArchiveTables for PostgresArchiveTables {
         })
     }
 
-    /// This read is fenced, because the caller skips writing the events that it finds and then truncates their
-    /// intake journal.
+    /// Returns the addresses of the events that are already stored. The read is fenced because the caller relies on
+    /// the result: it skips writing those events and then truncates the intake journal that holds them.
     fn stored_events(
         &self,
         entries: BTreeSet<(Uuid, u64)>,

@@ -26,12 +26,13 @@ use crate::shared::{FileError, credentials};
 
 /// Default timeout for connecting, including name resolution, TLS and authentication.
 const CONNECT_MAX: Duration = Duration::from_secs(4);
-/// Timeout for a transaction. This is the only way to detect a frozen server, because its kernel still responds.
+/// Timeout for a transaction. This timeout is the only way to detect a frozen server, because the server's kernel
+/// keeps the TCP connection alive.
 pub(super) const TRANSACTION_MAX: Duration = Duration::from_secs(5);
 
 /// Settings for each transaction, which override the role's and the server's defaults. The idle timeout is shorter
-/// than the lock timeout, so a process that freezes in a transaction loses its locks before others stop waiting for
-/// them.
+/// than the lock timeout, so if a process freezes in a transaction, its locks are released before other processes
+/// time out waiting for them.
 const SETTINGS: &str = "SET LOCAL synchronous_commit = on; SET LOCAL client_min_messages = warning; \
     SET LOCAL lock_timeout = '3s'; SET LOCAL statement_timeout = '10s'; \
     SET LOCAL idle_in_transaction_session_timeout = '2s'";
@@ -42,8 +43,8 @@ pub(super) type ResultSets = Vec<Vec<Row>>;
 #[derive(Clone, Copy)]
 pub(super) enum Request<'a> {
     Transaction(&'a [Statement]),
-    /// A single read outside a transaction, because applying the settings costs more than a small read does. The
-    /// statement must qualify table names with the schema.
+    /// A single read that runs outside a transaction, because applying the transaction settings would cost more
+    /// than a small read itself. The statement must qualify table names with the schema.
     Peek(&'a Statement),
 }
 

@@ -1,4 +1,4 @@
-//! Tracks each journal's proven head, which is the latest one known to be replicated, and checks that later heads
+//! Tracks each journal's proven head, which is the latest head known to be replicated, and checks that later heads
 //! are consistent with it.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -8,8 +8,8 @@ use uuid::Uuid;
 
 use crate::journal::{Entry, Extent, JournalName, ReadResult, Seq};
 
-/// Maximum size of a journal's recently appended entries that are cached for this process's stages, which read them
-/// next.
+/// Maximum size of each journal's cache of recently appended entries. The cache exists because this process's
+/// stages read those entries right after they are appended.
 const RECENT_BYTES_MAX: usize = 1 << 20;
 const RECENT_ENTRIES_MAX: usize = 64;
 
@@ -24,8 +24,8 @@ pub(super) struct Head {
 }
 
 impl Head {
-    /// Describes the data loss if `later` is not a continuation of this head. `in_last_slot` is the ID of the entry
-    /// that is currently in this head's last slot.
+    /// Returns a description of the data loss if `later` is not a continuation of this head. `in_last_slot` is the
+    /// ID of the entry that is currently in this head's last slot.
     pub(super) fn loss(&self, later: &Self, in_last_slot: Option<Uuid>) -> Option<String> {
         if later.next < self.next {
             return Some(format!("had reached entry {} but now ends at {}", self.next, later.next));
@@ -61,8 +61,9 @@ impl ProvenHeads {
         self.0.lock().get(log).map(|proven| proven.head).unwrap_or_default()
     }
 
-    /// Serves a read from memory. This requires that the entries are cached, and that the head just observed in the
-    /// database equals either the head that was proven before the peek or the one that is proven now.
+    /// Serves a read from the cache, or returns `None` if that is not possible. The entries must be cached, and the
+    /// head that `peek` observed in the database must equal the proven head, either as it was before the peek or as
+    /// it is now.
     pub(super) fn recall(
         &self,
         log: &JournalName,
@@ -93,7 +94,7 @@ impl ProvenHeads {
     pub(super) fn appended(&self, log: &JournalName, at: Seq, entry: Entry) {
         let mut heads = self.0.lock();
         let Proven { head, recent } = heads.entry(log.clone()).or_default();
-        // If the head has already moved, a read saw this entry first.
+        // If the head has already advanced, a read saw this entry first and there is nothing to record.
         if head.next == at {
             head.next = at.next();
             head.last = entry.id;
@@ -112,7 +113,8 @@ impl ProvenHeads {
             return;
         }
         let mut heads = self.0.lock();
-        // Forget dropped journals. They need no tracking, and every intake leaves more of them behind.
+        // Forget dropped journals. They need no tracking, and they would accumulate because every intake leaves
+        // some behind.
         if head.closed && head.first == head.next {
             heads.remove(log);
             return;
@@ -133,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn loss_is_detected_from_changed_ids_or_a_regressed_head() {
+    fn data_loss_is_detected_when_head_regresses_or_entry_id_changes() {
         let id = Uuid::from_u128;
         let head = |next, last, closed| Head { first: Seq::FIRST, next: Seq(next), last: id(last), closed };
         for (proven, later, in_last_slot, is_lost) in [

@@ -21,7 +21,7 @@ pub fn init(access: Access, clock: SharedClock) -> BoxFuture<'static, Result<Vec
         let connector = Connector::new(access, clock)?;
         let create = async {
             let (_, mut connection) = find(&connector, &[]).await?;
-            // Several servers may run this concurrently at startup.
+            // Take a lock, because several servers may run this concurrently at startup.
             connection
                 .begin_with(&format!("SELECT pg_advisory_xact_lock(hashtext('pd init {schema}'))"))
                 .await?;
@@ -30,7 +30,7 @@ pub fn init(access: Access, clock: SharedClock) -> BoxFuture<'static, Result<Vec
                  FROM pg_namespace WHERE nspname = $1",
             );
             let present = connection.exchange(None, &[present.with(schema.clone())], None).await?;
-            // `IF NOT EXISTS` would require permission to create schemas even if this one exists.
+            // Avoid `IF NOT EXISTS`, which requires permission to create schemas even if the schema already exists.
             let script = match present[0].first() {
                 Some(row) if column(row, "has_tables") == Ok(true) => return Ok(Vec::new()),
                 Some(_) => SCHEMA.to_owned(),

@@ -1,11 +1,12 @@
 //! Journals on PostgreSQL, with one row for each journal's head and one for each entry.
 //!
-//! An append advances the head only if it still equals the proven head, compared by the ID of its last entry. If no
-//! row changes, a read determines why. Every read compares the head with the proven one and commits a fence if they
-//! differ. Only after that fence does a head that is not a continuation of the proven one count as data loss.
+//! An append advances the head only if the head still equals the proven head, which is checked by comparing the IDs
+//! of their last entries. If the append changes no row, a read determines why. Every read compares the stored head
+//! with the proven head, and commits a fence if they differ. If the stored head is not a continuation of the proven
+//! head, that counts as data loss, but only once the fence has committed.
 //!
-//! Most reads find either nothing new or entries that this process just appended, so a read first peeks at the head
-//! alone.
+//! Most reads find either nothing new or entries that this process just appended, so a read starts by fetching only
+//! the head.
 
 use std::sync::Arc;
 
@@ -44,7 +45,8 @@ const APPEND: &str = "\
     INSERT INTO entry (journal, seq, bytes_before, id, writer, at, format, size, body) \
     SELECT id, $2, bytes - $8, $4, $5, $6, $7, $8, $9 FROM head RETURNING seq";
 
-/// A single statement, so that the head and the entries are mutually consistent. Every row includes the head.
+/// Reads the head and the entries in a single statement, so that they are mutually consistent. Every row includes
+/// the head.
 const READ: &str = "\
     SELECT j.first, j.next, j.last, j.closed, \
         (SELECT id FROM entry WHERE journal = j.id AND seq = $2 - 1) AS in_last_slot, \
@@ -56,8 +58,8 @@ const READ: &str = "\
     ) e ON e.seq = $3 OR e.bytes_before + e.size - e.start <= $5 \
     WHERE j.name = $1 ORDER BY e.seq";
 
-/// Heads only move forward, so if the preceding read saw a head that differs from the proven one, this statement
-/// does as well.
+/// Writes a fence unless the stored head equals the proven head. Heads only move forward, so if the preceding read
+/// saw a head that differs from the proven head, this statement also sees a difference.
 const FENCE_UNLESS_PROVEN: &str = fence_if!(
     "NOT coalesce((SELECT (first, next, last, closed) = ($2, $3, $4, $5) FROM journal WHERE name = $1), $3 = 0 AND NOT $5)"
 );
@@ -105,7 +107,8 @@ impl PostgresJournalStore {
         Ok(is_written)
     }
 
-    /// Serves a read without fetching entries, if the head in the database matches the one that this process knows.
+    /// Serves a read from the cache without fetching entries, if the head in the database matches this process's
+    /// proven head.
     async fn recall(
         &self,
         log: &JournalName,
@@ -152,8 +155,8 @@ impl PostgresJournalStore {
         Ok((Extent { first: head.first, next: head.next, bytes, closed: head.closed }, entries))
     }
 
-    /// Deletes the entries below the journal's first slot. They are already invisible, so if this is interrupted, a
-    /// later call can finish the job.
+    /// Deletes the entries below the journal's first slot. Readers can no longer see those entries, so it is safe
+    /// to interrupt this and let a later call finish the job.
     async fn sweep(&self, log: &JournalName) -> Result<(), Error> {
         const SWEEP: &str = "\
             DELETE FROM entry WHERE ctid = ANY (ARRAY( \
@@ -192,7 +195,7 @@ impl JournalStore for PostgresJournalStore {
     ) -> BoxFuture<'a, Result<AppendResult, Error>> {
         Box::pin(async move {
             check_size("entry", entry.body.len())?;
-            // The first iteration may do no more than learn the current head.
+            // Try twice, because the first iteration may only discover the current head.
             for _ in 0..2 {
                 let head = self.proven.of(log);
                 if head.next == at && !head.closed && self.append_after(log, head, &entry).await? {
@@ -207,8 +210,8 @@ impl JournalStore for PostgresJournalStore {
                     None => {}
                 }
             }
-            // The slot is the next one and is free, so the write was rejected by the check on the `installation`
-            // row.
+            // The slot is next in sequence and is empty, so the write must have been rejected by the check on the
+            // `installation` row.
             self.store.probe().await?;
             self.store.check_running()?;
             Err(Error::unavailable(

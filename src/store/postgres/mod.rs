@@ -6,14 +6,15 @@
 //! exits, the rows become visible although no standby has them, and a failover would lose them. Two rules uphold
 //! the journal guarantees:
 //!
-//! - **A commit with a warning has an unknown outcome.** A canceled wait is reported as a success with only a
-//!   warning.
+//! - **A commit with a warning has an unknown outcome.** PostgreSQL reports a commit whose wait was canceled as
+//!   successful, and only adds a warning.
 //! - **Any result that is relied on is fenced.** A fence is a real write in the same transaction. Its commit waits
 //!   for the standby, which proves that everything the transaction saw is replicated. A transaction that writes
-//!   nothing does not wait, so idempotent writes also need a fence. Only data that was already proven needs none.
+//!   nothing does not wait, so an idempotent write, which may turn out to change nothing, also needs a fence. The
+//!   fence can be skipped only for data that is already proven to be replicated.
 //!
-//! A demoted primary still serves reads, but cannot commit a fence. Each process therefore commits one every few
-//! seconds.
+//! A demoted primary still serves reads, but cannot commit a fence. To detect a demotion, each process commits a
+//! fence every few seconds.
 //!
 //! # Features that are avoided
 //!
@@ -22,8 +23,8 @@
 //! lock while its commit waits for the standby. Partitions are not used, because dropping one blocks appends for as
 //! long as any reader is active.
 //!
-//! Public functions return boxed futures, because any crate that awaited an `async fn` would compile the client's
-//! code again.
+//! Public functions return boxed futures. If they were `async fn`s, every crate that awaited one would compile the
+//! client's code again.
 
 mod archive_tables;
 mod connection;

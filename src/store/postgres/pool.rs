@@ -12,13 +12,15 @@ use super::connection::{Connection, Connector, Request, ResultSets, TRANSACTION_
 use super::failure::{Cause, Failure};
 use crate::journal::FailureKind::NotDone;
 
-/// Enough for two intake journals and two stages to append while the stages read and a job runs.
+/// Maximum number of connections. This is enough for two intake journals and two stages to append while the stages
+/// read and a job runs.
 const CONNECTIONS_MAX: usize = 8;
 
 pub(super) struct Pool {
     /// Index of the host in the URL.
     pub(super) host: usize,
-    /// Used round-robin, so that a stale connection is noticed after the host name moves to another server.
+    /// Idle connections. They are used round-robin so that a stale connection is noticed when the host name starts
+    /// pointing to another server.
     idle: Mutex<VecDeque<Connection>>,
     permits: Semaphore,
     /// The current connection limit, which is lowered while the server has no free connections.

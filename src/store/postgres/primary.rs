@@ -58,7 +58,7 @@ impl Primary {
         })
     }
 
-    /// Drops all connections to a primary that has failed, unless another was found meanwhile.
+    /// Drops all connections to a primary that has failed, unless a new primary has already been found.
     fn disconnect(&self, pool: &Arc<Pool>, failure: &Failure) {
         let next = match failure.cause {
             Cause::Stalled => Link::Down(Failure { kind: NotDone, ..failure.clone() }),
@@ -130,7 +130,8 @@ pub(super) async fn find(connector: &Connector, proof: &[Statement]) -> Result<(
     }
     failures.sort_by_key(|(host, _)| *host);
     let reasons: Vec<_> = failures.iter().map(|(_, failure)| failure.reason.as_str()).collect();
-    // A rejection by a primary is more informative than the other hosts not responding.
+    // Prefer a rejection by a primary as the cause, because it is more informative than a host that did not
+    // respond.
     let mut causes = failures.iter().map(|(_, failure)| failure.cause);
     let cause = causes.find(|cause| matches!(cause, Cause::NoTables | Cause::Rejected));
     Err(Failure::new(reasons.join("; "), NotDone, cause.unwrap_or(Cause::Disconnected)))

@@ -8,7 +8,7 @@ use super::statement::{Statement, column};
 use crate::journal::Error;
 
 const VERSION_MIN: i32 = 150_000;
-/// In earlier 15.x versions, commits just after startup could skip waiting for the standby.
+/// The first safe 15.x version. In earlier ones, commits just after startup could skip waiting for the standby.
 const VERSION_15_SAFE: i32 = 150_013;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn risk_depends_on_declared_replication() {
+    fn durability_risk_depends_on_declared_replication_mode() {
         let alone = Report { version: 150_018, fsync: true, full_page_writes: true, ..Report::default() };
         let paired = Report { standby_names: "*".to_owned(), ..alone.clone() };
         for (report, declared, risk) in [

@@ -8,8 +8,10 @@ use uuid::Uuid;
 
 use crate::journal::{Error, Seq};
 
-/// Builds a fence that is written only if the SQL condition holds. The table has few rows, which bounds the number
-/// of backends that can wait for a standby: a later fence on the same row fails when its `lock_timeout` expires.
+/// Builds a fence that is written only if the SQL condition holds.
+///
+/// The fence table has few rows, which limits the number of backends that can be waiting for a standby. While one
+/// fence waits, it holds its row's lock, so a later fence on the same row fails when its `lock_timeout` expires.
 macro_rules! fence_if {
     ($condition:literal) => {
         concat!(

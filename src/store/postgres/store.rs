@@ -1,9 +1,9 @@
 //! An open database. Runs transactions, tracks the state of the primary, and halts after data loss.
 //!
-//! Only entry IDs can prove that the database lost entries, because its timeline and WAL position also change when
-//! nothing is lost. The process that detects a loss records it in the `installation` table. From then on, no
-//! process appends, including any started later, until a recovery begins a new generation. Each process belongs to
-//! the generation in which it started.
+//! Only entry IDs can prove that the database lost entries, because PostgreSQL's timeline and WAL position can
+//! change even when nothing is lost. The process that detects a loss records it in the `installation` table. From
+//! then on, no process can append, even one that starts later, until a recovery begins a new generation. Each
+//! process belongs to the generation in which it started.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -36,7 +36,7 @@ const PROBE_EVERY: Duration = Duration::from_secs(2);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Purpose {
     Serving,
-    /// Keeps working while data loss has halted all other processes.
+    /// The store stays usable even when data loss has halted all other processes.
     Repairing,
     /// Reads a consistent snapshot, as of when the store was opened, on a single connection. The only write is a
     /// fence during opening.
@@ -133,9 +133,9 @@ impl Store {
         Ok(self.run(statements, fence).await?)
     }
 
-    /// Runs a statement without a fence and returns its rows. This is safe if nothing depends on the result, if it
-    /// reads only data that a proven entry refers to, or if only its write matters, because that commit waits for
-    /// the standby.
+    /// Runs a statement without a fence and returns its rows. Omitting the fence is safe in three cases: nothing
+    /// depends on the result, the statement reads only data that a proven entry refers to, or only the statement's
+    /// write matters (a commit that writes already waits for the standby).
     pub(super) async fn query(&self, statement: Statement) -> Result<Vec<Row>, Error> {
         Ok(self.transact(vec![statement], None).await?.swap_remove(0))
     }
@@ -182,8 +182,8 @@ impl Store {
         halt.map_or(Ok(()), |halt| Err(Error::unavailable(halt, NotDone)))
     }
 
-    /// Commits a fence and refreshes the primary's settings. Also publishes any data loss that this process
-    /// detected, and picks up any that another process recorded.
+    /// Commits a fence and refreshes the primary's settings. Also records in the database any data loss that this
+    /// process detected, and halts if another process has recorded a loss.
     pub(super) async fn probe(&self) -> Result<(), Failure> {
         let mut statements =
             vec![Report::statement(), Statement::new("SELECT version, generation, loss FROM installation")];
@@ -227,8 +227,8 @@ impl Store {
         });
     }
 
-    /// Halts this process immediately, and all others once the loss is recorded in the database. Returns the error
-    /// for the caller.
+    /// Reports data loss. This process halts immediately, and all others halt once the loss is recorded in the
+    /// database. Returns the error for the caller to propagate.
     pub(super) async fn report_loss(&self, loss: String) -> Error {
         self.stop(loss.clone());
         // If this fails, the next probe records the loss.
@@ -248,7 +248,7 @@ impl Store {
         Box::pin(async move { self.fenced(vec![resume]).await.map(drop) })
     }
 
-    /// Removes all data of the installation.
+    /// Deletes all of the installation's data.
     pub fn clear(&self) -> BoxFuture<'_, Result<(), Error>> {
         let clear = "TRUNCATE journal, entry, snapshot, snapshot_part, archived, archived_key, archived_event, process";
         Box::pin(async move { self.fenced(vec![Statement::new(clear)]).await.map(drop) })

@@ -1,5 +1,5 @@
-//! A shared database, either Cassandra or PostgreSQL, on which journals, the archive and process reports are
-//! opened.
+//! A shared database, either Cassandra or PostgreSQL, which provides the journals, the archive and the process
+//! reports.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub enum OpenError {
 }
 
 impl OpenError {
-    /// Whether `pd store init` has not been run yet.
+    /// Whether opening failed because `pd store init` has not been run yet.
     pub fn is_missing_schema(&self) -> bool {
         matches!(
             self,

@@ -31,8 +31,8 @@ pub(crate) fn run_queries(connection: &Connection, queries: &Queries) {
     }
 }
 
-/// If `error` means that the disk holding `folder` rejected a write, returns the reason. Nothing was written in
-/// that case.
+/// Returns the reason if `error` means that the disk holding `folder` rejected a write. In that case, nothing was
+/// written.
 pub(crate) fn rejection_reason(error: &rusqlite::Error, folder: &Path) -> Option<&'static str> {
     let sqlite_error = error.sqlite_error()?;
     match (sqlite_error.code, sqlite_error.extended_code) {

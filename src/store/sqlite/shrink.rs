@@ -1,4 +1,4 @@
-//! Returns a file's unused pages to the file system, with SQLite's incremental vacuum.
+//! Returns a file's unused pages to the file system, using SQLite's incremental vacuum.
 
 use std::time::Duration;
 
@@ -13,10 +13,11 @@ const SLACK_BYTES: u64 = 1 << 20;
 /// Unused space is also kept if it is at most the used space divided by this number.
 const SLACK_DIVISOR: u64 = 4;
 
-/// Space released per transaction, which costs about as much as one large append.
+/// Space released per transaction. Releasing this much costs about the same as one large append.
 const STEP_BYTES: u64 = 1 << 20;
 
-/// A file with more data than this is not rewritten at startup, because no pages are sent during the rewrite.
+/// A file with more data than this is not rewritten at startup, because no notifications can be sent during the
+/// rewrite.
 const REWRITE_BYTES: u64 = 256 << 20;
 
 fn pragma(connection: &Connection, name: &str) -> Result<u64, rusqlite::Error> {
@@ -39,15 +40,16 @@ fn used_bytes(connection: &Connection) -> Result<u64, rusqlite::Error> {
 /// Enables shrinking for a new file. Call this before the first write. An existing file also needs
 /// [`rewrite_if_old`].
 pub(super) fn enable(connection: &Connection) -> Result<(), rusqlite::Error> {
-    // Setting it again would be a write, and a store must open on a full disk.
+    // Skip the pragma if it is already set. Setting it again would write to the file, and a store must be able to
+    // open on a full disk.
     if can_shrink(connection)? {
         return Ok(());
     }
     connection.pragma_update(None, "auto_vacuum", "INCREMENTAL")
 }
 
-/// Rewrites a file that was created before 0.5.0, once, so that it can shrink. On failure, the file is left
-/// unchanged.
+/// Performs a one-time rewrite of a file that was created before 0.5.0, so that the file can shrink. On failure,
+/// the file is left unchanged.
 pub(super) fn rewrite_if_old(connection: &Connection) {
     if let Err(error) = try_rewrite(connection) {
         tracing::warn!(%error, path = connection.path(), "cannot compact the database; retrying at the next start");

@@ -40,7 +40,7 @@ pub enum Operation {
     RequestResponders {
         responders: Vec<Choice>,
         message: String,
-        /// The IDs of the users whom the server will not page again.
+        /// The IDs of users who were already asked to help, and whom the server will not page again.
         already_asked: Vec<String>,
     },
     /// Reply to a responder request.
@@ -136,7 +136,8 @@ impl Operation {
     }
 }
 
-/// An incident that an action applies to. Escalating it moves it to the level after `level`.
+/// An incident that an action applies to. `level` is its current escalation level, so escalating moves it to the
+/// level after that.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Target {
     pub number: u64,
@@ -156,7 +157,8 @@ impl Target {
     }
 }
 
-/// Names up to three incidents and counts any more than that: `#12`, `#12, #13`, `5 incidents`.
+/// Describes the targets by listing their numbers, or by their count if there are more than three: `#12`,
+/// `#12, #13`, `5 incidents`.
 pub(crate) fn describe_targets(targets: &[Target]) -> String {
     describe_numbers(targets.iter().map(|target| target.number))
 }
@@ -172,7 +174,8 @@ pub(crate) fn describe_numbers(numbers: impl ExactSizeIterator<Item = u64>) -> S
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct QueuedAction {
     pub ticket: u64,
-    /// The ticket of the first request in this action, which may have been split into several requests.
+    /// The ticket of the action's first request. A large action is split into several requests, which all share
+    /// this value.
     pub batch: u64,
     pub action: Operation,
     /// Holds at most `TARGETS_MAX` incidents.

@@ -104,7 +104,7 @@ impl OnCallEntry {
 pub struct Service {
     pub id: String,
     pub name: String,
-    /// `active`, `warning`, `critical`, `disabled`, `maintenance`.
+    /// The service's status: `active`, `warning`, `critical`, `disabled` or `maintenance`.
     pub status: String,
     pub policy: Reference,
     pub teams: Vec<Reference>,
@@ -135,7 +135,7 @@ impl Service {
 pub struct LogLine {
     pub id: String,
     pub at: Timestamp,
-    /// `trigger`, `notify`, `acknowledge`, …
+    /// The entry type, such as `trigger`, `notify` or `acknowledge`.
     pub kind: String,
     /// A one-sentence description of the entry.
     pub summary: String,
@@ -155,9 +155,9 @@ pub struct LogLine {
 /// The delivery result of a notification.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Notification {
-    /// `email`, `webhook`, …
+    /// The channel, such as `email` or `webhook`.
     pub kind: String,
-    /// `success`, `failed`, `unknown`, `cancelled`.
+    /// The delivery status: `success`, `failed`, `unknown` or `cancelled`.
     pub status: String,
     pub detail: Option<String>,
     pub user: Reference,

@@ -36,7 +36,7 @@ pub struct Timelines {
     order: VecDeque<u64>,
     /// The incident whose timeline is being loaded. Only one is loaded at a time.
     pub loading: Option<u64>,
-    /// Lines that the stream delivered while that timeline was loading. The response may be too old to include
+    /// Lines that the stream delivered while a timeline was loading. They are kept because the response may predate
     /// them.
     received_while_loading: VecDeque<LogLine>,
     /// Number of lines that the pane is scrolled up from the end.
@@ -177,7 +177,7 @@ pub struct Detail {
     pub is_unfolded: bool,
     /// When the alerts and the summary were last requested, and the incident's revision at that time.
     pub requested: Option<(Timestamp, Revision)>,
-    /// How many of these two requests are still in progress.
+    /// How many of the alerts and summary requests are still in flight.
     pub pending_requests: u8,
 }
 

@@ -1,4 +1,4 @@
-//! Filters: `text`, `!text`, `-f fuzzy`, `-l key=value`.
+//! List filters, which take one of the forms `text`, `!text`, `-f fuzzy` and `-l key=value`.
 
 use std::cell::RefCell;
 
@@ -33,7 +33,7 @@ enum Kind {
 /// A sequence of substrings that must appear in order, optionally anchored at the start or the end.
 #[derive(Clone, Debug)]
 struct Alternative {
-    /// The finders are built once, because every keystroke searches all incidents.
+    /// One finder per substring. They are built once and reused, because every keystroke searches all incidents.
     parts: Vec<Finder<'static>>,
     from_start: bool,
     to_end: bool,
@@ -46,6 +46,8 @@ impl PartialEq for Filter {
 }
 
 impl Filter {
+    /// Parses a filter.
+    ///
     /// # Errors
     /// Returns an error message if `text` is not a valid filter.
     pub fn parse(text: &str) -> Result<Self, String> {
@@ -67,8 +69,8 @@ impl Filter {
         Ok(Self { text, kind })
     }
 
-    /// Returns a filter for exactly this service. Unlike a name filter, it excludes services whose names merely
-    /// contain this one's.
+    /// Returns a filter that matches exactly this service. Unlike a name filter, it does not match other services
+    /// whose names contain this service's name.
     pub(crate) fn for_service(service: &Reference) -> Self {
         Self { text: format!("-l service={}", service.name), kind: Kind::Service(service.id.clone()) }
     }
@@ -129,7 +131,8 @@ fn alternatives(text: &str) -> Vec<Alternative> {
 }
 
 impl Alternative {
-    /// `p1` to `p5` mean a priority, so that `/P1` does not find the host `app1`.
+    /// Whether the pattern matches `incident`. The patterns `p1` to `p5` match the priority rather than the text,
+    /// so that `/P1` does not find the host `app1`.
     fn matches_incident(&self, incident: &Incident) -> bool {
         if let [part] = self.parts.as_slice()
             && let [b'p', digit @ b'1'..=b'5'] = part.needle()

@@ -59,7 +59,7 @@ pub enum ChoicePurpose {
     AcceptCover,
 }
 
-/// What the user wants to do with a schedule.
+/// The task for which the user is choosing a schedule.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ShiftTask {
     Override,
@@ -149,8 +149,8 @@ impl TextPurpose {
         }
     }
 
-    /// Returns the maximum input length. It is within the server's limit, so that the user cannot type a long text
-    /// only to have it rejected.
+    /// Returns the maximum input length. It does not exceed the server's limit, so the user cannot type a long
+    /// message only to have it rejected.
     pub(crate) fn chars_max(&self) -> usize {
         match self {
             Self::CoverNote(_) => 500,

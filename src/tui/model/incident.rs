@@ -62,7 +62,7 @@ pub struct Incident {
     /// The numeric priority, such as 1 for P1.
     pub priority_level: Option<u8>,
     pub rank: Rank,
-    /// Whether the incident itself names the current user.
+    /// Whether the current user is directly involved in the incident, rather than through a handoff.
     pub involves_me: bool,
     pub is_handed_over: bool,
     pub lead: Option<Reference>,
@@ -125,7 +125,7 @@ impl Responder {
     }
 }
 
-/// Changes whenever an incident's alerts or summary must be loaded again.
+/// A value that changes whenever an incident's alerts or summary need to be reloaded.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Revision {
     alerts: u64,
@@ -253,8 +253,8 @@ impl Incident {
         Revision { alerts: self.alerts, open_alerts: self.open_alerts, is_open: self.status.is_open() }
     }
 
-    /// Returns the values that can be copied, with their names. Each name starts with a different letter, which
-    /// serves as its shortcut.
+    /// Returns the values that can be copied to the clipboard, with their names. Each name starts with a different
+    /// letter, which serves as its keyboard shortcut.
     pub(crate) fn identifiers(&self) -> Vec<(&'static str, String)> {
         let mut all = vec![
             ("id", self.id.clone()),

@@ -15,7 +15,7 @@ use super::incident::{Incident, Status};
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "lowercase")]
 pub enum Sort {
-    /// The order of [`pd_base::triage`], which every client shares.
+    /// The order defined by [`pd_base::triage`], which all clients share.
     #[default]
     Priority,
     Newest,
@@ -46,8 +46,8 @@ impl Sort {
     }
 }
 
-/// A compact sort key. Sorting these is several times faster than comparing the incidents, which are spread over
-/// megabytes of memory.
+/// A compact sort key. Sorting these keys is several times faster than comparing the incidents themselves, which
+/// are scattered over megabytes of memory.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum SortKey<'a> {
     Rank(Rank),
@@ -73,7 +73,8 @@ pub struct List {
     /// The first visible row.
     pub offset: usize,
     pub selected: BTreeSet<u64>,
-    /// During a range selection, the incident where it started and the selection before it started.
+    /// During a range selection, the number of the incident where the range started, and the selection as it was
+    /// before that.
     pub range: Option<(u64, BTreeSet<u64>)>,
     /// The changes held back while the list is frozen, or `None` if it is not frozen.
     pub frozen: Option<HiddenChanges>,
@@ -168,7 +169,8 @@ impl List {
         }
     }
 
-    /// Returns the row of `incident`, which must be given in its state before the change.
+    /// Returns the row of `incident`. If the incident has changed, pass its previous state, because that determines
+    /// its current row.
     fn find(&self, all: &Incidents, incident: &Incident) -> Option<usize> {
         if self.frozen.is_some() {
             // Frozen rows may be out of order.
@@ -188,14 +190,14 @@ impl List {
         })
     }
 
-    /// Moves the cursor back to its incident after the rows have changed, or to where that incident was if it is
-    /// gone.
+    /// Moves the cursor back to its incident after the rows have changed. If that incident is no longer listed, the
+    /// cursor moves to the row that took its place.
     fn restore_cursor(&mut self, all: &Incidents, removed: Option<usize>) {
         let known = self.cursor.and_then(|number| all.get(&number));
         let cursor_row = known.and_then(|incident| self.find(all, incident));
         match (cursor_row, removed) {
             (Some(row), _) => self.at = row,
-            // Move to the row that took the incident's place.
+            // A row above the cursor was removed, so the row that took the incident's place has moved up by one.
             (None, Some(removed)) if removed < self.at => self.at -= 1,
             _ => {}
         }

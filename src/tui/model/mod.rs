@@ -136,7 +136,7 @@ pub struct Model {
     pub last_input_at: Option<Timestamp>,
     /// The demo's story, if this is a demo.
     pub story: Vec<StoryLine>,
-    /// Whether the terminal has the focus, if it reports that.
+    /// Whether the terminal has focus. Not all terminals report this.
     pub has_focus: bool,
     /// A request to quit or switch contexts that is waiting for queued actions to be sent. Repeating the request
     /// exits immediately.

@@ -45,7 +45,7 @@ pub struct Schedule {
     pub overrides: Vec<Shift>,
     /// The layers, highest precedence first.
     pub layers: Vec<Layer>,
-    /// The final schedule.
+    /// The shifts of the final schedule, which combines the layers and overrides.
     pub final_shifts: Vec<Shift>,
     /// The escalation policies that use this schedule.
     pub policies: Vec<Reference>,
@@ -169,7 +169,7 @@ impl TimeRange {
     }
 }
 
-/// A schedule, or why its shifts could not be loaded.
+/// A loaded schedule, or the reason why its shifts could not be loaded.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ScheduleResult {
     Loaded(Schedule),
@@ -274,8 +274,8 @@ impl OnCallData {
         self.outdated = true;
     }
 
-    /// Returns the range to load in order to draw `view`, or `None` if no request is due. The range extends one
-    /// view length on each side, so that not every scroll step needs a request.
+    /// Returns the range to load in order to draw `view`, or `None` if no request is due. The range extends beyond
+    /// the view by one view length on each side, so that scrolling does not need a request at every step.
     pub(crate) fn range_to_load(&self, view: TimeRange, now: Timestamp) -> Option<TimeRange> {
         if self.loading.is_some() || self.failed.as_ref().is_some_and(|(_, _, due)| now < *due) {
             return None;
@@ -311,7 +311,7 @@ impl OnCallData {
                 self.loaded = Some((window, now));
                 self.failed = None;
             }
-            // Keep the older data. The screen shows its age.
+            // Keep the previously loaded data. The screen shows how old it is.
             Err((reason, retry_in)) => {
                 self.failed = Some((reason, self.tries().saturating_add(1), now.plus(retry_in)));
             }

@@ -25,7 +25,7 @@ pub struct Overview {
     pub next_shifts: Vec<OwnShift>,
     /// The policies that always page the user first.
     pub first_level_policies: Vec<String>,
-    /// The policies that page the user if others do not respond, each with its level.
+    /// The policies in which the user is a backup, as `(policy name, level)` pairs.
     pub backup_levels: Vec<(String, usize)>,
     /// The numbers of the user's most important incidents.
     pub incidents: Vec<u64>,
@@ -50,7 +50,7 @@ pub struct CoverRequest {
     pub id: String,
     pub user: Reference,
     pub schedule: Reference,
-    /// From the start of the first shift to the end of the last.
+    /// The period from the start of the first shift to the end of the last.
     pub period: TimeRange,
     pub note: String,
     pub asked: Vec<Reference>,

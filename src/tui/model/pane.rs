@@ -24,8 +24,8 @@ pub struct Frozen {
 }
 
 impl Pane {
-    /// Keeps the cursor on its entry after the rows have changed, unless the user has moved it. If `follow_newest`
-    /// is set, a cursor on the top row stays on the top row.
+    /// Keeps the cursor on the same entry after the rows have changed, unless the user has moved the cursor in the
+    /// meantime. If `follow_newest` is set, a cursor on the top row stays on the top row.
     pub(crate) fn restore_cursor(&mut self, ids: &[String], follow_newest: bool) {
         if let Some((id, at)) = &self.anchor
             && *at == self.at

@@ -32,13 +32,13 @@ impl<T> Picker<T> {
         picker
     }
 
-    /// Applies the input as a filter.
+    /// Filters the choices by the current input and moves the cursor to the best match.
     pub(crate) fn apply_filter(&mut self) {
         self.at = 0;
         let pattern = Pattern::parse(self.input.value(), CaseMatching::Ignore, Normalization::Smart);
         let score = |(index, (text, _)): (usize, &(String, T))| Some((fuzzy(&pattern, text)?, index));
         let mut found: Vec<_> = self.choices.iter().enumerate().filter_map(score).collect();
-        // Equally good matches keep their order.
+        // Choices with the same score keep their original order.
         found.sort_by_key(|(score, index)| (Reverse(*score), *index));
         self.shown = found.into_iter().map(|(_, index)| index).collect();
     }

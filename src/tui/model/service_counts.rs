@@ -1,4 +1,4 @@
-//! Open incidents by service, updated with each change.
+//! Per-service counts of open incidents, updated incrementally as incidents change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use super::incident::{Incident, Status};
 pub struct OpenIncidents {
     /// The creation times and numbers of the triggered incidents, oldest first.
     unacknowledged: BTreeSet<(Timestamp, u64)>,
-    /// Includes snoozed incidents.
+    /// The number of acknowledged incidents, including snoozed ones.
     pub acknowledged: usize,
     pub held: usize,
 }

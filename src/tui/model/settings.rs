@@ -31,7 +31,7 @@ pub struct Settings {
     pub key_prefix: String,
     /// An error that occurred during startup, which is shown as the first notice.
     pub startup_error: Option<String>,
-    /// The file to which `pd demo` writes its story.
+    /// The file to which `pd demo` writes its story, the running commentary on the demo.
     pub story: Option<PathBuf>,
 }
 

@@ -16,7 +16,7 @@ pub struct Summary {
     pub resolution: Option<String>,
     pub alert_groups: Vec<AlertGroup>,
     pub changes: Vec<RecentChange>,
-    /// Newest first.
+    /// Earlier occurrences of the incident, newest first.
     pub earlier: Vec<EarlierIncident>,
 }
 

@@ -44,7 +44,7 @@ pub(crate) async fn send_action(client: Client, ids: SharedIds, queued: QueuedAc
     Message::ActionResult { ticket: queued.ticket, outcome }
 }
 
-/// Every request carries the action's idempotency key, so a retry has no further effect.
+/// Sends a queued action to the server. Every request carries the action's idempotency key, so retries are safe.
 async fn perform(client: &Client, queued: &QueuedAction) -> Result<Receipt, Error> {
     let key = queued.key.clone();
     let incident_id = queued.targets.first().map_or("", |target| target.id.as_str());
@@ -86,7 +86,8 @@ async fn perform(client: &Client, queued: &QueuedAction) -> Result<Receipt, Erro
         }
         Operation::Reply { joins } => {
             let reply = RequestReply { state: if *joins { "joined" } else { "declined" }.to_owned() };
-            // The response is the incident's latest request, which may be someone else's.
+            // Ignore the response. It contains the incident's latest responder request, which may be someone
+            // else's.
             client
                 .call(&endpoints::REPLY_TO_RESPONDER_REQUEST.send_to(incident_id, reply).with_key(key))
                 .await?;
@@ -155,7 +156,7 @@ fn incident_update(operation: &Operation, target: &Target) -> IncidentUpdate {
     update
 }
 
-/// Returns the API reference for a choice that can be paged.
+/// Converts the chosen user, team, service or policy to an API reference, for use as a paging target.
 fn target_reference(choice: &Choice) -> ReferenceInput {
     let kind = match choice.kind {
         ChoiceKind::Team => Kind::Team,
@@ -184,7 +185,8 @@ async fn request_responders(
         client.one(&endpoints::REQUEST_RESPONDERS.send_to(incident_id, request).with_key(key)).await?;
     let targets = response.responder_request_targets.iter().map(|target| &target.responder_request_target);
     let responders = targets.flat_map(|target| &target.incidents_responders).map(Responder::read).collect();
-    // The request has already succeeded. If this lookup fails, the message just omits the recipients.
+    // The responder request has already succeeded, so a failed lookup is not an error. The message shown to the
+    // user just omits the recipients.
     let summary = client.one(&endpoints::GET_INCIDENT_SUMMARY.call_at(incident_id)).await.ok();
     Ok(Receipt::Responders {
         responders,
@@ -224,8 +226,8 @@ async fn create_override(
         one: Some(OverrideCreate { start: start.to_iso(), end: end.to_iso(), user }),
         many: None,
     };
-    // PagerDuty and older servers do not support previews, so errors are ignored. If the override is invalid,
-    // creating it reports why.
+    // PagerDuty and older servers do not support previews, so ignore preview errors. If the override is invalid,
+    // the create request below reports the error.
     let preview = client.one(&endpoints::PREVIEW_OVERRIDES.send_to(&schedule.id, new.clone())).await;
     let warnings = preview.iter().flat_map(|effect| &effect.warnings).map(|warning| clean(warning)).collect();
     let request =
@@ -294,7 +296,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn undo_description_lists_restored_and_unchanged_incidents() {
+    fn undo_message_mentions_restored_and_unchanged_incidents() {
         let incident = |n: u64| json!({"summary": format!("[#{n}] disk full")});
         let left = |n| json!({"incident": incident(n), "reason": "bob has acted on it since"});
         for (incidents, left, expected) in [

@@ -20,7 +20,7 @@ use crate::text::clean;
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(4), Duration::from_secs(60));
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
-/// Loads the data for `window`. `tries` is the number of failed attempts so far.
+/// Loads the on-call data for the time range `window`. `tries` is the number of failed attempts so far.
 pub(crate) async fn load_oncall_data(
     client: Client,
     ids: SharedIds,

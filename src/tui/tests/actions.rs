@@ -13,7 +13,7 @@ fn respond(tui: &mut Harness, action: &QueuedAction, outcome: Outcome) {
 }
 
 #[test]
-fn single_acknowledge_is_sent_immediately_and_shows_spinner() {
+fn acknowledging_one_incident_sends_request_immediately_and_shows_spinner() {
     let mut tui = Harness::new(80, 24);
     tui.press("ja");
     let actions = tui.actions();
@@ -31,14 +31,14 @@ fn single_acknowledge_is_sent_immediately_and_shows_spinner() {
 }
 
 #[test]
-fn bulk_acknowledge_is_confirmed_by_repeating_key() {
+fn bulk_acknowledge_is_confirmed_by_second_keypress() {
     let mut tui = Harness::new(80, 24);
     tui.press("/-l urgency=high<enter><ctrl-a>a");
     tui.assert_shows("acknowledge #5, #4, #1? a or y: yes, n: no");
     assert!(tui.actions().is_empty());
     tui.press("a");
     let actions = tui.actions();
-    assert_eq!(numbers(&actions[0]), [5, 4, 1], "what is already acknowledged is left out");
+    assert_eq!(numbers(&actions[0]), [5, 4, 1], "already acknowledged incidents should be excluded");
     assert!(tui.model.list.selected.is_empty());
 }
 
@@ -84,7 +84,7 @@ fn escalate_is_sent_only_after_confirmation() {
 }
 
 #[test]
-fn escalate_on_last_level_offers_to_assign() {
+fn escalating_from_last_level_opens_assign_dialog() {
     let mut tui = Harness::new(80, 24);
     let mut last = incident(5, "triggered", "high", "backlog grows", "queue", "ann", 3);
     last["incident"]["escalation_levels"] = json!(1);
@@ -120,7 +120,7 @@ fn snooze_uses_selected_or_typed_duration() {
 }
 
 #[test]
-fn assign_accepts_users_or_a_policy() {
+fn incident_can_be_assigned_to_users_or_escalation_policy() {
     for (keys, operation) in [
         ("<enter>", Operation::AssignUsers(vec![named("ann")])),
         ("bo<enter>", Operation::AssignUsers(vec![named("bob")])),
@@ -168,7 +168,7 @@ fn note_from_editor_is_sent_unless_empty() {
 }
 
 #[test]
-fn undo_is_sent_to_server_and_result_is_shown() {
+fn undo_shows_result_from_server() {
     let mut tui = Harness::new(80, 24);
     tui.press("a");
     let action = tui.actions().remove(0);
@@ -224,7 +224,7 @@ fn failed_action_shows_error_and_clears_spinner() {
 }
 
 #[test]
-fn identifiers_can_be_copied_and_url_opened() {
+fn shortcut_copies_incident_identifier_or_opens_browser() {
     for (keys, text) in [
         ("yi", "Q0000000000005"),
         ("yn", "5"),
@@ -242,7 +242,7 @@ fn identifiers_can_be_copied_and_url_opened() {
 }
 
 #[test]
-fn pasted_text_is_input_and_never_triggers_actions() {
+fn pasted_text_never_triggers_actions() {
     let mut tui = Harness::new(80, 24);
     tui.send(Message::Paste("aaar\n".into()));
     assert!(tui.actions().is_empty() && tui.model.overlay.is_none());

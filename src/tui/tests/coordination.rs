@@ -6,7 +6,7 @@ use crate::model::Operation;
 use crate::model::form::TextPurpose;
 use crate::model::incident::Responder;
 
-/// Completes the action that was sent with `receipt`, and returns its operation.
+/// Completes the pending action with `receipt` and returns the action's operation.
 fn complete(tui: &mut Harness, receipt: Receipt) -> Operation {
     let queued = tui.actions().remove(0);
     tui.send(Message::ActionResult { ticket: queued.ticket, outcome: Outcome::Done(receipt) });
@@ -32,7 +32,7 @@ fn pending(name: &str) -> Value {
 }
 
 #[test]
-fn priority_is_set_and_removed() {
+fn priority_can_be_set_and_removed() {
     let mut tui = Harness::new(80, 24);
     let priorities = [(ChoiceKind::Priority, "P1"), (ChoiceKind::Priority, "P2")];
     tui.press("p2").offer(&priorities).press("<enter>");
@@ -45,7 +45,7 @@ fn priority_is_set_and_removed() {
 }
 
 #[test]
-fn lead_defaults_to_the_user_and_is_checked_in_the_result() {
+fn incident_lead_defaults_to_current_user() {
     let bob = json!({"id": "PBOB", "summary": "bob"});
     for (fields, message) in [
         (json!({"lead": {"summary": "ann"}}), "ann is the lead of #5"),
@@ -63,7 +63,7 @@ fn lead_defaults_to_the_user_and_is_checked_in_the_result() {
 }
 
 #[test]
-fn bridge_is_validated_before_it_is_sent() {
+fn conference_bridge_is_validated_before_submission() {
     let mut tui = Harness::new(80, 24);
     tui.press("bthe big room<enter>").assert_shows("is not a URL or a phone number");
     tui.press("<ctrl-u>meet.example.org/x<enter>");
@@ -84,7 +84,7 @@ fn rename_prompt_is_prefilled_with_title() {
 }
 
 #[test]
-fn status_update_names_its_recipients_or_warns() {
+fn status_update_result_shows_who_was_notified() {
     let recipient = |name: &str| json!({"user": {"summary": name}, "destinations": [{"channel": "email", "address": format!("{name}@example.org")}]});
     for (recipients, message) in [
         (
@@ -108,7 +108,7 @@ fn status_update_names_its_recipients_or_warns() {
 }
 
 #[test]
-fn rejected_status_update_keeps_its_text() {
+fn draft_is_kept_when_status_update_is_rejected() {
     let mut tui = Harness::new(80, 24);
     tui.press("urolling back<enter>");
     let ticket = tui.actions().remove(0).ticket;
@@ -156,7 +156,7 @@ fn several_responders_are_requested_in_one_action() {
 }
 
 #[test]
-fn responder_request_is_announced_and_can_be_accepted_or_declined() {
+fn responder_request_can_be_accepted_or_declined() {
     for (key, joins, message) in
         [("J", true, "joined #2 as a responder"), ("D", false, "declined to help with #2")]
     {
@@ -174,7 +174,7 @@ fn responder_request_is_announced_and_can_be_accepted_or_declined() {
 }
 
 #[test]
-fn page_warns_if_the_person_cannot_be_reached() {
+fn paging_unreachable_user_shows_warning() {
     let mut tui = Harness::new(160, 24);
     offer_users(tui.press("3P")).press("bob<enter>the replica is stuck<enter>");
     let incident = Box::new(read(&incident(6, "triggered", "high", "x", "database", "carol", 0)));
@@ -185,7 +185,7 @@ fn page_warns_if_the_person_cannot_be_reached() {
 }
 
 #[test]
-fn shift_actions_ask_for_a_schedule() {
+fn each_shift_action_prompts_for_a_schedule() {
     let schedule = || named("primary");
     for (key, rest, expected) in [
         (
@@ -222,7 +222,7 @@ fn removing_a_handoff_note_needs_confirmation() {
 }
 
 #[test]
-fn late_choices_do_not_fill_another_dialog() {
+fn options_that_arrive_after_dialog_closes_are_ignored() {
     let mut tui = Harness::new(80, 24);
     tui.press("p<esc>C");
     let priorities = vec![Choice::new(ChoiceKind::Priority, named("P1"))];
@@ -232,7 +232,7 @@ fn late_choices_do_not_fill_another_dialog() {
 }
 
 #[test]
-fn postmortem_is_viewed_and_saved_even_if_read_only() {
+fn read_only_mode_allows_viewing_and_saving_postmortem() {
     let mut tui = Harness::new(80, 24);
     tui.model.settings.read_only = true;
     tui.press("w");

@@ -4,7 +4,7 @@ use super::*;
 use crate::model::Screen;
 
 #[test]
-fn urgent_incidents_sort_first_and_cursor_follows_its_incident() {
+fn cursor_stays_on_its_incident_when_list_changes() {
     let mut tui = Harness::new(80, 24);
     assert_eq!(tui.listed(), [5, 4, 1, 2, 3]);
     tui.press("jj");
@@ -71,7 +71,7 @@ fn filters_apply_while_typing() {
     ] {
         let mut tui = Harness::new(80, 24);
         tui.press("/").press(filter);
-        assert_eq!(tui.listed(), expected, "while {filter} is typed");
+        assert_eq!(tui.listed(), expected, "wrong incidents listed while typing {filter}");
         tui.press("<enter>");
         assert_eq!(tui.listed(), expected, "after {filter}");
         assert!(tui.model.overlay.is_none());
@@ -79,7 +79,7 @@ fn filters_apply_while_typing() {
 }
 
 #[test]
-fn invalid_filter_shows_error_and_escape_restores_previous() {
+fn invalid_filter_shows_error_until_canceled() {
     let mut tui = Harness::new(80, 24);
     tui.press("/disk<enter>");
     tui.assert_shows("filter /disk");
@@ -94,7 +94,7 @@ fn invalid_filter_shows_error_and_escape_restores_previous() {
 }
 
 #[test]
-fn filters_are_kept_for_each_screen() {
+fn each_screen_has_its_own_filter() {
     let mut tui = Harness::new(80, 24);
     tui.press("/disk<enter>3/web<enter>");
     tui.assert_shows("web");
@@ -119,7 +119,7 @@ fn changed_incident_enters_or_leaves_filtered_list() {
 }
 
 #[test]
-fn rows_can_be_selected_singly_by_range_or_all() {
+fn selection_supports_single_rows_ranges_and_select_all() {
     let mut tui = Harness::new(80, 24);
     let selected = |tui: &Harness| tui.model.list.selected.iter().copied().collect::<Vec<_>>();
     tui.press("  ");
@@ -141,7 +141,7 @@ fn rows_can_be_selected_singly_by_range_or_all() {
 }
 
 #[test]
-fn frozen_list_keeps_rows_and_counts_new_incidents() {
+fn frozen_list_keeps_its_rows_and_shows_new_incident_count() {
     let mut tui = Harness::new(80, 24);
     tui.press("f");
     tui.change(event("incident", &incident(6, "triggered", "high", "new", "web", "ann", 0)));
@@ -157,7 +157,7 @@ fn frozen_list_keeps_rows_and_counts_new_incidents() {
 }
 
 #[test]
-fn sort_order_cycles_and_resolved_incidents_can_be_shown() {
+fn list_can_be_sorted_and_can_include_resolved_incidents() {
     let mut tui = Harness::new(80, 24);
     for expected in [[5, 4, 3, 2, 1], [1, 2, 3, 4, 5], [2, 1, 5, 4, 3], [5, 3, 1, 2, 4]] {
         tui.press("S");
@@ -175,7 +175,7 @@ fn incidents_missing_from_full_sync_are_removed() {
     let mut tui = Harness::new(80, 24);
     tui.press("jj");
     tui.send_hello(false);
-    assert_eq!(tui.listed().len(), 5, "what is known is shown meanwhile");
+    assert_eq!(tui.listed().len(), 5, "known incidents should stay listed during a full sync");
     for value in sample_incidents().into_iter().skip(1) {
         tui.change(event("incident", &value));
     }
@@ -185,7 +185,7 @@ fn incidents_missing_from_full_sync_are_removed() {
 }
 
 #[test]
-fn resolved_incidents_and_log_are_bounded() {
+fn number_of_resolved_incidents_and_log_entries_is_capped() {
     let mut tui = Harness::empty(80, 24);
     tui.send_hello(false);
     for number in 1..=1200 {

@@ -10,8 +10,8 @@ use crate::theme::{Theme, ThemeName};
 fn with_timeline(width: u16, height: u16) -> Harness {
     let mut tui = Harness::new(width, height);
     tui.press("j");
-    // Timelines load one at a time, so complete the initial request before the one for the incident under the
-    // cursor.
+    // Timelines load one at a time, so the initial request (#5) must complete before the timeline of the incident
+    // under the cursor (#4) can load.
     tui.send(Message::Timeline { number: 5, result: Ok(Vec::new()) });
     tui.send(Message::Timeline { number: 4, result: Ok(sample_timeline(4)) });
     tui
@@ -62,7 +62,7 @@ fn long_service_name_does_not_crowd_out_titles() {
         let row = screen.lines().find(|row| row.contains("a serv")).unwrap();
         assert!(row.contains(&title[..visible_chars]), "{width}: {row}");
     }
-    // Short names reserve no extra room.
+    // A short service name leaves the remaining width to the title.
     let mut tui = Harness::empty(90, 24);
     tui.send_hello(false);
     tui.change(event("incident", &incident(1, "triggered", "high", title, "web", "ann", 3)));
@@ -106,7 +106,7 @@ fn multiline_details_keep_line_breaks_and_are_fully_scrollable() {
 }
 
 #[test]
-fn demo_story_is_shown_with_list_but_not_details() {
+fn demo_story_is_shown_in_list_view_only() {
     for (width, height) in [(40, 12), (80, 24), (120, 40)] {
         let mut tui = with_timeline(width, height);
         let story_line = |second, text: &str| StoryLine { second, text: text.to_owned() };
@@ -121,7 +121,7 @@ fn demo_story_is_shown_with_list_but_not_details() {
 }
 
 #[test]
-fn help_palette_and_pickers_match_snapshots() {
+fn each_overlay_matches_its_snapshot() {
     for (name, keys) in [("help", "?"), ("palette", ":the"), ("snooze", "s"), ("copy", "y")] {
         let mut tui = with_timeline(80, 24);
         tui.press(keys);
@@ -139,7 +139,7 @@ fn full_help_lists_every_action() {
 }
 
 #[test]
-fn other_screens_show_data_or_empty_state() {
+fn each_secondary_screen_shows_data_or_empty_state() {
     let mut tui = Harness::new(80, 24);
     for (key, text) in [
         ("2", "default  ann"),
@@ -159,7 +159,7 @@ fn other_screens_show_data_or_empty_state() {
 }
 
 #[test]
-fn small_screen_shows_list_and_tiny_screen_shows_counts() {
+fn layout_degrades_gracefully_on_small_screens() {
     let mut tui = Harness::new(59, 14);
     tui.assert_shows("checkout");
     tui.assert_not_shown("on call");
@@ -206,7 +206,7 @@ fn find(buffer: &Buffer, text: &str) -> (u16, u16) {
 }
 
 #[test]
-fn themes_differ_but_never_rely_on_color_alone() {
+fn themes_never_rely_on_color_alone() {
     let mut distinct_styles = std::collections::BTreeSet::new();
     for &name in ThemeName::ALL {
         let mut tui = with_timeline(80, 24);
@@ -216,7 +216,7 @@ fn themes_differ_but_never_rely_on_color_alone() {
         let cell = |text: &str| buffer[find(&buffer, text)].clone();
         assert_eq!(cell("●T ▲ -   #1").fg, theme.triggered.fg.unwrap_or(Color::Reset), "{name:?}");
         assert_eq!(cell("◐A ▲").fg, theme.acknowledged.fg.unwrap_or(Color::Reset), "{name:?}");
-        // The row under the cursor also has a symbol.
+        // The row under the cursor is marked with a symbol as well as a style.
         let (x, y) = find(&buffer, "▸");
         assert!(row(&buffer, y).contains("#4"));
         let marked = buffer[(x + 14, y)].clone();
@@ -232,11 +232,11 @@ fn themes_differ_but_never_rely_on_color_alone() {
         tui.assert_shows("!T ^ -   #4");
         assert!(tui.screen().replace(['队', '列', '訂', '單', '…', '·'], "").is_ascii(), "{}", tui.screen());
     }
-    assert_eq!(distinct_styles.len(), ThemeName::ALL.len(), "themes differ");
+    assert_eq!(distinct_styles.len(), ThemeName::ALL.len(), "each theme should have distinct styles");
 }
 
 #[test]
-fn remapped_keys_are_in_the_footer_and_in_the_help() {
+fn remapped_keys_appear_in_footer_and_help() {
     let mut tui = Harness::new(100, 60);
     let key = crate::keys::Key::parse("x").unwrap();
     let remapped = std::collections::BTreeMap::from([(crate::keys::Action::Acknowledge, vec![key])]);
@@ -260,9 +260,9 @@ fn links(buffer: &Buffer) -> Vec<String> {
 }
 
 #[test]
-fn numbers_and_urls_are_hyperlinked_when_supported() {
+fn incident_numbers_and_urls_are_hyperlinked_when_terminal_supports_it() {
     let mut tui = Harness::new(100, 24);
-    assert!(links(&tui.buffer()).is_empty(), "not every terminal knows them");
+    assert!(links(&tui.buffer()).is_empty(), "hyperlinks should be off unless the terminal supports them");
     tui.model.settings.links = true;
     let mut hostile = incident(6, "triggered", "high", "x", "web", "ann", 1);
     hostile["incident"]["html_url"] = json!("https://x/\u{1b}]52;c;eA==\u{7}");
@@ -276,5 +276,5 @@ fn numbers_and_urls_are_hyperlinked_when_supported() {
     }
     assert_eq!(all.len(), 10, "{all:?}");
     tui.press("j<enter>");
-    assert!(links(&tui.buffer()).len() > 20, "the address is a link as a whole");
+    assert!(links(&tui.buffer()).len() > 20, "the whole URL should be a hyperlink");
 }

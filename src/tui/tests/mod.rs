@@ -117,7 +117,8 @@ impl Harness {
         self
     }
 
-    /// Simulates the server confirming an action and returning its incidents as the model currently has them.
+    /// Simulates a successful response to an action. The response contains the target incidents, copied unchanged
+    /// from the model.
     fn confirm(&mut self, action: &QueuedAction) {
         let incidents =
             action.targets.iter().filter_map(|target| self.model.data.incidents.get(&target.number));
@@ -135,11 +136,11 @@ impl Harness {
     }
 
     fn assert_shows(&self, text: &str) {
-        assert!(self.screen().contains(text), "{text:?} is not on:\n{}", self.screen());
+        assert!(self.screen().contains(text), "expected {text:?} on screen:\n{}", self.screen());
     }
 
     fn assert_not_shown(&self, text: &str) {
-        assert!(!self.screen().contains(text), "{text:?} is on:\n{}", self.screen());
+        assert!(!self.screen().contains(text), "unexpected {text:?} on screen:\n{}", self.screen());
     }
 
     /// Returns the incident numbers in the list, in order.
@@ -250,7 +251,7 @@ fn services() -> Value {
     json!({"services": [one("database", "critical"), one("web", "warning"), one("mail", "active")]})
 }
 
-/// A timeline entry for an incident, created `ago` seconds ago.
+/// Builds a timeline entry for an incident, dated `ago` seconds in the past.
 fn entry(number: u64, n: u64, kind: &str, summary: &str, ago: u64) -> Value {
     json!({"log_entry": {
         "id": format!("R{number:06}{n:07}"),

@@ -25,7 +25,7 @@ fn offline_banner_shows_downtime_and_data_age() {
     tui.assert_shows("offline 00:08, retry in 5 s");
     let buffer = tui.buffer();
     let row = (0..24).find(|y| row(&buffer, *y).contains("#5")).unwrap();
-    assert!(buffer[(12, row)].modifier.contains(Modifier::DIM), "stale rows are dimmed");
+    assert!(buffer[(12, row)].modifier.contains(Modifier::DIM), "stale rows should be dimmed");
     tui.send_hello(true);
     tui.assert_not_shown("offline");
     tui.assert_shows("reconnected");
@@ -44,7 +44,7 @@ fn queued_actions_are_sent_in_order_with_stable_idempotency_keys() {
     let keys: Vec<String> = tui.model.actions.queue.iter().map(|action| action.key.clone()).collect();
     tui.send_hello(true);
     let first = tui.actions();
-    assert_eq!(first.len(), 1, "one at a time");
+    assert_eq!(first.len(), 1, "queued actions should be sent one at a time");
     assert_eq!(first[0].key, keys[0]);
     // If the connection fails mid-request, the action is retried with the same idempotency key.
     let unreachable = Outcome::Unreachable { reason: "gone".into(), retry_in: Duration::from_secs(2) };
@@ -58,7 +58,7 @@ fn queued_actions_are_sent_in_order_with_stable_idempotency_keys() {
 }
 
 #[test]
-fn undo_cancels_queued_action_but_not_attempted_one() {
+fn undo_cancels_only_actions_that_were_never_sent() {
     let mut tui = Harness::new(100, 24);
     disconnect(&mut tui);
     tui.press("az");
@@ -73,11 +73,15 @@ fn undo_cancels_queued_action_but_not_attempted_one() {
     tui.send(Message::ActionResult { ticket: action.ticket, outcome: unreachable });
     disconnect(&mut tui);
     tui.press("z");
-    assert_eq!(tui.model.actions.queue.len(), 1, "it may have arrived");
+    assert_eq!(
+        tui.model.actions.queue.len(),
+        1,
+        "undo should not dequeue an action that may have reached the server"
+    );
 }
 
 #[test]
-fn quit_with_queued_actions_waits_or_needs_confirmation() {
+fn quit_waits_for_in_flight_action_and_asks_before_discarding_queue() {
     let mut tui = Harness::new(100, 24);
     disconnect(&mut tui);
     tui.press("aq");
@@ -96,7 +100,7 @@ fn quit_with_queued_actions_waits_or_needs_confirmation() {
 }
 
 #[test]
-fn the_queue_is_bounded() {
+fn action_queue_is_bounded() {
     let mut tui = Harness::new(100, 24);
     disconnect(&mut tui);
     for _ in 0..150 {
@@ -137,7 +141,7 @@ fn context_switch_with_queued_actions_needs_confirmation() {
     tui.press("q");
     tui.assert_shows("will be discarded: repeat to quit anyway");
     tui.press(":context lab<enter>");
-    assert!(!has_switched_context(&tui), "what was asked for before was another thing");
+    assert!(!has_switched_context(&tui), "a pending quit confirmation should not confirm a context switch");
     tui.press(":context lab<enter>");
     assert!(has_switched_context(&tui));
 }

@@ -1,5 +1,5 @@
-//! Property test with random keys and events: nothing panics, and the incrementally updated list matches a rebuilt
-//! one.
+//! A property test that feeds random keys and events to the model. It checks that nothing panics, and that the
+//! incrementally updated list matches a list rebuilt from scratch.
 
 use std::time::Duration;
 
@@ -132,9 +132,12 @@ fn respond(tui: &mut Harness, kind: u8) {
 fn assert_invariants(tui: &Harness) {
     let list = &tui.model.list;
     let data = &tui.model.data;
-    assert_eq!(list.cursor, list.rows.get(list.at).copied(), "the cursor is on its row");
+    assert_eq!(list.cursor, list.rows.get(list.at).copied(), "the cursor should match the row at its index");
     assert!(list.at == 0 || list.at < list.rows.len());
-    assert!(list.selected.iter().all(|number| list.rows.contains(number)), "what is selected is listed");
+    assert!(
+        list.selected.iter().all(|number| list.rows.contains(number)),
+        "every selected incident should be in the list"
+    );
     if list.frozen.is_none() {
         let mut rebuilt = list.clone();
         rebuilt.rebuild(&data.incidents);

@@ -58,14 +58,14 @@ fn handoff() -> Message {
 }
 
 #[test]
-fn p1_is_first_and_marked() {
+fn p1_incident_is_listed_first_and_marked() {
     let tui = storm(80, 24);
     assert_eq!(tui.listed()[..3], [1, 15, 12]);
     insta::assert_snapshot!("storm_80x24", tui.screen());
 }
 
 #[test]
-fn unattended_list_keeps_the_p1_on_screen() {
+fn p1_incident_stays_visible_as_new_incidents_arrive() {
     let mut tui = storm(80, 24);
     tui.press("j").wait(60);
     for number in 18..60 {
@@ -75,7 +75,7 @@ fn unattended_list_keeps_the_p1_on_screen() {
 }
 
 #[test]
-fn filters_find_priorities_but_not_hosts() {
+fn priority_filter_does_not_match_host_names() {
     for (filter, count) in [("P1", 1), ("p1|p4", 6), ("!P1", 16), ("-l priority=P1", 1), ("app1", 16)] {
         let mut tui = storm(80, 24);
         tui.press("/").press(filter);
@@ -84,7 +84,7 @@ fn filters_find_priorities_but_not_hosts() {
 }
 
 #[test]
-fn priorities_differ_in_every_theme() {
+fn priority_styles_are_distinct_in_every_theme() {
     for &name in ThemeName::ALL {
         let styles = Theme::of(name).priorities;
         for (index, style) in styles.iter().enumerate() {
@@ -104,7 +104,7 @@ fn letter_h_is_used_only_for_held_status() {
 }
 
 #[test]
-fn bulk_acknowledge_names_its_p1() {
+fn bulk_acknowledge_prompt_mentions_p1_incident() {
     let mut tui = storm(40, 12);
     tui.press("<ctrl-a>a");
     tui.assert_shows("including P1");
@@ -113,7 +113,7 @@ fn bulk_acknowledge_names_its_p1() {
 }
 
 #[test]
-fn rows_show_alert_counts_and_snoozes() {
+fn incident_row_shows_alert_count_and_snooze_time() {
     let mut tui = storm(80, 24);
     tui.assert_shows("checkout is returning 500s (41 alerts)");
     let mut snoozed = with_priority(2, 2, "replica lag");
@@ -124,7 +124,7 @@ fn rows_show_alert_counts_and_snoozes() {
 }
 
 #[test]
-fn mine_includes_requested_and_handed_over_incidents() {
+fn my_incidents_filter_includes_responder_requests_and_handoffs() {
     for keys in ["M", "/-l assignee=me<enter>"] {
         let mut tui = storm(80, 24);
         assert!(tui.press(keys).listed().is_empty());
@@ -134,7 +134,7 @@ fn mine_includes_requested_and_handed_over_incidents() {
         tui.send(handoff());
         assert_eq!(tui.listed(), [1, 2], "{keys}");
         tui.change(event("incident", &outage()));
-        assert_eq!(tui.listed(), [1, 2], "an update keeps it handed over");
+        assert_eq!(tui.listed(), [1, 2], "a handed-off incident should stay listed after an update");
     }
 }
 
@@ -153,12 +153,12 @@ fn handoff_is_announced_until_it_is_read() {
 }
 
 #[test]
-fn overview_is_polled_and_optional() {
+fn overview_load_error_appears_only_on_personal_screen() {
     let mut tui = storm(80, 24);
     let requests =
         |tui: &Harness| tui.commands.iter().filter(|command| **command == Command::Overview).count();
     tui.wait(120);
-    assert_eq!(requests(&tui), 1, "one at a time");
+    assert_eq!(requests(&tui), 1, "only one overview request should be in flight at a time");
     tui.send(Message::Overview(Err("no such path".into())));
     tui.assert_not_shown("no such path");
     assert_eq!(requests(&tui), 2);
@@ -176,7 +176,7 @@ fn load_alerts(tui: &mut Harness) {
 }
 
 #[test]
-fn details_start_with_a_summary_and_fold_alerts() {
+fn detail_view_starts_with_summary_and_collapses_alerts() {
     let mut tui = storm(80, 24);
     tui.press("<enter>");
     let hosts: Vec<_> = (1..=40).map(|host| json!({"source": format!("web-{host}")})).collect();
@@ -207,7 +207,7 @@ fn details_start_with_a_summary_and_fold_alerts() {
 }
 
 #[test]
-fn details_work_without_a_summary() {
+fn detail_view_shows_alerts_when_summary_fails_to_load() {
     let mut tui = storm(80, 24);
     tui.press("<enter>");
     tui.send(Message::Summary { number: 1, result: Err("no such path".into()) });
@@ -217,7 +217,7 @@ fn details_work_without_a_summary() {
 }
 
 #[test]
-fn long_hostile_text_keeps_key_details_on_first_screen() {
+fn long_untrusted_text_does_not_hide_essential_details() {
     let mut tui = storm(80, 24);
     let mut value = outage();
     let noise = "\u{1b}[2J\u{202e}noise\n".repeat(100);
@@ -235,7 +235,7 @@ fn long_hostile_text_keeps_key_details_on_first_screen() {
 }
 
 #[test]
-fn resolved_list_includes_yesterday_and_archived_incidents() {
+fn resolved_list_includes_older_and_archived_incidents() {
     let mut tui = Harness::new(80, 24);
     tui.press("R");
     assert!(tui.commands.contains(&Command::RecentlyResolved));
@@ -243,11 +243,11 @@ fn resolved_list_includes_yesterday_and_archived_incidents() {
         |number| read(&incident(number, "resolved", "high", "yesterday's outage", "shop", "", 34 * 60));
     tui.send(Message::RecentlyResolved(Ok(vec![resolved(9), resolved(4)])));
     tui.change(event("incident_gone", &json!({"incident_number": 9})));
-    assert_eq!(tui.listed(), [5, 4, 1, 2, 3, 9], "the stream's version of #4 is kept");
+    assert_eq!(tui.listed(), [5, 4, 1, 2, 3, 9], "the stream's version of #4 should be kept");
 }
 
 #[test]
-fn help_fits_and_starts_with_the_current_screen() {
+fn help_starts_with_shortcuts_for_current_screen() {
     for (keys, first) in [
         ("", "Respond"),
         ("<enter>", "Details"),
@@ -266,7 +266,7 @@ fn help_fits_and_starts_with_the_current_screen() {
 }
 
 #[test]
-fn every_responder_action_is_in_the_short_help_and_the_palette() {
+fn every_responder_action_appears_in_short_help_and_palette() {
     for action in [Group::Act, Group::Coordinate, Group::OnCall].into_iter().flat_map(Group::actions) {
         let mut tui = Harness::new(80, 24);
         let key = tui.model.settings.keymap.first(action).unwrap();
@@ -289,7 +289,7 @@ fn sparkline_never_covers_a_tab() {
 }
 
 #[test]
-fn timeline_folds_runs_of_alerts_until_it_is_unfolded() {
+fn timeline_folds_consecutive_alert_entries() {
     let mut tui = storm(80, 24);
     tui.send(Message::Timeline { number: 1, result: Ok(sample_timeline(1)) });
     for host in 10..50 {

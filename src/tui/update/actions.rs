@@ -62,7 +62,8 @@ fn is_open(incident: &Incident) -> bool {
 }
 
 pub(super) fn acknowledge(model: &mut Model, key: Option<Key>) {
-    // A requested responder joins by acknowledging, even if someone else already has.
+    // A user with a pending responder request joins by acknowledging, so allow it even if someone else has already
+    // acknowledged the incident.
     let me = model.data.me().map(str::to_owned);
     let is_eligible = |incident: &Incident| {
         let is_requested = incident.responder(me.as_deref()).is_some_and(Responder::is_pending);
@@ -137,7 +138,7 @@ pub(super) fn note(model: &mut Model, commands: &mut Vec<Command>) {
     commands.push(Command::EditNote { targets, about });
 }
 
-/// Handles the note from the editor.
+/// Handles the editor's result by queuing the note, unless it is empty or the editor failed.
 pub(super) fn note_written(model: &mut Model, targets: &[Target], text: Result<Option<String>, String>) {
     match text {
         Err(reason) => model.show_error(format!("note not saved: {reason}")),
@@ -232,7 +233,7 @@ pub(super) fn handle_result(model: &mut Model, ticket: u64, outcome: Outcome) {
     }
 }
 
-/// Requests the data that the action may have changed and that the change stream does not carry.
+/// Reloads data that the action may have changed but that the change stream does not update.
 fn reload_affected(model: &mut Model, queued: &QueuedAction) {
     if queued.targets.is_empty() {
         model.overview.mark_outdated();
@@ -266,7 +267,8 @@ fn show_result(model: &mut Model, queued: QueuedAction, mut receipt: Receipt) {
     for warning in &report.warnings {
         text += &format!("; {warning}");
     }
-    // The server only undoes the last request, which would be just part of an action that was split.
+    // The server can undo only the last request. A large action is split into several requests, so an undo would
+    // revert only part of it.
     let can_undo = action.can_be_undone() && report.has_changed && targets.len() <= TARGETS_MAX;
     if let Some(key) = model.settings.keymap.first(Action::Undo).filter(|_| can_undo) {
         text += &format!(" ({key} to undo)");

@@ -61,7 +61,8 @@ pub(super) fn alerts_loaded(model: &mut Model, number: u64, result: Result<Vec<A
     }
 }
 
-/// Errors are ignored, because the detail view works without a summary and servers before 0.4.0 do not provide one.
+/// Stores a loaded incident summary. Errors are ignored, because the detail view works without a summary and
+/// servers before 0.4.0 do not provide one.
 pub(super) fn summary_loaded(model: &mut Model, number: u64, result: Result<Summary, String>) {
     if let Some(detail) = complete_request(model, number) {
         detail.summary = result.ok().or(detail.summary.take());

@@ -38,7 +38,7 @@ pub(super) fn rename(model: &mut Model) {
     }
 }
 
-/// Resolved incidents accept updates too, for example to report the cause.
+/// Opens the prompt for a status update. Resolved incidents also accept updates, for example to report the cause.
 pub(super) fn status_update(model: &mut Model, commands: &mut Vec<Command>) {
     let Some(incident) = current_incident(model) else { return };
     let purpose = TextPurpose::StatusUpdate(Target::of(&incident));
@@ -46,7 +46,7 @@ pub(super) fn status_update(model: &mut Model, commands: &mut Vec<Command>) {
     forms::prompt(model, purpose, "", "Sent to subscribers and team channels.");
 }
 
-/// Replies to the responder request for the current incident, or else to the one that is announced above the list.
+/// Replies to the current incident's responder request, or else to the request announced above the list.
 pub(super) fn reply(model: &mut Model, joins: bool) {
     if !actions::may_act(model) {
         return;
@@ -64,8 +64,8 @@ pub(super) fn reply(model: &mut Model, joins: bool) {
     }
 }
 
-/// Returns the incident under the cursor, even if others are selected. If it cannot be changed, shows the reason
-/// and returns `None`.
+/// Returns the incident under the cursor, ignoring the selection. If the incident cannot be changed, shows the
+/// reason and returns `None`.
 fn current_incident(model: &mut Model) -> Option<Incident> {
     if !actions::may_act(model) || !actions::is_on_incidents(model) {
         return None;

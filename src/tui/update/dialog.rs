@@ -56,7 +56,7 @@ fn press_in_overlay(
             if is_confirmed {
                 actions::queue(model, operation, targets);
             }
-            // Other keys are ignored.
+            // Keep the dialog open unless the key confirms or declines.
             return !is_confirmed && !matches!(code, KeyCode::Char('n' | 'q'));
         }
         (Overlay::Help { offset, is_complete }, _) if action == Some(Action::Help) && !*is_complete => {
@@ -129,8 +129,8 @@ fn press_in_overlay(
     true
 }
 
-/// Returns the typed duration, or else the selected one, in seconds. Returns `None` if it is missing or out of
-/// range.
+/// Returns the typed duration, or else the selected one, in seconds. Returns `None` if there is no duration or it
+/// is out of range.
 fn duration(picker: &Picker<u64>) -> Option<u64> {
     let typed = picker.input.value().trim();
     let seconds = match pd_base::time::parse::length(typed) {

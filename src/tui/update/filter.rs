@@ -9,7 +9,7 @@ use crate::model::{Filter, Model, Overlay};
 pub(super) fn open(model: &mut Model) {
     model.detail = None;
     let before = model.filter().clone();
-    // As in other programs, typing replaces the previous filter, and Escape restores it.
+    // Start with an empty input, so that typing replaces the previous filter. Esc restores it.
     model.overlay = Some(Overlay::Filter { input: Input::default(), before, problem: None });
 }
 
@@ -52,7 +52,7 @@ pub(super) fn apply_input(model: &mut Model) {
             *problem = None;
             set(model, filter);
         }
-        // The old filter stays until the input is valid.
+        // Keep the previous filter until the input is valid.
         Err(message) => *problem = Some(message),
     }
 }

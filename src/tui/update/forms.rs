@@ -78,7 +78,7 @@ fn label(model: &Model, choice: &Choice) -> String {
     }
 }
 
-/// Returns whether the chooser stays open.
+/// Handles a key in a chooser and returns whether the chooser stays open.
 pub(super) fn press_in_chooser(
     model: &mut Model,
     chooser: &mut Chooser,
@@ -216,7 +216,7 @@ pub(super) fn hint_loaded(model: &mut Model, purpose: &TextPurpose, hint: Hint) 
     }
 }
 
-/// Returns whether the prompt stays open.
+/// Handles a key in a prompt and returns whether the prompt stays open.
 pub(super) fn press_in_prompt(model: &mut Model, prompt: &mut Prompt, event: &KeyEvent) -> bool {
     if event.code != KeyCode::Enter {
         picker::edit_up_to(&mut prompt.input, event, prompt.purpose.chars_max());
@@ -226,7 +226,8 @@ pub(super) fn press_in_prompt(model: &mut Model, prompt: &mut Prompt, event: &Ke
     match operation(model, prompt.purpose.clone(), prompt.input.value().trim().to_owned()) {
         Ok((operation, target)) => {
             let targets = Vec::from_iter(target);
-            // An accidental Enter must not delete a colleague's note.
+            // Empty text deletes the handoff note, so ask for confirmation. An accidental Enter must not delete a
+            // colleague's note.
             if matches!(&operation, Operation::SetHandoffNote { text, .. } if text.is_empty()) {
                 actions::confirm(model, operation, targets, None);
             } else {

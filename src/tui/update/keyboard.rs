@@ -176,7 +176,7 @@ fn select(model: &mut Model, change: impl FnOnce(&mut List)) {
     }
 }
 
-/// Applies a change to which incidents are listed or how they are ordered, then rebuilds the list.
+/// Runs `change`, which alters the incident list's filtering or sort order, and then rebuilds the list.
 fn arrange(model: &mut Model, change: impl FnOnce(&mut Model)) {
     if model.screen != Screen::Incidents {
         return model.show_message("only available on the incidents screen: press 1");

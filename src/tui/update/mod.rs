@@ -33,8 +33,8 @@ const IDLE_AFTER: Duration = Duration::from_secs(30);
 /// Applies a message to the model and returns the commands to execute.
 pub fn update(model: &mut Model, message: Message) -> Vec<Command> {
     let mut commands = Vec::new();
-    // Changes can arrive by the thousands, so they skip the refresh. The tick before the next frame performs it
-    // instead.
+    // Changes can arrive by the thousands, so do not refresh after each one. The tick before the next frame
+    // refreshes the model once for all of them.
     let needs_refresh = !matches!(message, Message::Change(_));
     if matches!(message, Message::Key(_) | Message::Mouse(_)) {
         model.last_input_at = Some(model.now);
@@ -118,8 +118,8 @@ fn refresh(model: &mut Model, commands: &mut Vec<Command>) {
     screens::refresh(model, commands);
 }
 
-/// Moves the cursor back to the top of an unattended list. New incidents push the cursor down, and following it
-/// would scroll the most important ones out of view.
+/// Moves the cursor back to the top of the list when the user is idle. New incidents push the cursor down, and
+/// scrolling to follow the cursor would move the most important incidents out of view.
 fn keep_top_visible(model: &mut Model, height: usize) {
     let is_idle = model.last_input_at.is_none_or(|at| model.now.since(at) >= IDLE_AFTER);
     let is_in_use = model.detail.is_some() || model.overlay.is_some() || !model.list.selected.is_empty();

@@ -28,7 +28,7 @@ impl Move {
     }
 }
 
-/// Moves within the pane that has the focus.
+/// Moves the cursor or scrolls in the focused pane.
 pub(super) fn navigate(model: &mut Model, movement: Move) {
     let layout = layout::of(model);
     if model.detail.is_some() {

@@ -39,7 +39,7 @@ impl Report {
         self
     }
 
-    /// Appends who is being notified and where, or adds a warning if no one is.
+    /// Appends the recipients and their destinations to the message, or adds a warning if there are no recipients.
     fn with_recipients(mut self, verb: &str, recipients: &Recipients) -> Self {
         if !recipients.is_empty() {
             self.text += &format!("; {verb} {}", clean(&recipients.describe(RECIPIENTS_MAX)));
@@ -63,7 +63,7 @@ pub(super) fn build(model: &Model, operation: &Operation, targets: &[Target], re
         Receipt::Replied { joins: false } => Report::done(format!("declined to help with {subject}")),
         Receipt::StatusUpdate(recipients) => {
             let report = Report::done(format!("posted a status update on {subject}"));
-            // Servers before 0.4.0 do not name the recipients.
+            // Servers before 0.4.0 do not return the recipients.
             match recipients {
                 Some(recipients) => report.with_recipients("notifying", &recipients),
                 None => report,
@@ -188,8 +188,8 @@ fn new_lead(incident: &Incident, requested: Option<&Reference>) -> Report {
     }
 }
 
-/// Reports on a responder request. If everyone had already been asked, the server pages no one and returns an
-/// earlier request.
+/// Builds the report for a responder request. If all the responders had already been asked, the server pages no one
+/// and returns an earlier request instead.
 fn requested_responders(
     operation: &Operation,
     subject: &str,

@@ -8,7 +8,7 @@ use crate::model::read::Reference;
 use crate::model::{ConnectionState, Filter, Focus, Model, Operation, Screen};
 use crate::view::{self, layout, me, notifications, oncall, services};
 
-/// Performs an action that has a special meaning on the current screen. Returns `false` if it has none.
+/// Performs `action` if it has screen-specific behavior on the current screen. Returns `false` otherwise.
 pub(super) fn perform(model: &mut Model, action: Action) -> bool {
     if model.detail.is_some() {
         return false;
@@ -71,8 +71,8 @@ fn show_service_incidents(model: &mut Model) {
     model.list.move_to(0);
 }
 
-/// Jumps to the selected notification's incident: moves the cursor to it if it is in the list, or else opens its
-/// details.
+/// Jumps to the selected notification's incident. Moves the cursor to the incident if it is in the list, and opens
+/// its details otherwise.
 fn show_notification_incident(model: &mut Model) {
     let at = model.notifications.at;
     let Some(number) = notifications::lines(model).get(at).and_then(|line| line.number) else { return };
@@ -116,7 +116,7 @@ fn freeze(model: &mut Model) {
     model.notifications.frozen = Some(Frozen { lines, new: 0 });
 }
 
-/// Keeps the cursor on its row after a change, and loads what the screen needs.
+/// Keeps the cursor on the same row after a change, and requests any data that the screen needs.
 pub(super) fn refresh(model: &mut Model, commands: &mut Vec<Command>) {
     if model.screen == Screen::Incidents {
         return;

@@ -18,7 +18,8 @@ pub(super) fn start(model: &mut Model, task: ShiftTask, commands: &mut Vec<Comma
         return model.show_error("this token does not belong to a user: run `pd login`");
     }
     let mut own = own_schedules(model);
-    // An override gets no default, because people also take over schedules that they are not part of.
+    // Default to the user's only schedule, except for overrides: people also take over shifts on schedules that
+    // they are not part of.
     let only_own = if own.len() == 1 && task != ShiftTask::Override { own.pop() } else { None };
     match schedule_under_cursor(model).or(only_own) {
         Some(schedule) => continue_with(model, task, schedule, commands),

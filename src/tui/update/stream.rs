@@ -74,7 +74,7 @@ fn synced(model: &mut Model) {
     }
     if !model.data.synced {
         model.data.synced = true;
-        // During the sync, the cursor followed whichever incident arrived first, so reset it.
+        // During the initial sync, the cursor followed whichever incident arrived first. Move it back to the top.
         model.list.move_to(0);
     }
     set_connected(model);
@@ -95,7 +95,7 @@ pub(super) fn resolved_loaded(model: &mut Model, result: Result<Vec<Incident>, S
         Err(reason) => return model.show_error(format!("cannot list resolved incidents: {reason}")),
     };
     for incident in incidents {
-        // Any version from the stream is at least as recent as this one.
+        // Do not overwrite an incident from the stream, which is at least as recent as the loaded copy.
         if !model.data.incidents.contains_key(&incident.number) {
             upsert(model, incident);
         }
@@ -113,7 +113,8 @@ pub(super) fn resolved_loaded(model: &mut Model, result: Result<Vec<Incident>, S
     model.show_message(format!("loaded {listed}, listed after the open ones"));
 }
 
-/// A resolved incident stays listed when it is archived, because its postmortem is often written days later.
+/// Handles an incident being archived. A resolved incident stays listed, because its postmortem is often written
+/// days later.
 fn archived(model: &mut Model, number: u64) {
     if model.data.incidents.get(&number).is_none_or(|incident| incident.status.is_open()) {
         remove(model, number);

@@ -1,4 +1,4 @@
-//! Lines above the list for things that need attention: a database outage, a responder request, a handoff, a cover request.
+//! The announcement lines above the list: a database outage, a responder request, a handoff or a cover request.
 
 use pd_base::text::count_of;
 use ratatui::Frame;
@@ -28,8 +28,8 @@ pub(super) fn lines(model: &Model) -> Vec<Announcement> {
     lines
 }
 
-/// Returns the outage banner, which appears on every screen. Above the incident list, it is followed by the
-/// buffered alerts, which are not incidents yet.
+/// Returns the outage banner, which appears on every screen. When the incident list is shown, the banner is
+/// followed by the buffered alerts, which are not incidents yet.
 fn outage(model: &Model) -> Option<Vec<Announcement>> {
     let process = &model.data.status.as_ref()?.process;
     let buffer = process.buffer.as_ref()?;
@@ -49,7 +49,8 @@ fn outage(model: &Model) -> Option<Vec<Announcement>> {
 }
 
 fn responder_request(model: &Model) -> Option<Announcement> {
-    // Prefer the incident under the cursor if it has a request, because that is the one the keys act on.
+    // Prefer the incident under the cursor if it has a request, because the join and decline keys act on that
+    // incident.
     let current = model.current().filter(|incident| model.data.requests.contains(&incident.number));
     let incident = current.or(model.data.first_request())?;
     let request = incident.responder(model.data.me())?;

@@ -33,7 +33,7 @@ pub(super) fn put_lines<'a>(
 
 /// Turns the text on a row into a hyperlink.
 ///
-/// Cells can be drawn in any order, so each one contains a complete link.
+/// Cells can be drawn in any order, so each cell carries a complete hyperlink escape sequence.
 pub(super) fn link(buffer: &mut Buffer, row: Rect, url: &str) {
     let safe = url.starts_with("https://") || url.starts_with("http://");
     if !safe || !url.bytes().all(|byte| byte.is_ascii_graphic()) {
@@ -88,7 +88,7 @@ pub(super) fn status(settings: &Settings, status: Status) -> Span<'static> {
 pub(super) fn marks(settings: &Settings, incident: &Incident) -> Vec<Span<'static>> {
     let theme = &settings.theme;
     let mut status = status(settings, incident.status);
-    // If every triggered incident were red, none would stand out.
+    // Do not color minor incidents. If every triggered incident were red, the important ones would not stand out.
     let is_minor =
         incident.priority_level.map_or(!incident.is_high_urgency, |level| level >= DEFAULT_PRIORITY);
     if is_minor && incident.status == Status::Triggered {

@@ -66,7 +66,7 @@ fn status(model: &Model, frame: &mut Frame<'_>, area: Rect) {
             let text = format!("{} {repeat_hint}y: yes, n: no", operation.question(targets));
             return message(frame, area, &text, theme.banner);
         }
-        // The dialog covers the screen that the position and the status would describe.
+        // The position and status describe the screen that the dialog is covering, so skip them.
         Some(_) if model.notice.is_none() => return,
         Some(_) | None => {}
     }
@@ -198,7 +198,7 @@ fn actions(model: &Model) -> Vec<(String, String)> {
         Group::View if action == Action::Unfold => !on_list,
         Group::Select => can_act && on_list,
         Group::View if action == Action::Filter => on_list,
-        // The details have no rows to open, sort or freeze.
+        // The detail view has no rows to open, sort or freeze.
         Group::View if matches!(action, Action::Open | Action::Sort | Action::Freeze) => {
             on_incidents && on_list
         }
@@ -239,7 +239,7 @@ fn overlay_keys(model: &Model, overlay: &Overlay) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Returns the keys of a dialog that cannot be remapped.
+/// Returns the hints for a dialog's fixed keys, which the user cannot remap.
 fn fixed_keys(overlay: &Overlay) -> &'static [(&'static str, &'static str)] {
     match overlay {
         Overlay::Filter { .. } => {

@@ -16,7 +16,7 @@ use crate::text::{clean, cut, stopwatch};
 /// Minimum width at which the screen tabs are shown.
 const TABS_WIDTH_MIN: u16 = 120;
 const SPARK_COLUMNS: RangeInclusive<usize> = 8..=20;
-/// Number of seconds before a banner is shown for a connection attempt.
+/// How long a connection attempt may take, in seconds, before a banner is shown.
 const CONNECTING_BANNER_DELAY_SECS: u64 = 2;
 
 /// Returns the banners for important conditions, one per line.
@@ -120,7 +120,8 @@ fn own_oncall_status(model: &Model, room: usize) -> Line<'static> {
     let theme = &model.settings.theme;
     let mut spans = Vec::new();
     if overview.is_on_call() {
-        // With several shifts, show the latest end. Show no end if any shift is open-ended.
+        // If there are several current shifts, show the latest end time. Omit the end time if any shift is
+        // open-ended.
         let ends: Option<Vec<_>> = overview.current_shifts.iter().map(|shift| shift.end).collect();
         let end =
             ends.and_then(|ends| ends.into_iter().max()).filter(|_| overview.first_level_policies.is_empty());

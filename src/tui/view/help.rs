@@ -1,5 +1,5 @@
-//! The help, which reflects the user's key bindings. It shows the current screen's keys in columns, and all keys on
-//! request.
+//! The help dialog, which reflects the user's key bindings. It shows the current screen's keys in columns, and can
+//! be expanded to show all keys.
 
 use ratatui::text::{Line, Span};
 

@@ -53,8 +53,8 @@ impl Longest {
 }
 
 impl Columns {
-    /// Computes the column widths. The title has priority, so the other columns are limited to their share until it
-    /// fits completely.
+    /// Computes the column widths. Titles have priority: the service and assignee columns are capped at a fraction
+    /// of the available width, and grow beyond it only if the longest title already fits.
     fn of(model: &Model, width: usize) -> Self {
         let largest = model.data.incidents.keys().next_back().copied().unwrap_or(0);
         let number = largest.to_string().len() + 1;
@@ -107,8 +107,8 @@ fn remarks(model: &Model, incident: &Incident) -> String {
     if remarks.is_empty() { String::new() } else { format!(" ({})", remarks.join(", ")) }
 }
 
-/// Returns the title and its remarks. The title is truncated first, and the remarks are dropped only if too little
-/// of the title would remain.
+/// Returns the title and its remarks, fitted to `columns`. The title is truncated first, and the remarks are
+/// dropped only if too little of the title would remain.
 pub(super) fn title(model: &Model, incident: &Incident, columns: usize, style: Style) -> [Span<'static>; 2] {
     let mut remarks = remarks(model, incident);
     if text_width(&remarks) + text_width(&incident.title).min(TITLE_MIN) > columns {

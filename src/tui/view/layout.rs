@@ -102,7 +102,7 @@ fn split_off_story(model: &Model, class: SizeClass, wide: bool, body: Rect) -> (
         || class == SizeClass::Line;
     let area = if wide { right_of(body) } else { body };
     let desired_height = if hidden { 0 } else { super::story::rows(model, area.width) };
-    // Allow enough room for the longest sentence, but never most of the screen.
+    // Allow enough room for the longest sentence, but never let the story take up most of the screen.
     let max_height = if wide { body.height * 2 / 5 } else { (body.height / 3).max(5).min(body.height / 2) };
     let height = u16::try_from(desired_height).unwrap_or(u16::MAX).min(max_height);
     if height < 2 {
@@ -161,12 +161,12 @@ impl Layout {
         self.class == SizeClass::Full
     }
 
-    /// The rows of the list, without the headings.
+    /// Returns the area of the incident list's rows, excluding the headings.
     pub(crate) fn list_area(&self) -> Rect {
         below_headings(self.list, self.has_headings())
     }
 
-    /// The rows of any screen other than the incidents screen, without the headings.
+    /// Returns the area of the rows on any screen other than the incidents screen, excluding the headings.
     pub(crate) fn pane_area(&self) -> Rect {
         below_headings(self.body, self.has_headings() || self.axis)
     }

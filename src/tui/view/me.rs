@@ -153,7 +153,7 @@ impl Page<'_> {
         let model = self.model;
         let theme = &model.settings.theme;
         self.heading("your incidents");
-        // The overview may be slightly older than the incidents from the stream.
+        // The overview may be slightly out of date, so use the incident data from the change stream.
         let known = overview.incidents.iter().filter_map(|number| model.data.incidents.get(number));
         let mut open: Vec<_> = known.filter(|incident| incident.status.is_open()).collect();
         open.sort_by_key(|incident| incident.rank);

@@ -96,7 +96,7 @@ impl RowBuilder<'_> {
         }
     }
 
-    /// Adds the problems, wrapped rather than truncated so that they can be read in full.
+    /// Adds a row for each problem. Long text is wrapped rather than truncated, so that it can be read in full.
     fn problems(&mut self, status: &Status) {
         let theme = self.model.settings.theme;
         for (n, problem) in problems::collect(status).into_iter().enumerate() {

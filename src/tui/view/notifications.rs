@@ -31,7 +31,8 @@ pub(crate) fn is_notification_entry(line: &LogLine) -> bool {
 
 fn reached_nobody(line: &LogLine) -> bool {
     matches!(line.kind.as_str(), "exhaust_escalation_path" | "nobody_reached")
-        // Older servers send this as an annotation, with no field that identifies it.
+        // Older servers report "nobody was reached" as a plain annotation, so it can be recognized only by its
+        // text.
         || line.kind == "annotate" && line.note.is_none() && line.summary.contains("reached nobody")
 }
 
@@ -100,7 +101,7 @@ pub(crate) fn lines(model: &Model) -> Vec<&LogLine> {
 pub(super) fn status_text(model: &Model) -> Option<String> {
     let outcomes = || model.data.log.iter().filter(|line| is_notification_entry(line)).map(Outcome::of);
     let bad = outcomes().filter(|outcome| matches!(outcome, Outcome::Failed | Outcome::Unknown)).count();
-    // These rows summarize a whole page, so they are not counted as messages.
+    // A "nobody reached" entry summarizes a whole paging attempt, so it is counted separately from failed messages.
     let missed = outcomes().filter(|outcome| matches!(outcome, Outcome::Nobody)).count();
     let mut parts = Vec::new();
     if let Some(frozen) = &model.notifications.frozen {
@@ -173,7 +174,7 @@ impl Columns {
     fn of(model: &Model, lines: &[&LogLine], width: usize) -> Self {
         let (outcome, recipient, channel, incident) = match width {
             0..58 => (1, 9, 0, 0),
-            // On small screens, the reason is more important than the title.
+            // On small screens, the reason is more important than the incident title.
             58..100 => (10, 12, 7, 0),
             _ => return Self::wide(model, lines, width),
         };
@@ -245,7 +246,8 @@ fn cells(model: &Model, line: &LogLine, columns: &Columns) -> Line<'static> {
         cells.left(&incident_text(model, line), columns.incident, theme.plain);
         cells.left(&reason_text(line), columns.reason, body);
     } else {
-        // The incident and reason share one column: show the number, then whichever of the two matters more.
+        // The incident and the reason share one column. After the incident number, show the reason for a bad
+        // outcome, and the title otherwise.
         let number = line.number.map(|number| format!("#{number} ")).unwrap_or_default();
         let text = if outcome.is_bad() {
             format!("{number}{}", reason_text(line))

@@ -76,7 +76,7 @@ fn plain_label<T>(name: &str, _: &T) -> String {
     name.to_owned()
 }
 
-/// Returns an entry's label with its key and description, so that the palette teaches the key bindings.
+/// Returns a palette entry's label, including its key and description so that users can discover the key bindings.
 fn palette_label(model: &Model, name: &str, entry: &PaletteEntry) -> String {
     let action = match entry {
         PaletteEntry::Perform(action) => Some(*action),

@@ -1,4 +1,4 @@
-//! The rate screen: events per minute, and the incidents that they opened.
+//! The rate screen, which charts events per minute and the incidents that those events opened.
 
 use pd_base::text::count_of;
 use pd_base::time::Timestamp;
@@ -137,7 +137,7 @@ fn bars(model: &Model, buffer: &mut Buffer, area: Rect, scale: Scale, events: &[
     let height = usize::from(area.height);
     let bar = if icons { "│" } else { "|" };
     for row in 0..area.height {
-        // Labels: the maximum at the top, half of it in the middle.
+        // Label the top row with the peak value, and the middle row with half of the peak.
         let value = match usize::from(row) {
             0 => peak.to_string(),
             middle if height >= 6 && middle == height / 2 && peak >= 4 => (peak / 2).to_string(),
@@ -156,7 +156,7 @@ fn bars(model: &Model, buffer: &mut Buffer, area: Rect, scale: Scale, events: &[
         let minutes = &events[scale.minutes_of(bar)];
         let value = minutes.iter().copied().max().unwrap_or(0);
         let full = u128::from(value) * (height * 8) as u128 / u128::from(full_scale);
-        // Keep a single event visible, however high the peak is.
+        // Give every nonzero value a visible bar, however high the peak is.
         let filled = usize::try_from(full).unwrap_or(0).max(usize::from(value > 0));
         // Highlight the current minute.
         let style = if bar + 1 == scale.bars() { theme.key } else { theme.good };

@@ -113,7 +113,7 @@ pub(super) fn eighths(eighths: usize, icons: bool) -> &'static str {
     }
 }
 
-/// Represents a small number in a single cell, as a bar or, without icons, as a digit.
+/// Returns a single-cell glyph for a small count: a bar, or a digit if icons are disabled.
 pub(super) fn count_glyph(number: usize, icons: bool) -> &'static str {
     const DIGITS: [&str; 11] = [".", "1", "2", "3", "4", "5", "6", "7", "8", "9", "+"];
     match (number, icons) {

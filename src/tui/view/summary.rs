@@ -11,7 +11,8 @@ use crate::model::read::names;
 use crate::model::{Detail, Incident, Model, Status};
 use crate::text::age;
 
-/// This limit and the next keep the lead, the bridge and the latest update on the first screen at 80x24.
+/// Maximum number of lines for the title. Together with `FIELD_LINES_MAX`, it keeps the lead, the bridge and the
+/// latest update visible without scrolling at 80x24.
 const TITLE_LINES_MAX: usize = 2;
 const FIELD_LINES_MAX: usize = 4;
 /// Width of a field's label, including its padding.

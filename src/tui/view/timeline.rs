@@ -52,7 +52,8 @@ fn are_alike(first: &LogLine, second: &LogLine) -> bool {
     (is_trigger(first) && is_trigger(second)) || (is_recovery(first) && is_recovery(second))
 }
 
-/// A long run of entries about alerts would bury what people did, so only its first entry is shown.
+/// Renders a run of similar entries. A long run of alert entries would bury the responders' actions, so it is
+/// folded and only its first entry is shown.
 fn folded(model: &Model, run: &[LogLine], width: usize) -> Vec<Line<'static>> {
     if run.len() <= RUN_MAX {
         return run.iter().flat_map(|line| entry(model, line, width)).collect();

@@ -8,8 +8,8 @@ pub const HOUR: u64 = 3_600;
 pub const DAY: u64 = 24 * HOUR;
 pub const WEEK: u64 = 7 * DAY;
 
-/// Builds a restriction from a start time and a duration, both in seconds. `day` counts from 0 for Monday, and
-/// `None` means every day.
+/// Builds a restriction from a start time and a duration, both in seconds. `day` is the weekday, where 0 is Monday,
+/// or `None` for every day.
 pub fn restriction(day: Option<u64>, start: u64, seconds: u64) -> Restriction {
     let start = format!("{:02}:{:02}:{:02}", start / HOUR % 24, start / 60 % 60, start % 60);
     Restriction { day: day.map(|day| DAYS[(day % 7) as usize].to_owned()), start, duration: length(seconds) }

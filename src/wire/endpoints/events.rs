@@ -20,7 +20,7 @@ pub const SEND_SERVICE_EVENT: Endpoint<Id, Enqueue<'static>, EventResponse> =
         .fails_with::<Value>();
 pub const SEND_EMAIL: Endpoint<(), One<IncomingMail>, ()> =
     extension("POST /mails", Respond, "Send an alert as an email").limit(File);
-/// Safe to repeat, because the server deduplicates pings.
+/// Records a heartbeat ping. The request is safe to repeat, because the server deduplicates pings.
 pub const PING_HEARTBEAT: Endpoint<Ids, Option<Value>, EventResponse> =
     extension("POST /heartbeat/{key}/{signal}", Observe, "Ping a heartbeat")
         .query(&[AT])

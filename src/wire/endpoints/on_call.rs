@@ -88,19 +88,19 @@ pub const CREATE_OVERRIDES: Endpoint<Id, OverridesCreate, OverridesCreated> =
         .query(&[IMPORTED])
         .limit(Document)
         .status(201);
-/// If the override has already started, it is ended instead of deleted, and the response contains it.
+/// Deletes an override. An override that has already started is ended instead, and is returned in the response.
 pub const DELETE_OVERRIDE: Endpoint<Ids, (), Option<One<Override>>> =
     standard("DELETE /schedules/{id}/overrides/{override_id}", Respond, "Delete an override");
 pub const SWAP_SHIFTS: Endpoint<Id, OverridesCreate, ()> =
     extension("POST /schedules/{id}/swaps", Respond, "Swap shifts").limit(Document);
-/// This is a separate endpoint rather than a dry-run parameter for overrides and swaps, because a server that
-/// ignored the parameter would apply the change.
+/// Previews the effect of an override or a swap. This is a separate endpoint rather than a dry-run parameter,
+/// because a server that ignored the parameter would apply the change.
 pub const PREVIEW_OVERRIDES: Endpoint<Id, OverridesCreate, One<Effect>> =
     extension("POST /schedules/{id}/override_previews", Respond, "Preview an override or a swap")
         .limit(Document)
         .slow();
-/// The import is atomic and idempotent. It removes overrides that conflict with the shifts, and creates missing
-/// schedules.
+/// Imports shifts atomically and idempotently. The import removes overrides that conflict with the shifts, and
+/// creates missing schedules.
 pub const IMPORT_SHIFTS: Endpoint<(), One<ShiftImportCreate>, One<ShiftImport>> =
     extension("POST /shift_imports", Configure, "Import shifts").query(&[DRY_RUN]).limit(File).repeatable();
 pub const GET_HANDOFF: Endpoint<Id, (), One<Handoff>> =
@@ -108,7 +108,7 @@ pub const GET_HANDOFF: Endpoint<Id, (), One<Handoff>> =
 pub const SET_HANDOFF_NOTE: Endpoint<Id, One<HandoffNoteUpdate>, One<Handoff>> =
     extension("PUT /handoffs/{schedule_id}", Respond, "Leave a handoff note").slow();
 
-/// Results are sorted by start time. The default range is the next four weeks.
+/// Lists shifts and time off, sorted by start time. The default range is the next four weeks.
 pub const LIST_SHIFTS: Endpoint<(), (), Many<AgendaEntry>> =
     extension("GET /shifts", Observe, "List shifts and time off")
         .query(&[SINCE, UNTIL, USER_IDS, SCHEDULE_IDS, TEAM_IDS, TIME_ZONE])

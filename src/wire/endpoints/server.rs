@@ -39,18 +39,19 @@ pub const LIST_AUDIT_RECORDS: Endpoint<(), (), Records> =
     ]);
 pub const LIST_EMAIL_RELAYS: Endpoint<(), (), Many<MailRelay>> =
     extension("GET /mail_relays", Observe, "List mail relays");
-/// Restricted to admins, because it opens connections and reveals how email is sent.
+/// Tests the SMTP relays. It is restricted to admins, because it opens connections and reveals how email is sent.
 pub const TEST_EMAIL_RELAYS: Endpoint<(), (), Many<MailRelay>> =
     extension("POST /mail_relays/test", Administer, "Test mail relays");
 
 pub const EXPORT_CONFIGURATION: Endpoint<(), (), One<Configuration>> =
     extension("GET /configuration", Observe, "Export the configuration").slow();
-/// Returns the error that deleting the object would return. This is a separate endpoint rather than a dry-run
-/// parameter of `DELETE`, because a server that ignored the parameter would delete the object.
+/// Checks whether an object can be deleted, failing with the same error as the deletion would. This is a separate
+/// endpoint rather than a dry-run parameter of `DELETE`, because a server that ignored the parameter would delete
+/// the object.
 pub const CHECK_DELETION: Endpoint<Ids, (), ()> =
     extension("GET /deletion_checks/{collection}/{id}", Observe, "Check that an object can be deleted")
         .slow();
-/// Safe to repeat, because changes that are already applied are skipped.
+/// Applies a configuration. The request is safe to repeat, because changes that are already applied are skipped.
 pub const APPLY: Endpoint<(), Apply, One<Plan>> =
     extension("POST /configuration", Administer, "Apply a configuration")
         .limit(File)

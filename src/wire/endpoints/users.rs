@@ -29,7 +29,7 @@ pub const GET_CURRENT_USER: Endpoint<(), (), One<User>> =
     standard("GET /users/me", Observe, "Get the current user").query(&[INCLUDE]).fails_with::<Value>();
 pub const GET_USER: Endpoint<Id, (), One<User>> =
     standard("GET /users/{id}", Observe, "Get a user").query(&[INCLUDE]);
-/// Restricted to admins, because the request can change the user's role.
+/// Updates a user. Updating another user is restricted to admins, because the request can change the user's role.
 pub const UPDATE_USER: Endpoint<Id, One<UserUpdate>, One<User>> =
     standard("PUT /users/{id}", Administer, "Update a user").limit(Document).or_self(OWN_PROFILE);
 pub const DELETE_USER: Endpoint<Id, (), ()> = standard("DELETE /users/{id}", Administer, "Delete a user");
@@ -83,8 +83,8 @@ pub const CREATE_SIGN_IN_CODE: Endpoint<Id, (), One<SignInCode>> =
         .or_self(OWN_ACCOUNT);
 pub const INVITE_USER: Endpoint<Id, (), One<SignInCode>> =
     extension("POST /users/{id}/invitations", Administer, "Invite a user").query(&[PRINT]).status(201);
-/// A caller who is not an admin needs a signed-in session and can only grant a role below manager. In that case the
-/// link is emailed but not returned.
+/// Creates and invites a user. A caller who is not an admin needs a signed-in session and can only grant roles
+/// below manager. For such a caller, the invitation link is emailed but not included in the response.
 pub const INVITE_NEW_USER: Endpoint<(), One<UserUpdate>, One<Invitation>> =
     extension("POST /invitations", Configure, "Create and invite a user").status(201);
 pub const REVOKE_DEVICES: Endpoint<Id, (), One<Revocation>> =

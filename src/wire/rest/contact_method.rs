@@ -96,7 +96,8 @@ pub struct ContactMethodUpdate {
 }
 
 impl ContactMethodUpdate {
-    /// Builds an update that sets an address as a user typed it, without inheriting the old number's country code.
+    /// Builds an update that replaces the address with user input. A new phone number does not inherit the old
+    /// number's country code.
     pub fn replacing_address(address: String) -> Self {
         let country_code = (!address.trim_start().starts_with('+')).then_some(0);
         Self { address: Some(address), country_code, ..Self::default() }

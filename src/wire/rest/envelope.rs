@@ -185,8 +185,8 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Wrapped<T> {
     }
 }
 
-/// Deserializes a value, or its default if the type is wrong. Pagination fields are meaningless in a request, so
-/// they must not make it fail.
+/// Deserializes a value, falling back to its default if the type is wrong. Pagination fields are meaningless in a
+/// request, so an invalid one must not cause the request to fail.
 struct Lenient<T>(T);
 
 impl<'de, T: Deserialize<'de> + Default> Deserialize<'de> for Lenient<T> {
@@ -217,7 +217,7 @@ mod tests {
     named! { Thing: "thing", "things"; }
 
     #[test]
-    fn single_object_envelope_has_one_key() {
+    fn single_object_is_wrapped_in_one_json_field() {
         let one = One(Thing { name: "a".into() });
         let text = serde_json::to_string(&one).unwrap();
         assert_eq!(text, r#"{"thing":{"name":"a"}}"#);
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn extra_keys_are_ignored_and_missing_key_is_reported() {
+    fn envelope_requires_resource_field_and_ignores_extra_fields() {
         let one: One<Thing> =
             serde_json::from_str(r#"{"x":[1],"limit":"a","thing":{"name":"b","y":2}}"#).unwrap();
         assert_eq!(one.0.name, "b");

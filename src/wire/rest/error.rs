@@ -17,7 +17,7 @@ pub struct ApiError {
     pub unknown_path: bool,
 }
 
-/// The [`ApiError::code`] of a request that needs a `From` header with a user's email address.
+/// The [`ApiError::code`] returned when a request needs a `From` header with a user's email address.
 pub const NO_REQUESTER: u32 = 1008;
 
 named! { ApiError: "error", "errors"; }

@@ -157,8 +157,8 @@ impl Incident {
         triage.rank()
     }
 
-    /// Whether the user is involved in or assigned to the incident. This excludes incidents that were only handed
-    /// over to the user, which are listed in `Overview::handed_over`.
+    /// Whether the user is involved in or assigned to the incident. A handoff alone does not count; incidents that
+    /// were handed over to the user are listed in `Overview::handed_over`.
     pub fn involves(&self, user_id: &str) -> bool {
         // PagerDuty and older servers report only assignments.
         self.involved_user_ids.iter().any(|id| id == user_id)
@@ -356,8 +356,8 @@ pub struct ConferenceBridgeUpdate {
 }
 
 impl ConferenceBridgeUpdate {
-    /// Builds an update from user input, which is either a URL or a phone number. The other field keeps its current
-    /// value. A URL may omit `https://`.
+    /// Builds an update from user input, which is either a URL or a phone number. It sets the matching field and
+    /// keeps the current value of the other one. A URL may omit `https://`.
     ///
     /// # Errors
     /// Returns an error if the input is neither a URL nor a phone number.

@@ -4,8 +4,8 @@
 //! in UTC. Unknown fields are ignored.
 //!
 //! In a request, `None` means that the field is omitted and stays unchanged. If null means something different from
-//! an omitted field, the type is `Option<Option<_>>`. A type named `…Update` is the request to update an object. It
-//! also creates the object, unless there is a separate `…Create` type.
+//! an omitted field, the type is `Option<Option<_>>`. A type named `…Update` is the request body for updating an
+//! object. It is also used to create the object, unless there is a separate `…Create` type.
 
 pub mod alert;
 pub mod analysis;

@@ -57,8 +57,8 @@ pub struct DirectLevel {
 }
 
 impl DirectLevel {
-    /// Whether this is a backup level. A user on a later level is paged only if the earlier levels do not respond,
-    /// which does not count as being on call.
+    /// Whether this is a backup level. A user on a backup level is paged only if the earlier levels do not respond,
+    /// and is therefore not considered to be on call.
     pub fn is_backup(&self) -> bool {
         self.level > 1
     }

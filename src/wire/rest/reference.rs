@@ -100,8 +100,8 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Linked<T> {
     }
 }
 
-/// Whether `json` has only the fields of a reference. The `type` field is not a reliable indicator, because a
-/// notification rule's contact method has no `_reference` suffix.
+/// Whether `json` has only the fields of a reference. The `type` field is not a reliable indicator, because the
+/// type of a notification rule's contact method reference lacks the `_reference` suffix.
 pub(super) fn is_reference(json: &Value) -> bool {
     json.as_object().into_iter().flatten().all(|(field, _)| HEAD.contains(&field.as_str()))
 }

@@ -1,4 +1,4 @@
-//! The caller's last action, and undoing it. This is a `pd` extension.
+//! Types for viewing and undoing the caller's last action. This is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -14,7 +14,7 @@ use crate::status::Status;
 use crate::webhook;
 
 #[test]
-fn every_field_may_be_missing_null_or_of_another_type() {
+fn missing_null_and_mistyped_fields_are_tolerated() {
     fn check<T: Serialize + DeserializeOwned + Default + PartialEq + fmt::Debug>() {
         assert_eq!(read::<T>(&json!({})).unwrap(), T::default());
         let Value::Object(fields) = json!(T::default()) else { panic!("no object") };
@@ -53,7 +53,7 @@ fn every_field_may_be_missing_null_or_of_another_type() {
 }
 
 #[test]
-fn unknown_enum_value_is_kept_in_responses_but_rejected_in_requests() {
+fn unknown_enum_value_is_accepted_only_in_responses() {
     let json = json!({"status": "resolved", "urgency": "utmost"});
     let incident: Incident = read(&json).unwrap();
     assert_eq!(incident.status, IncidentStatus::Resolved);
@@ -70,7 +70,7 @@ fn unknown_nested_values_do_not_discard_other_fields() {
 }
 
 #[test]
-fn link_with_extra_fields_parses_as_full_object() {
+fn reference_with_extra_fields_is_parsed_as_full_object() {
     let incident: Incident = read(&json!({
         "service": {"id": "P1", "summary": "db", "name": "db", "description": null},
         "escalation_policy": {"id": "P2", "type": "escalation_policy_reference", "summary": "default"},

@@ -1,4 +1,5 @@
-//! The last administrator cannot be removed by accident, and a lost token can be replaced on the server's host.
+//! Tests that the last administrator cannot be removed by accident, and that a lost token can be replaced on the
+//! server's host.
 
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ fn admin_token_command_recovers_lost_access() {
     let observer = json!({"user": {"type": "user", "role": "observer"}});
     let first = rig.list("/tokens", "tokens")[0]["id"].as_str().unwrap().to_owned();
 
-    // Nothing can remove the last administrator.
+    // Every attempt to remove the last administrator is rejected.
     let file = format!("[[users]]\nemail = {}\nname = {}\nrole = \"user\"\n", me["email"], me["name"]);
     std::fs::write(rig.home().join("users.toml"), file).unwrap();
     let token = rig.context().token.clone();

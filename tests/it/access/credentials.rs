@@ -1,5 +1,5 @@
-//! Where sign-in codes are sent, which limits derived credentials inherit, and what is revoked after a lost device
-//! or offboarding.
+//! Tests where sign-in codes are sent, how derived credentials inherit restrictions, and which credentials are
+//! revoked after a device is lost or a user is offboarded.
 
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ fn is_signed_in(office: &Office, browser: &Browser) -> bool {
 }
 
 #[test]
-fn codes_never_go_to_a_shared_room_or_a_webhook() {
+fn sign_in_code_is_never_sent_to_shared_rooms_or_webhooks() {
     let room = teams::Server::start();
     let hook = http::Server::start();
     let bot = telegram::Server::start();
@@ -76,7 +76,7 @@ fn codes_never_go_to_a_shared_room_or_a_webhook() {
 }
 
 #[test]
-fn a_phone_added_with_a_restricted_token_gets_pages_but_no_codes() {
+fn phone_added_with_restricted_token_gets_no_login_codes() {
     for limit in ["--role limited_user", "--expires 1h"] {
         let office = office();
         let phones = ntfy::Server::start();
@@ -87,9 +87,9 @@ fn a_phone_added_with_a_restricted_token_gets_pages_but_no_codes() {
         request_code_by_phone(&office, "bob");
         office.wait_for_email("bob", "Sign in to pd with");
         office.trigger("shop", "disk full");
-        office
-            .rig
-            .wait_until("the page", LIMIT, || format!("{:?}", phones.published()).contains("disk full"));
+        office.rig.wait_until("the page arrives", LIMIT, || {
+            format!("{:?}", phones.published()).contains("disk full")
+        });
         assert!(!has_code(&phones), "{limit}");
         office.run("if pd --token-file token user set bob --email thief@example.org; then exit 1; fi");
         assert_contains_all(&office.run("pd user show bob --jq .email"), &["bob@example.org"]);
@@ -97,20 +97,20 @@ fn a_phone_added_with_a_restricted_token_gets_pages_but_no_codes() {
 }
 
 #[test]
-fn a_verified_phone_gets_codes_and_is_notified_when_it_is_removed() {
+fn verified_phone_receives_login_codes_until_removed() {
     let office = office();
     let phones = ntfy::Server::start();
     add_phone(&office, &phones, "bob", "");
     request_code_by_phone(&office, "bob");
-    office.rig.wait_until("the code", LIMIT, || has_code(&phones));
+    office.rig.wait_until("the sign-in code arrives", LIMIT, || has_code(&phones));
     office.run("pd user contact remove bob ntfy");
-    office.rig.wait_until("the notice", LIMIT, || {
+    office.rig.wait_until("the removal notice arrives", LIMIT, || {
         format!("{:?}", phones.published()).contains("no longer receives pd sign-in codes")
     });
 }
 
 #[test]
-fn a_session_and_a_feed_inherit_the_limits_of_their_token() {
+fn sessions_and_feeds_inherit_token_restrictions() {
     let office = office();
     office.run(
         "pd user set bob --role admin; umask 077; pd key create ci --user bob --role limited_user --expires 1h -q > token
@@ -126,7 +126,7 @@ fn a_session_and_a_feed_inherit_the_limits_of_their_token() {
 }
 
 #[test]
-fn correcting_an_email_redirects_the_invitation_and_revokes_the_first() {
+fn changing_email_revokes_invitation_sent_to_old_address() {
     let office = office();
     office.run("pd user invite hanna@example.org --name Hana --role user");
     let first = link(&office.wait_for_email("hanna", "invited you"), "/login/link/");
@@ -146,7 +146,7 @@ fn correcting_an_email_redirects_the_invitation_and_revokes_the_first() {
 }
 
 #[test]
-fn a_former_email_with_its_own_label_gets_no_codes() {
+fn former_email_address_gets_no_login_codes_despite_custom_label() {
     let office = office();
     office.run(
         "pd user contact remove bob email; pd user contact add bob email bob@example.org --label Work
@@ -158,7 +158,7 @@ fn a_former_email_with_its_own_label_gets_no_codes() {
 }
 
 #[test]
-fn the_verification_code_on_a_lost_phone_is_revoked() {
+fn revoking_user_invalidates_pending_verification_code() {
     let office = office();
     let phones = ntfy::Server::start();
     let code = add_phone(&office, &phones, "bob", "");
@@ -168,7 +168,7 @@ fn the_verification_code_on_a_lost_phone_is_revoked() {
 }
 
 #[test]
-fn user_revoke_ends_sessions_and_links_but_keeps_api_tokens() {
+fn revoking_user_invalidates_all_credentials_except_api_tokens() {
     let office = office();
     let phone = signed_in(&office, "bob");
     let (_, _, code_link) = ask_for_code(&office, &mut Browser::default(), "bob");
@@ -193,7 +193,7 @@ fn user_revoke_ends_sessions_and_links_but_keeps_api_tokens() {
 }
 
 #[test]
-fn an_old_cli_session_cannot_create_a_token_or_refresh_itself() {
+fn stale_cli_session_cannot_create_api_tokens() {
     let office = office();
     office.add_signed_in_user("eve", "--role user");
     office.run("as eve pd key create early");
@@ -205,7 +205,7 @@ fn an_old_cli_session_cannot_create_a_token_or_refresh_itself() {
 }
 
 #[test]
-fn offboarding_revokes_what_the_user_created_and_lists_the_account_tokens() {
+fn offboarding_revokes_links_created_by_user_but_keeps_account_tokens() {
     let office = office();
     office.add_signed_in_user("eve", "--role admin");
     let urls = office.run(
@@ -249,7 +249,7 @@ fn observer_can_respond_only_to_assigned_incidents() {
 }
 
 #[test]
-fn errors_do_not_print_the_password_of_a_store_url() {
+fn password_in_store_url_is_redacted_from_errors() {
     let office = Office::open("");
     for script in [
         "pd serve --store postgres://pd:hunter2@127.0.0.1:1/pd",
@@ -263,7 +263,7 @@ fn errors_do_not_print_the_password_of_a_store_url() {
 }
 
 #[test]
-fn a_restore_names_the_users_and_feeds_that_it_brings_back() {
+fn restore_warns_about_reinstated_users_and_feeds() {
     let mut office = office();
     office.add_signed_in_user("eve", "--role admin");
     let feed = office.run("as eve pd feed create --board store --jq .id");

@@ -1,4 +1,4 @@
-//! Sign-in, credentials, and who may see private data.
+//! Tests sign-in, credentials, and access to private data.
 
 mod admin;
 mod credentials;

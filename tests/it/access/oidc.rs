@@ -21,7 +21,7 @@ struct Company {
 }
 
 impl Company {
-    /// Starts an identity provider and a server that has the user Bob.
+    /// Starts an identity provider and a server, and creates the user Bob.
     fn new(path: &str, settings: &str) -> Self {
         let provider = Server::start(path);
         let secret = tempfile::NamedTempFile::new().unwrap();
@@ -64,13 +64,13 @@ fn bob(extra_claims: &Value) -> Value {
 }
 
 #[test]
-fn entra_tokens_lack_email_verified_and_may_omit_groups() {
+fn entra_sign_in_succeeds_without_email_verified_or_groups_claim() {
     let company = Company::new("/tenant/v2.0", &format!("trust_email = true\n{ROLES}"));
     let account = json!({"sub": "a", "oid": "o-1", "preferred_username": "Bob@example.org", "groups": ["ops", "other"]});
     company.sign_in(account).shows(200, &["Bob"]);
     assert_eq!(company.role("bob"), "user");
-    // The same account after the application is registered again, with a new email address and more than 200
-    // groups.
+    // Sign in with the same account after the application was registered again. The account now has a new email
+    // address and more than 200 groups.
     let overage =
         json!({"sub": "b", "oid": "o-1", "email": "robert@example.org", "_claim_names": {"groups": "src1"}});
     company.provider.replace_key();
@@ -113,7 +113,7 @@ fn okta_profile_and_groups_come_from_userinfo() {
 }
 
 #[test]
-fn authentik_unverified_email_requires_account_linking() {
+fn authentik_user_with_unverified_email_must_link_account_first() {
     let company = Company::new("/application/o/pd/", "");
     let claims = bob(&json!({"email_verified": false}));
     company.sign_in(claims.clone()).shows(403, &["did not return a verified email address", "trust_email"]);
@@ -132,7 +132,7 @@ fn authentik_unverified_email_requires_account_linking() {
 }
 
 #[test]
-fn bad_tokens_are_rejected_with_the_reason() {
+fn invalid_id_token_is_rejected_with_reason() {
     let company = Company::new("", "");
     let now = SystemClock::new().now().as_millis() / 1000;
     for (claims, reason) in [
@@ -173,7 +173,7 @@ fn identity_provider_outage_does_not_lock_users_out() {
 }
 
 #[test]
-fn okta_verifies_the_email_only_in_userinfo() {
+fn email_verified_claim_can_come_from_okta_userinfo() {
     let company = Company::new("", "");
     let account = |verified_email: &str| Account {
         claims: json!({"sub": "1", "email": "bob@example.org"}),
@@ -185,7 +185,7 @@ fn okta_verifies_the_email_only_in_userinfo() {
 }
 
 #[test]
-fn the_groups_scope_is_requested_only_from_providers_that_have_it() {
+fn groups_scope_is_requested_only_if_provider_supports_it() {
     for (supported, requested) in
         [("groups", "openid email profile groups"), ("phone", "openid email profile")]
     {
@@ -220,7 +220,7 @@ fn creating_token_requires_recent_sso_authentication() {
 }
 
 #[test]
-fn two_tabs_and_a_whole_office_can_sign_in_at_the_same_time() {
+fn concurrent_sign_ins_from_one_browser_or_address_succeed() {
     let company = Company::new("", "");
     let mut browser = Browser::default();
     company.provider.set_account(Account { claims: bob(&json!({})), ..Account::default() });
@@ -243,7 +243,7 @@ fn two_tabs_and_a_whole_office_can_sign_in_at_the_same_time() {
 }
 
 #[test]
-fn losing_all_groups_demotes_and_offboarding_is_not_undone() {
+fn sso_denies_users_who_were_removed_from_groups_or_offboarded() {
     let company = Company::new("", ROLES);
     let admin = bob(&json!({"groups": ["leads"]}));
     company.sign_in(admin.clone()).shows(200, &["Bob"]);
@@ -259,7 +259,7 @@ fn losing_all_groups_demotes_and_offboarding_is_not_undone() {
 }
 
 #[test]
-fn a_linked_account_is_announced_and_can_be_unlinked() {
+fn user_is_notified_of_linked_sso_account_and_can_unlink_it() {
     let company = Company::new("", "");
     company.sign_in(bob(&json!({}))).shows(200, &["Bob"]);
     company.office.wait_for_email("bob", "An SSO account was linked");

@@ -1,4 +1,5 @@
-//! The CLI hides routing keys from users who may not see them. Those users can still trigger by service name.
+//! Tests that the CLI hides routing keys from users who may not see them, and that those users can still trigger
+//! incidents by service name.
 
 use std::time::Duration;
 
@@ -16,20 +17,20 @@ fn run(rig: &Rig, token: &str, line: &str) -> (String, bool) {
 }
 
 #[test]
-fn responder_triggers_by_service_name_without_seeing_key() {
+fn responder_can_trigger_by_service_name_without_seeing_routing_key() {
     let rig = Rig::start();
     let token = |role: &str| pd(&rig, &format!("key create {role} --role {role} -q")).trim().to_owned();
     let responder = token("limited_user");
     let observer = token("observer");
     let manager = token("user");
     let key = rig.context().routing_key.as_str();
-    // An event may contain the key in its text.
+    // Put the routing key in an event's details, where it could also leak.
     pd(&rig, &format!("trigger 'no answer' -k first -d command=curl-{key}"));
 
     let (output, succeeded) =
         run(&rig, &responder, "trigger disk-full --service default -k second --no-spool");
     assert!(succeeded, "{output}");
-    rig.wait_until("both incidents are there", Duration::from_secs(20), || {
+    rig.wait_until("both incidents are listed", Duration::from_secs(20), || {
         pd(&rig, "list -q").lines().count() == 2
     });
     let (output, succeeded) = run(&rig, &observer, "trigger disk-full --service default --no-spool");

@@ -1,4 +1,5 @@
-//! Plants a routing key, a password and a reason for time off, then searches every output for them as each role.
+//! Tests for leaks of private data by storing a routing key, a password and a reason for time off, and then
+//! searching for them in the output that each role can see.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -83,7 +84,7 @@ fn assert_hidden(label: &str, text: &str, secrets: &[&str]) {
 }
 
 #[test]
-fn no_output_shows_what_a_role_may_not_read() {
+fn private_data_is_hidden_from_unauthorized_roles() {
     let office = office_at(Some("2041-01-08T12:00:00Z"));
     let provider = Server::start();
     let receiver = Server::start();
@@ -146,7 +147,9 @@ fn no_output_shows_what_a_role_may_not_read() {
         "BEGIN:VCALENDAR\nBEGIN:VEVENT\nSUMMARY:chemotherapy\nDTSTART:x\nEND:VEVENT\nEND:VCALENDAR",
     ));
     office.wait(std::time::Duration::from_hours(1));
-    office.rig.wait_until("the failure", LIMIT, || office.run("pd check || true").contains("not synced"));
+    office.rig.wait_until("the calendar sync failure is reported", LIMIT, || {
+        office.run("pd check || true").contains("not synced")
+    });
     assert_hidden("pd check", &office.run("as olga pd check || true"), &[PASSWORD, REASON]);
     assert_hidden("the log", &office.rig.output(), &[PASSWORD, REASON]);
 }
@@ -173,7 +176,7 @@ fn errors_never_show_a_password() {
 }
 
 #[test]
-fn a_stream_delivers_nothing_after_its_user_is_offboarded() {
+fn stream_delivers_nothing_after_user_is_offboarded() {
     let office = Office::open("");
     office.add_signed_in_user("olga", "--role observer");
     let mut stream = open_stream(&office, &token_of(&office, "olga"));
@@ -185,7 +188,7 @@ fn a_stream_delivers_nothing_after_its_user_is_offboarded() {
 }
 
 #[test]
-fn many_changes_by_one_user_do_not_push_others_out_of_the_audit_log() {
+fn one_user_cannot_flood_the_audit_log() {
     let office = Office::open("");
     office.add_signed_in_user("olga", "--role observer");
     let token = token_of(&office, "olga");
@@ -206,7 +209,7 @@ fn many_changes_by_one_user_do_not_push_others_out_of_the_audit_log() {
 }
 
 #[test]
-fn a_token_that_expires_cannot_create_an_admin() {
+fn expiring_token_cannot_create_admin() {
     let office = Office::open("");
     office.run("umask 077; pd key create temporary --expires 1h -q > token; pd user create bob@example.org");
     for command in [

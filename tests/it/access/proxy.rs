@@ -1,4 +1,4 @@
-//! Signing in when reverse proxies, or other sites on the same domain, add headers and cookies.
+//! Tests sign-in when a reverse proxy adds headers, or when another site on the same domain sets cookies.
 
 use pd_kit::office::{Office, assert_contains_all, signed_in};
 use pd_kit::rig::http::{Connection, Response};
@@ -9,7 +9,7 @@ fn office() -> Office {
     office
 }
 
-/// Posts a valid sign-in code with these header lines.
+/// Posts a valid sign-in code with the given header lines.
 fn sign_in(office: &Office, headers: &str) -> Response {
     let body = format!("email=bob@example.org&code={}", office.run("pd user login bob --jq .code").trim());
     let head = format!(
@@ -20,7 +20,7 @@ fn sign_in(office: &Office, headers: &str) -> Response {
 }
 
 #[test]
-fn the_cookie_is_secure_and_the_redirect_relative_behind_any_tls_proxy() {
+fn sign_in_behind_tls_proxy_sets_secure_cookie() {
     let office = office();
     for headers in [
         "host: 127.0.0.1:7433\r\norigin: https://pd.example.com\r\n",
@@ -44,7 +44,7 @@ fn form_from_unknown_origin_is_rejected_with_public_url_hint() {
 }
 
 #[test]
-fn cookies_of_other_sites_do_not_hide_the_session() {
+fn cookies_from_other_sites_do_not_shadow_session_cookie() {
     let office = office();
     let session = signed_in(&office, "bob").cookies["pd"].clone();
     for foreign in ["name=Jürgen".to_owned(), "pd=other".to_owned(), format!("jwt={}", "x".repeat(30_000))] {
@@ -56,7 +56,7 @@ fn cookies_of_other_sites_do_not_hide_the_session() {
 }
 
 #[test]
-fn successful_sign_ins_from_one_address_are_not_limited() {
+fn successful_sign_ins_are_not_rate_limited() {
     let office = office();
     for _ in 0..25 {
         assert_eq!(sign_in(&office, "host: pd\r\nsec-fetch-site: same-origin\r\n").status, 303);

@@ -1,4 +1,5 @@
-//! Secrets stay secret: file permissions, the log, links, keys, and tokens after a restore.
+//! Tests the protection of secrets: file permissions, log output, link revocation, key rotation, and tokens after a
+//! restore.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::PermissionsExt as _;
@@ -14,7 +15,7 @@ use serde_json::json;
 
 use crate::support::fixture::SOON;
 
-/// Returns a directory and everything below it, recursively.
+/// Returns the path of a directory and the paths of everything below it, recursively.
 fn files_below(folder: &Path) -> Vec<PathBuf> {
     let mut found = vec![folder.to_owned()];
     let mut folders = vec![folder.to_owned()];
@@ -49,7 +50,7 @@ fn page_path(rig: &Rig) -> String {
 }
 
 #[test]
-fn files_are_owner_only_regardless_of_umask() {
+fn files_are_accessible_only_to_owner_regardless_of_umask() {
     let mut rig = Rig::prepare("");
     rig.ignore_topology();
     rig.set_host(Host {
@@ -76,7 +77,13 @@ fn files_are_owner_only_regardless_of_umask() {
     files.extend(["exported", "exported.json", "imported", "old"].map(|name| rig.home().join(name)));
     assert!(files.len() > 15, "{files:?}");
     for file in &files {
-        assert_eq!(mode(file) & 0o077, 0, "others can use {}: {:o}", file.display(), mode(file));
+        assert_eq!(
+            mode(file) & 0o077,
+            0,
+            "{} is accessible to other users: mode {:o}",
+            file.display(),
+            mode(file)
+        );
     }
 
     // A file that other users can read causes a warning that includes the fix, but the server still runs.
@@ -164,10 +171,10 @@ fn log_contains_no_secrets() {
 }
 
 #[test]
-fn links_can_be_revoked_and_key_rotation_preserves_data() {
+fn links_are_invalidated_by_revocation_but_not_key_rotation() {
     let mut rig = Rig::start();
     assert_eq!(rig.trigger("a").status, 202);
-    rig.wait_until("an incident", SOON, || rig.get("/incidents/1").status == 200);
+    rig.wait_until("the incident is opened", SOON, || rig.get("/incidents/1").status == 200);
     let first = page_path(&rig);
     assert_eq!(get_without_token(&rig, &first).status, 200);
     // This command needs a newer store format, which is activated soon after the first start.
@@ -181,7 +188,7 @@ fn links_can_be_revoked_and_key_rotation_preserves_data() {
     let second = page_path(&rig);
     assert_eq!(get_without_token(&rig, &second).status, 200);
 
-    // The key is rotated several times, and the command is killed at random moments.
+    // Rotate the key several times, killing the command at random points.
     let emails =
         |rig: &Rig| rig.list("/users", "users").iter().map(|user| user["email"].clone()).collect::<Vec<_>>();
     let before = emails(&rig);
@@ -202,7 +209,7 @@ fn links_can_be_revoked_and_key_rotation_preserves_data() {
         rig.restart();
         assert_eq!(emails(&rig), before);
     }
-    assert_eq!(get_without_token(&rig, &second).status, 200, "links stay valid until they expire");
+    assert_eq!(get_without_token(&rig, &second).status, 200, "links should stay valid until they expire");
     // Once the user data is re-encrypted with the new key, the old keys are no longer needed.
     let all = std::fs::read_to_string(&key).unwrap();
     let needed: String =
@@ -216,11 +223,15 @@ fn links_can_be_revoked_and_key_rotation_preserves_data() {
         rig.restart();
         emails(&rig) == before
     });
-    assert!(decrypts, "users' data are not sealed with the new key: {}", rig.output());
+    assert!(
+        decrypts,
+        "user data should stay decryptable, not be encrypted with the new key: {}",
+        rig.output()
+    );
 }
 
 #[test]
-fn restore_lists_revived_tokens_and_optionally_revokes_them() {
+fn restore_lists_reinstated_tokens_and_optionally_revokes_them() {
     let mut rig = Rig::start_alone("");
     let token = |label: &str| {
         let created = rig.rest("POST", "/tokens", Some(&json!({"token": {"label": label}})));
@@ -241,7 +252,7 @@ fn restore_lists_revived_tokens_and_optionally_revokes_them() {
         [(None, true), (Some("--revoke-tokens"), false), (Some("--keep-tokens"), true)]
     {
         if !stays_valid {
-            // Revoke the token again, because the previous restore brought it back.
+            // Revoke the token again, because the previous restore reinstated it.
             rig.ok(&["key", "delete", "leaked", "--confirm", "leaked"]);
         }
         rig.term();

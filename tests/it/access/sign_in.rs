@@ -1,4 +1,4 @@
-//! Signing in with codes and invitations, session management, and `pd login`.
+//! Tests sign-in with codes and invitations, session management, and `pd login`.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -14,7 +14,7 @@ fn office(config: &str) -> Office {
     office
 }
 
-/// Requests a sign-in code by email. Returns the page on which to enter it, the code, and the sign-in link.
+/// Requests a sign-in code by email. Returns the code entry page, the code, and the sign-in link.
 pub(super) fn ask_for_code(office: &Office, browser: &mut Browser, name: &str) -> (Page, String, String) {
     let page = browser.open(&office.url("/login"));
     let page = browser.press(&page, "Send code by email", &[("email", &format!("{name}@example.org"))]);
@@ -23,7 +23,7 @@ pub(super) fn ask_for_code(office: &Office, browser: &mut Browser, name: &str) -
 }
 
 #[test]
-fn code_is_single_use_expires_and_is_bound_to_its_user() {
+fn sign_in_code_is_single_use_user_specific_and_time_limited() {
     let office = office("");
     let mut browser = Browser::default();
     let (page, code, url) = ask_for_code(&office, &mut browser, "bob");
@@ -58,7 +58,7 @@ fn responses_do_not_reveal_whether_a_user_exists() {
 }
 
 #[test]
-fn guessing_revokes_code_and_is_throttled_without_lockout() {
+fn brute_force_is_throttled_without_locking_out_user() {
     let office = office("");
     let mut guesser = Browser::default();
     let (page, code, url) = ask_for_code(&office, &mut guesser, "bob");
@@ -76,7 +76,7 @@ fn guessing_revokes_code_and_is_throttled_without_lockout() {
 }
 
 #[test]
-fn distributed_guessing_writes_little_and_does_not_block_pages() {
+fn distributed_brute_force_does_not_flood_journal_or_block_paging() {
     let office = office("trusted_proxies = ['127.0.0.1']");
     office.run("pd policy create ops bob; pd service create shop --policy ops");
     let page = ask_for_code(&office, &mut Browser::default(), "bob").0;
@@ -113,7 +113,7 @@ fn distributed_guessing_writes_little_and_does_not_block_pages() {
 }
 
 #[test]
-fn invitation_is_single_use_expires_and_is_not_consumed_by_viewing() {
+fn invitation_can_be_accepted_once_before_expiry() {
     let office = office("");
     let mut browser = Browser::default();
     let invite = || office.run("pd user invite bob --print --jq .url").trim().to_owned();
@@ -131,7 +131,7 @@ fn invitation_is_single_use_expires_and_is_not_consumed_by_viewing() {
 }
 
 #[test]
-fn sessions_end_on_revocation_offboarding_or_inactivity() {
+fn session_is_invalidated_by_revocation_offboarding_or_inactivity() {
     let mut office = office("");
     let home = office.url("/app/me");
     let is_signed_in = |browser: &Browser| browser.clone().open(&home).text().contains("Contact methods");
@@ -162,7 +162,7 @@ fn sessions_end_on_revocation_offboarding_or_inactivity() {
 }
 
 #[test]
-fn cookie_is_not_an_api_token_and_stale_session_cannot_add_phone() {
+fn session_cookie_alone_does_not_authorize_api_calls_or_sensitive_changes() {
     let office = office("");
     let mut browser = signed_in(&office, "bob");
     let profile = browser.open(&office.url("/app/me"));
@@ -189,7 +189,7 @@ fn cookie_is_not_an_api_token_and_stale_session_cannot_add_phone() {
 }
 
 #[test]
-fn every_page_requires_session_and_enforces_declared_access() {
+fn every_web_page_requires_session_and_enforces_its_access_level() {
     let office = office("");
     office.run("pd user set bob --role observer");
     let cookie = format!("cookie: pd={}\r\n", signed_in(&office, "bob").cookies["pd"]);
@@ -216,7 +216,7 @@ fn every_page_requires_session_and_enforces_declared_access() {
 }
 
 #[test]
-fn cli_is_authorized_in_browser_and_signs_out() {
+fn cli_logs_in_via_browser_and_logout_revokes_session() {
     let office = office("");
     let home = office.rig.home().join("homes/bob");
     let arguments = ["login", &office.rig.url(), "--no-browser"];

@@ -5,7 +5,7 @@ use super::mock_server::MockServer;
 use pd_kit::rig::Rig;
 
 #[tokio::test]
-async fn ack_all_handles_alert_storm_and_counts_failures() {
+async fn ack_all_counts_failures_and_retries_only_those_on_rerun() {
     let fake = MockServer::start().await;
     fake.add_incidents(300);
     fake.change_incident(399, |incident| incident["locked"] = true.into());
@@ -24,8 +24,8 @@ async fn ack_all_handles_alert_storm_and_counts_failures() {
     assert_eq!(result.code, 5, "{}", result.snapshot_text());
 }
 
-/// Commands that run in order in one shell. Each `=>` is followed by the expected start of the output, or by `!`
-/// and the expected exit code.
+/// The commands to run, in order. On each line, `=>` is followed by the expected start of the output, or by `!` and
+/// the expected exit code.
 const SCRIPT: &str = "\
 pd trigger 'disk full' -k disk -q => disk
 pd trigger 'queue long' -k queue -q => queue

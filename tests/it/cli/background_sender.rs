@@ -1,4 +1,4 @@
-//! Spooled events that a background process sends after the command has exited.
+//! Tests the background process that sends spooled events after the command has exited.
 
 use std::time::Duration;
 
@@ -31,7 +31,8 @@ async fn wait_for<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T
 async fn trigger_exits_without_waiting_for_background_sender() {
     let mut fake = MockServer::stopped();
     let machine = Machine::with(&fake).env("PD_NO_BACKGROUND", "");
-    // Cron and `$(…)` read until every writer has closed the pipe, including copies on unusual file descriptors.
+    // Cron and `$(…)` read until every writer has closed the pipe, so the background process must not keep a copy
+    // of the pipe, even on an unusual file descriptor.
     let script = "out=$(pd trigger one -k a 7>&1 31>&1 2>&1); code=$?; echo \"$out\"; exit $code";
     let pd = std::path::Path::new(env!("CARGO_BIN_EXE_pd")).parent().unwrap();
     let mut command: Command = machine.command("");
@@ -49,9 +50,10 @@ async fn trigger_exits_without_waiting_for_background_sender() {
     assert_eq!(result.status.code(), Some(8), "{output}");
     assert!(output.contains("send it as soon as the server is reachable"), "{output}");
 
-    let pid =
-        wait_for("a process that says how it goes", async || sender_pid(&machine.pd("spool").await.stderr))
-            .await;
+    let pid = wait_for("`pd spool` reports the background sender's PID", async || {
+        sender_pid(&machine.pd("spool").await.stderr)
+    })
+    .await;
     let doctor = machine.pd("doctor").await.stdout;
     assert!(doctor.contains("1 event is queued on this machine; process"), "{doctor}");
     #[cfg(target_os = "linux")]
@@ -77,14 +79,14 @@ async fn trigger_exits_without_waiting_for_background_sender() {
     );
 
     fake.listen();
-    wait_for("both have left", async || (fake.event_lines().len() == 2).then_some(())).await;
+    wait_for("both events are delivered", async || (fake.event_lines().len() == 2).then_some(())).await;
     assert_eq!(fake.event_lines(), ["trigger a", "trigger b"]);
     let spool_is_empty = async || (machine.pd("spool").await.stderr == "no queued events\n").then_some(());
     wait_for("its end", spool_is_empty).await;
 }
 
 #[tokio::test]
-async fn no_background_flag_disables_background_sender() {
+async fn background_sender_can_be_disabled() {
     let fake = MockServer::stopped();
     let machine = Machine::with(&fake).env("PD_NO_BACKGROUND", "");
     let result = machine.pd("trigger one -k a --no-background").await;

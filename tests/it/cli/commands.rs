@@ -6,8 +6,8 @@ use serde_json::json;
 use super::machine::{Machine, set_mode};
 use super::mock_server::{KEY, MockServer, TOKEN};
 
-/// Replaces control characters with visible symbols, because piped output keeps them but a snapshot cannot contain
-/// them.
+/// Replaces control characters with visible symbols. Piped output preserves control characters, but a snapshot
+/// cannot contain them.
 fn visible(text: &str) -> String {
     text.replace('\u{1b}', "␛").replace('\u{7}', "␇")
 }
@@ -38,7 +38,7 @@ async fn trigger_sends_all_options_in_event() {
             "links": [{"href": "https://wiki/disk", "text": "Runbook"}], "images": [{"src": "https://graph/1"}],
         })
     );
-    assert_eq!(fake.tokens(), [None], "an event needs no token, so none is sent");
+    assert_eq!(fake.tokens(), [None], "no token should be sent with an event");
 }
 
 #[tokio::test]
@@ -63,7 +63,7 @@ async fn trigger_reads_stdin_and_generates_dedup_key() {
 }
 
 #[tokio::test]
-async fn list_shows_open_incidents_by_default() {
+async fn list_command_shows_open_incidents_by_default() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     assert_snapshot!(machine.pd("list").await.snapshot_text(), @r"
@@ -104,7 +104,7 @@ async fn list_shows_open_incidents_by_default() {
 }
 
 #[tokio::test]
-async fn machine_readable_lists_contain_api_objects() {
+async fn machine_readable_list_output_contains_api_objects() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     let json = machine.pd("list -o json").await.json();
@@ -126,7 +126,7 @@ async fn machine_readable_lists_contain_api_objects() {
 }
 
 #[tokio::test]
-async fn list_sends_filters_as_query_parameters() {
+async fn list_command_sends_filters_as_query_parameters() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     machine
@@ -153,7 +153,7 @@ async fn list_sends_filters_as_query_parameters() {
 }
 
 #[tokio::test]
-async fn show_prints_alerts_events_and_timeline() {
+async fn show_command_prints_alerts_events_and_timeline() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     assert_snapshot!(machine.pd("show 12").await.snapshot_text(), @r"
@@ -199,7 +199,7 @@ async fn show_prints_alerts_events_and_timeline() {
 }
 
 #[tokio::test]
-async fn log_prints_timeline_and_note_adds_a_note() {
+async fn log_command_prints_timeline_and_note_command_adds_note() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     assert_snapshot!(machine.pd("log 12").await.snapshot_text(), @r"
@@ -224,7 +224,7 @@ async fn log_prints_timeline_and_note_adds_a_note() {
 }
 
 #[tokio::test]
-async fn ack_and_resolve_report_result_for_each_incident() {
+async fn ack_and_resolve_print_a_result_for_each_incident() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     assert_snapshot!(machine.pd("ack 12 11").await.snapshot_text(), @r"
@@ -268,7 +268,7 @@ async fn ack_and_resolve_report_result_for_each_incident() {
 }
 
 #[tokio::test]
-async fn one_failed_incident_does_not_block_the_others() {
+async fn failure_to_resolve_one_incident_does_not_block_the_others() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     fake.change_incident(11, |incident| incident["locked"] = true.into());
@@ -280,7 +280,7 @@ async fn one_failed_incident_does_not_block_the_others() {
 }
 
 #[tokio::test]
-async fn resolve_by_event_needs_no_token() {
+async fn resolving_via_events_api_needs_no_token() {
     let fake = MockServer::start().await;
     let machine = Machine::new().env("PD_URL", &fake.url()).env("PD_ROUTING_KEY", KEY);
     assert_snapshot!(machine.pd("resolve --event 12 disk-db-1").await.snapshot_text(), @r"
@@ -296,7 +296,7 @@ async fn resolve_by_event_needs_no_token() {
 }
 
 #[tokio::test]
-async fn status_reports_server_health_and_jobs() {
+async fn status_command_prints_server_health_and_jobs() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     let shown = machine.pd("status").await.snapshot_text().replace(&fake.url(), "URL");
@@ -425,7 +425,11 @@ async fn client_fails_over_to_next_url() {
     fake.fail(1, 503);
     let machine =
         Machine::new().env("PD_URL", &format!("{},{}/", fake.url(), fake.url())).env("PD_TOKEN", TOKEN);
-    assert_eq!(machine.pd("list -q").await.stdout.lines().count(), 2, "the first URL responds with 503");
+    assert_eq!(
+        machine.pd("list -q").await.stdout.lines().count(),
+        2,
+        "the command should succeed even though the first URL returns 503"
+    );
 }
 
 #[tokio::test]

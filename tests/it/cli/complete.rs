@@ -9,10 +9,11 @@ use pd_base::clock::{Clock as _, SystemClock};
 use super::machine::{Machine, split_words};
 use super::mock_server::MockServer;
 
-/// People notice delays above 200 ms; this bound allows for a debug build on a busy machine.
+/// The time limit for a completion. Users notice delays above 200 ms, but this limit allows for a debug build on a
+/// busy machine.
 const BOUND: Duration = Duration::from_secs(2);
 
-/// Makes completion wait for the server's response, however busy the machine is.
+/// An environment variable that makes completion wait for the server's response, even on a busy machine.
 const PATIENT: (&str, &str) = ("PD_TEST_COMPLETION_MS", "60000");
 
 fn patient_machine(server: &MockServer) -> Machine {
@@ -34,7 +35,7 @@ async fn completions(machine: &Machine, shell: &str, line: &str) -> Vec<String> 
     String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect()
 }
 
-/// Returns the completions, excluding the options that are offered when there are no names.
+/// Returns the completions for `line`, excluding the command-line options that are offered when there are no names.
 async fn completed_names(machine: &Machine, line: &str) -> Vec<String> {
     let mut names = completions(machine, "bash", line).await;
     names.retain(|name| !name.starts_with('-'));
@@ -42,7 +43,7 @@ async fn completed_names(machine: &Machine, line: &str) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn commands_options_and_names_are_offered() {
+async fn completion_offers_commands_options_and_names() {
     let fake = MockServer::start().await;
     let machine = patient_machine(&fake);
     assert!(completions(&machine, "bash", "pd 'ack'").await.contains(&"ack".to_owned()));
@@ -51,15 +52,19 @@ async fn commands_options_and_names_are_offered() {
     assert!(options.iter().any(|option| option.starts_with("--dry-run")), "{options:?}");
     assert!(
         completions(&machine, "bash", "pd list ''").await.contains(&"--status".to_owned()),
-        "for want of a name"
+        "options should be offered when there are no names to complete"
     );
     assert_eq!(
         completions(&machine, "bash", "pd ack ''").await,
         ["12", "11"],
-        "what is open, the newest first"
+        "open incidents should be offered, newest first"
     );
     assert_eq!(completions(&machine, "bash", "pd show ''").await, ["12", "11", "10"]);
-    assert_eq!(completions(&machine, "bash", "pd show 'que'").await, ["queue"], "a dedup key");
+    assert_eq!(
+        completions(&machine, "bash", "pd show 'que'").await,
+        ["queue"],
+        "dedup keys should be completed"
+    );
     assert_eq!(completions(&machine, "bash", "pd show 'Q'").await.len(), 3);
     assert_eq!(completions(&machine, "bash", "pd list --service 'service 1'").await[0], "service\\ 1");
     assert_eq!(
@@ -101,7 +106,11 @@ async fn completion_falls_back_to_cache_when_server_is_down() {
     fake.stop().await;
     other.stop().await;
     assert_eq!(completions(&machine, "bash", "pd ack ''").await, ["12", "11"]);
-    assert_eq!(completed_names(&machine, "pd show ''").await, [""; 0], "never asked for");
+    assert_eq!(
+        completed_names(&machine, "pd show ''").await,
+        [""; 0],
+        "names that were never cached should not be offered offline"
+    );
     // Names cached from a server at a different address are not offered.
     let config = std::fs::read_to_string(machine.config()).unwrap().replace(&first, &second);
     machine.write_config(&config);
@@ -111,7 +120,7 @@ async fn completion_falls_back_to_cache_when_server_is_down() {
 }
 
 #[tokio::test]
-async fn completion_does_not_wait_for_hung_server_or_slow_token_command() {
+async fn completion_times_out_on_hung_server_or_token_command() {
     // This server accepts connections and never responds.
     let hanging = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let machine = Machine::new();
@@ -121,8 +130,8 @@ async fn completion_does_not_wait_for_hung_server_or_slow_token_command() {
         format!("[contexts.test]\nurl = \"{url}\"\ntoken_command = \"sleep 30; echo t\"\n"),
     ] {
         machine.write_config(&config);
-        // One fast attempt is enough. A busy machine delays only some attempts, whereas waiting for the server or
-        // the token would delay all of them.
+        // One fast attempt is enough to pass. A busy machine delays only some attempts, whereas a completion that
+        // waited for the server or the token would be slow every time.
         let mut times = Vec::new();
         while times.last().is_none_or(|took| *took >= BOUND) {
             assert!(times.len() < 10, "{config} took {times:?}");
@@ -138,7 +147,7 @@ async fn completion_does_not_wait_for_hung_server_or_slow_token_command() {
 }
 
 #[tokio::test]
-async fn packaged_bash_completion_script_works() {
+async fn packaged_bash_script_completes_incident_numbers() {
     let fake = MockServer::start().await;
     let machine = patient_machine(&fake);
     let binary = Path::new(env!("CARGO_BIN_EXE_pd")).parent().unwrap().display();

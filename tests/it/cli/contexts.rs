@@ -1,4 +1,4 @@
-//! Adding, renaming and removing contexts, token sources, and the origin of each setting.
+//! Tests context management, token sources, and how the origin of each setting is reported.
 
 use super::machine::{Machine, set_mode};
 use super::mock_server::{KEY, MockServer, TOKEN};
@@ -8,7 +8,11 @@ async fn context_can_be_added_renamed_and_removed() {
     let machine = Machine::new();
     assert_eq!(machine.pd("context add a --url http://127.0.0.1:1").await.code, 0);
     assert_eq!(machine.pd("context add b --url http://127.0.0.1:2").await.code, 0);
-    assert_eq!(machine.pd("context rename a b").await.code, 2, "it is taken");
+    assert_eq!(
+        machine.pd("context rename a b").await.code,
+        2,
+        "renaming to an existing context name should fail"
+    );
     let result = machine.pd("context rename a laptop").await;
     assert!(result.code == 0 && result.stderr.contains("renamed a to laptop"), "{result:?}");
     assert_eq!(machine.pd("context show -q").await.stdout, "laptop\n");
@@ -23,7 +27,7 @@ async fn context_can_be_added_renamed_and_removed() {
 }
 
 #[tokio::test]
-async fn token_command_runs_every_time_and_its_errors_are_shown() {
+async fn token_command_is_rerun_for_every_invocation() {
     let fake = MockServer::start().await;
     let machine = Machine::new();
     let context =
@@ -32,7 +36,7 @@ async fn token_command_runs_every_time_and_its_errors_are_shown() {
     assert_eq!(machine.pd("list -q").await.stdout.lines().count(), 2);
     assert_eq!(machine.pd("list -q").await.code, 0);
     let invocations = std::fs::read_to_string(machine.path().join("asked")).unwrap();
-    assert_eq!(invocations.lines().count(), 2, "once for each command, and kept nowhere");
+    assert_eq!(invocations.lines().count(), 2, "token_command should run once per command, with no caching");
     machine.write_config(&context("echo 'the vault is locked' >&2; exit 7"));
     let result = machine.pd("list").await;
     assert_eq!(result.code, 4, "{result:?}");
@@ -63,7 +67,7 @@ async fn world_readable_token_file_causes_warning() {
 }
 
 #[tokio::test]
-async fn config_view_shows_origins_and_hides_secrets() {
+async fn config_view_prints_origin_of_each_setting_without_secrets() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake).env("PD_TIMEOUT", "7s").env("PD_TOKEN", "secretsecretsecret00");
     let result = machine.pd("config view --origin --color never").await;

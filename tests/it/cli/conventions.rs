@@ -42,9 +42,9 @@ async fn not_found_error_suggests_matching_list_command() {
         assert_eq!(result.code, 5, "{line}");
     }
     let result = machine.pd("list --service 'service 24'").await;
-    assert_eq!(result.code, 0, "a whole name wins: {}", result.stderr);
+    assert_eq!(result.code, 0, "an exact name match should take precedence: {}", result.stderr);
     let result = machine.pd("list --service 'service 2'").await;
-    assert_eq!(result.code, 0, "a whole name wins: {}", result.stderr);
+    assert_eq!(result.code, 0, "an exact name match should take precedence: {}", result.stderr);
     assert_snapshot!(machine.pd("list --service P00024").await.snapshot_text(), @r"
     ! error: `P00024` is ambiguous (10 matches)
     !   P000240 service 240
@@ -84,7 +84,7 @@ async fn dry_run_changes_nothing() {
 }
 
 #[tokio::test]
-async fn community_cli_syntax_is_supported() {
+async fn pagerduty_community_cli_syntax_is_accepted() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     assert_snapshot!(machine.pd("incident ack -i Q0000000000012").await.snapshot_text(), @r"
@@ -154,7 +154,7 @@ async fn help_covers_topics_and_commands() {
             result.stdout,
             result.stderr
         );
-        assert!(!result.stdout.contains('\u{1b}'), "{line}: a pipe has no colour");
+        assert!(!result.stdout.contains('\u{1b}'), "{line}: piped output should not be colored");
     }
     assert_snapshot!(machine.pd("help formating").await.snapshot_text(), @r"
     ! error: unknown command or help topic `formating`
@@ -173,7 +173,8 @@ async fn help_covers_topics_and_commands() {
     ");
 }
 
-/// Covers every exit code in `pd help exit-codes` except the spool and Ctrl-C codes, which have their own tests.
+/// Covers every exit code in `pd help exit-codes` except those for spooled events and Ctrl-C, which have their own
+/// tests.
 #[tokio::test]
 async fn exit_codes_are_as_documented() {
     let fake = MockServer::start().await;

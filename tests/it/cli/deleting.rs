@@ -4,7 +4,7 @@ use pd_kit::office::{assert_contains_all, office};
 use pd_kit::rig::screen::Screen;
 
 #[test]
-fn delete_prompts_on_a_terminal_but_not_in_scripts() {
+fn delete_asks_for_confirmation_on_terminal_but_not_in_scripts() {
     let office = office();
     office.run(
         "for name in one two three; do pd heartbeat create $name --service shop --period 1d; done
@@ -47,7 +47,7 @@ fn yes_flag_skips_confirmation_only_for_exact_name() {
 }
 
 #[test]
-fn an_empty_file_is_not_reported_as_matching_the_server() {
+fn apply_rejects_empty_input() {
     let office = office();
     for script in
         ["touch empty.yaml; pd apply -f empty.yaml --prune --yes", "echo '# nothing' | pd apply -f -"]

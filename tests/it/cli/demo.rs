@@ -1,4 +1,4 @@
-//! `pd demo` runs its scenario to completion and cleans up afterward.
+//! Tests that `pd demo` runs its scenario to completion and cleans up afterward.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ fn demo_dirs(rig: &Rig) -> Vec<PathBuf> {
     files.filter(|path| path.file_name().unwrap().to_string_lossy().starts_with("pd-demo-")).collect()
 }
 
-/// Number of servers that use this directory.
+/// Returns the number of server processes that use `folder`.
 fn server_count(folder: &Path) -> usize {
     count_processes_with(&folder.to_string_lossy())
 }
@@ -47,7 +47,7 @@ fn demo_runs_scenario_and_cleans_up_on_interrupt() {
     let config_line = lines.find(|line| line.contains("PD_CONFIG=")).unwrap();
     let config = config_line.split_once("PD_CONFIG=").unwrap().1.split(' ').next().unwrap().to_owned();
     let last = lines.find(|line| line.contains("postmortem draft is ready"));
-    assert!(last.is_some(), "the story does not come to its end");
+    assert!(last.is_some(), "the demo did not reach its final step");
 
     let list =
         rig.command().args(["list", "--all", "-o", "json"]).env("PD_CONFIG", &config).output().unwrap();
@@ -113,7 +113,7 @@ fn demo_runs_scenario_and_cleans_up_on_interrupt() {
         (Vec::new(), 0),
         "the demo left files or servers behind"
     );
-    assert!(!rig.home().join("config").exists(), "the user's own contexts are not touched");
+    assert!(!rig.home().join("config").exists(), "the demo should not touch the user's own contexts");
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn demo_with_exit_flag_prints_json_steps_and_exits() {
 #[cfg_attr(not(target_os = "linux"), ignore = "depends on the number of files that are open on Linux")]
 fn demo_shows_server_error_when_startup_fails() {
     let rig = Rig::prepare("");
-    // With so few open files, the server cannot open its stores.
+    // With such a low limit on open files, the server cannot open its stores.
     let script = format!("ulimit -n 14; export TMPDIR={}; pd demo --no-tui --exit", rig.home().display());
     let output = rig.shell(&script);
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();

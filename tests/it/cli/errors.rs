@@ -88,9 +88,13 @@ async fn idempotent_requests_are_retried_while_server_is_unavailable() {
     fake.fail(2, 503);
     assert_eq!(machine.pd("list -q").await.code, 0);
     fake.fail(1, 429);
-    assert_eq!(machine.pd("ack 12").await.code, 0, "a command with a key may be repeated");
+    assert_eq!(machine.pd("ack 12").await.code, 0, "a command with an idempotency key should be retried");
     fake.fail(1, 503);
-    assert_eq!(machine.pd("api POST /echo -f a=b").await.code, 6, "one without a key may not");
+    assert_eq!(
+        machine.pd("api POST /echo -f a=b").await.code,
+        6,
+        "a command without an idempotency key should not be retried"
+    );
 
     let url = fake.url();
     fake.stop().await;
@@ -112,7 +116,7 @@ async fn idempotent_requests_are_retried_while_server_is_unavailable() {
 }
 
 #[tokio::test]
-async fn unresponsive_server_times_out() {
+async fn request_to_unresponsive_server_times_out() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     // The listener accepts connections but never responds.
@@ -131,7 +135,7 @@ async fn interrupted_command_exits_with_130() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let machine = Machine::new().env("PD_URL", &format!("http://{}", listener.local_addr().unwrap()));
     let mut child = machine.command("list --timeout 60s").spawn().unwrap();
-    // Once connected, the command waits for the response until Ctrl-C.
+    // Once connected, the command waits for a response until it is interrupted.
     let _connection = listener.accept().await.unwrap();
     let pid = rustix::process::Pid::from_raw(i32::try_from(child.id().unwrap()).unwrap()).unwrap();
     rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
@@ -139,7 +143,7 @@ async fn interrupted_command_exits_with_130() {
 }
 
 #[tokio::test]
-async fn closed_stdout_pipe_exits_successfully() {
+async fn command_exits_successfully_when_stdout_pipe_closes() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     let mut child = machine.command("api GET /services --paginate").spawn().unwrap();

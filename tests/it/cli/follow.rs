@@ -1,4 +1,4 @@
-//! Commands that follow changes, run against a server that has no event stream, such as PagerDuty.
+//! Tests commands that watch for changes against a server without an event stream, such as PagerDuty.
 
 use std::process::Stdio;
 

@@ -9,7 +9,7 @@ use super::machine::Machine;
 use super::mock_server::MockServer;
 
 #[tokio::test]
-async fn columns_are_chosen_by_name() {
+async fn output_columns_can_be_selected_by_name() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     assert_snapshot!(machine.pd("list --columns title,number,id").await.snapshot_text(), @r"
@@ -42,7 +42,7 @@ async fn columns_are_chosen_by_name() {
     ! hint: remove -o
     = 2
     ");
-    // Options override the environment.
+    // Command-line options override environment variables.
     let in_json = Machine::with(&fake).env("PD_OUTPUT", "json");
     assert_eq!(in_json.pd("list --columns number").await.stdout, "#12\n#11\n");
 }
@@ -69,7 +69,7 @@ async fn invalid_output_option_fails_before_any_change() {
 }
 
 #[tokio::test]
-async fn lists_are_sorted_and_filtered() {
+async fn list_output_can_be_sorted_and_filtered() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     for (line, expected) in [
@@ -87,7 +87,7 @@ async fn lists_are_sorted_and_filtered() {
 }
 
 #[tokio::test]
-async fn filters_and_templates_work_on_the_json() {
+async fn jq_and_template_options_operate_on_json_output() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     let titles = machine.pd("list --jq '.[] | .title'").await.stdout;
@@ -129,7 +129,7 @@ async fn filters_and_templates_work_on_the_json() {
     assert!(machine.pd("show 99 --jq . -o json").await.stderr.starts_with('{'));
 }
 
-/// Collects the paths of all keys. The items of a list share the same paths.
+/// Collects the path of every key in `value` into `paths`. All items of a list share the same path.
 fn collect_keys(value: &Value, path: &str, paths: &mut BTreeSet<String>) {
     match value {
         Value::Object(fields) => {
@@ -237,7 +237,10 @@ async fn commands_support_every_output_format() {
         for format in ["json", "jsonl", "yaml", "csv", "name"] {
             let result = machine.pd(&format!("{line} -o {format}")).await;
             if line.starts_with("api") && matches!(format, "csv" | "name") {
-                assert_eq!(result.code, 2, "{line} -o {format}: what the API answers has no columns");
+                assert_eq!(
+                    result.code, 2,
+                    "{line} -o {format}: raw API responses have no columns, so this should be a usage error"
+                );
                 continue;
             }
             assert_eq!(result.code, 0, "{line} -o {format}: {}", result.stderr);

@@ -32,7 +32,7 @@ async fn man_pages_are_up_to_date() {
 }
 
 #[tokio::test]
-async fn completions_are_up_to_date() {
+async fn shell_completion_scripts_are_up_to_date() {
     check("completions").await;
 }
 

@@ -13,7 +13,7 @@ pub(super) fn office_with_incidents(count: usize) -> Office {
 }
 
 #[test]
-fn values_and_text_can_follow_the_incident() {
+fn values_and_text_are_accepted_after_incident_argument() {
     let office = office_with_incidents(2);
     assert_contains_all(&office.run("pd priority 1 P2"), &["set priority P2 on #1"]);
     assert_contains_all(
@@ -50,7 +50,7 @@ fn values_and_text_can_follow_the_incident() {
 }
 
 #[test]
-fn a_range_names_incidents_unless_it_is_a_dedup_key() {
+fn numeric_range_selects_incidents_unless_it_matches_a_dedup_key() {
     let office = office_with_incidents(4);
     office.run("pd trigger 'odd key' -k 1-2 --service shop");
     office.trigger("shop", "alert 6.");
@@ -72,7 +72,7 @@ fn a_range_names_incidents_unless_it_is_a_dedup_key() {
 }
 
 #[test]
-fn snooze_takes_a_duration_and_does_nothing_after_a_usage_error() {
+fn snooze_accepts_positional_duration_and_rejects_invalid_ones() {
     let office = office_with_incidents(2);
     for (mistake, error) in [
         ("8x", "`8x` is neither an incident nor a duration"),
@@ -97,7 +97,7 @@ fn snooze_takes_a_duration_and_does_nothing_after_a_usage_error() {
 }
 
 #[test]
-fn name_arguments_accept_lists_and_first_names_and_suggest_corrections() {
+fn user_and_service_options_accept_lists_and_partial_names() {
     let office = office_with_incidents(1);
     assert_contains_all(&office.run("pd subscribe 1 --user bob,carol"), &["subscribed bob, carol to #1"]);
     office.run(
@@ -209,7 +209,7 @@ fn every_listable_resource_has_a_show_command() {
 }
 
 #[test]
-fn rule_set_accepts_exported_rules() {
+fn rule_set_command_accepts_exported_event_rules() {
     let office = office();
     office.run(
         "pd rule add lab --if \"source == 'lab'\" --route shop --priority P5 --pause 5m --set 'class=lab' --stop
@@ -225,7 +225,7 @@ fn sign_in_errors_explain_next_step() {
     let office = office();
     let url = office.rig.url();
     let address = url.trim_start_matches("http://");
-    // Retries would take 30 seconds.
+    // The command must fail within 20 seconds, which shows that it did not retry. Retrying would take 30 seconds.
     let output = office.run_with_exit_code(
         6,
         &format!("(as eve pd login {address}) || {{ [ $SECONDS -lt 20 ] && exit 6; }}"),
@@ -244,7 +244,7 @@ fn sign_in_errors_explain_next_step() {
 }
 
 #[test]
-fn a_dry_run_of_setup_creates_no_token() {
+fn setup_dry_run_creates_no_token() {
     let office = office();
     let data = office.rig.data().display();
     let tokens = office.run("pd key list -q");
@@ -256,7 +256,7 @@ fn a_dry_run_of_setup_creates_no_token() {
 }
 
 #[test]
-fn a_sentry_alert_about_a_resolved_issue_opens_nothing() {
+fn sentry_alert_for_resolved_issue_opens_no_incident() {
     let office = office();
     let key = office.rig.add_integration(&["sentry"]);
     let body = json!({"action": "triggered", "installation": {"uuid": "u"}, "data": {

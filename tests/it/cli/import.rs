@@ -81,7 +81,7 @@ async fn shift_based_schedules_and_their_dependents_are_imported() {
                 .collect::<Vec<_>>()
                 .join(" ")
         };
-        // 7 January 2030 is a Monday, 209 weeks after the first shift.
+        // January 7, 2030 is a Monday, 209 weeks after the first shift.
         for (name, at, who) in [
             ("primary", "2030-01-07T07", "Ann"),
             ("primary", "2030-01-07T08", "Bob"),
@@ -100,7 +100,8 @@ async fn shift_based_schedules_and_their_dependents_are_imported() {
         let path = format!("/schedules/{}?since={since}&until={until}", schedule("managers"));
         let near = rig.rest("GET", &path, None);
         let shifts = near["schedule"]["final_schedule"]["rendered_schedule_entries"].as_array().unwrap();
-        // The shifts last 30 days, and none may be cut where the import splits the year into several requests.
+        // Each shift lasts 30 days. The import fetches the year in several requests, and must not split a shift at
+        // the boundary between two requests.
         assert!((10..=12).contains(&shifts.len()), "{near}");
         assert!(shifts.windows(2).all(|pair| pair[0]["user"] != pair[1]["user"]), "{near}");
 

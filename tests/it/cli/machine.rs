@@ -109,7 +109,7 @@ impl Machine {
             .env("XDG_DATA_HOME", self.home.path().join("data"))
             .env("XDG_STATE_HOME", self.home.path().join("state"))
             .env("PD_RETRY", "0s")
-            // Most tests must not start a process that outlives them.
+            // Disable the background sender by default, so that tests do not start a process that outlives them.
             .env("PD_NO_BACKGROUND", "1")
             .envs(self.vars.iter().map(|(name, value)| (name, value)))
             .current_dir(self.home.path())

@@ -40,7 +40,7 @@ struct MockState {
     incidents: Vec<Value>,
     notes: Vec<Value>,
     requests: Vec<String>,
-    /// Whether to serve a whole account for import tests instead of incidents.
+    /// Whether to serve a whole account, for import tests, instead of serving incidents.
     account: bool,
 }
 

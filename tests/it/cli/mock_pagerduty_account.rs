@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 pub(super) const ORCHESTRATION_KEY: &str = "R0123456789ABCDEFGHIJKLMNOPQRSTU";
 const MONTH: Duration = Duration::from_secs(30 * 86_400);
 
-/// A response: one object, or a list with the query parameters that it accepts.
+/// A response from the mock account, such as a single object, or a paginated list along with the query parameters
+/// that its endpoint accepts.
 pub(super) enum AccountResponse {
     One(&'static str, Value),
     Pages(&'static str, Vec<Value>, &'static [&'static str]),
@@ -101,7 +102,7 @@ fn overrides(schedule: &str, query: &[(String, String)]) -> Vec<Value> {
     if schedule != "PSHIFT1" || near >= Timestamp::parse(start).unwrap() {
         return Vec::new();
     }
-    // The same override is returned for each part of the year that the import requests.
+    // The import requests the year in several ranges, and the same override is returned for each range.
     vec![json!({"id": "OVERRIDE1", "type": "override_shift", "rotation_id": "ROT1", "start_time": start,
         "end_time": end, "overridden_member": {"type": "user_member", "user_id": "PUSER02"},
         "overriding_member": {"type": "user_member", "user_id": "PUSER03"}})]
@@ -191,8 +192,8 @@ pub(super) fn respond(parts: &[&str], query: &[(String, String)]) -> Option<Acco
     })
 }
 
-/// Responds for an event orchestration that routes to `shop`, the service's own rules, and two incidents that were
-/// routed to it.
+/// Returns the response for the routing endpoints. They describe an event orchestration that routes to `shop`, that
+/// service's own rules, and two incidents that were routed to the service.
 fn routing(parts: &[&str]) -> Option<AccountResponse> {
     let rules = |rules: &[(&str, Value)], otherwise: Value| {
         let rule = |(when, actions): &(&str, Value)| json!({"conditions": [{"expression": when}], "actions": actions});

@@ -51,7 +51,8 @@ enum ListenerState {
 fn reserve_port(address: SocketAddr) -> TcpSocket {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_reuseaddr(true).unwrap();
-    // A child process that another test is starting keeps the old listener open until it calls exec.
+    // Retry, because a child process that another test is spawning holds the old listener open until the child
+    // calls `exec`.
     assert!(poll(Duration::from_secs(30), || socket.bind(address).is_ok()), "cannot bind {address}");
     socket
 }

@@ -31,7 +31,7 @@ fn server_with_users() -> Rig {
 }
 
 #[test]
-fn user_resolves_from_me_prefix_or_email() {
+fn user_can_be_specified_as_me_or_by_prefix_or_email() {
     let rig = server_with_users();
     let me = pd(&rig, "user show me --jq .name").trim().trim_matches('"').to_owned();
     let stdout = pd(&rig, "override create PRIMARY --user me --for 5m");
@@ -44,7 +44,7 @@ fn user_resolves_from_me_prefix_or_email() {
     pd(&rig, "feed create --user me");
     pd(&rig, "key create mine --user me");
     rig.trigger("x");
-    rig.wait_until("the incident is there", SOON, || pd(&rig, "list -q").lines().count() == 1);
+    rig.wait_until("the incident is opened", SOON, || pd(&rig, "list -q").lines().count() == 1);
     assert!(pd(&rig, "assign x --to 'ann l'").ends_with(" to Ann Lee\n"));
     assert!(pd(&rig, "assign x --to me").contains(&format!(" to {me}\n")));
     pd(&rig, "subscribe x --user me");
@@ -79,7 +79,7 @@ fn deletion_requires_the_full_name() {
 }
 
 #[test]
-fn service_name_resolves_even_while_server_is_down() {
+fn service_can_be_specified_by_name_even_while_server_is_down() {
     let mut rig = server_with_users();
     let policy = pd(&rig, "policy list --columns name").lines().next().unwrap().to_owned();
     pd(&rig, &format!("service create 'web shop' --policy '{policy}'"));
@@ -96,13 +96,17 @@ fn service_name_resolves_even_while_server_is_down() {
     assert_eq!(run(&rig, "trigger 'pay is slow' -k pay --service web --retry 0s").2, 8);
     rig.up();
     pd(&rig, "spool flush");
-    rig.wait_until("both are there", SOON, || pd(&rig, "list --service web -q").lines().count() == 2);
+    rig.wait_until("both incidents are open", SOON, || {
+        pd(&rig, "list --service web -q").lines().count() == 2
+    });
     pd(&rig, "resolve --event pay --service web");
-    rig.wait_until("one is over", SOON, || pd(&rig, "list --service web -q").lines().count() == 1);
+    rig.wait_until("one incident is resolved", SOON, || {
+        pd(&rig, "list --service web -q").lines().count() == 1
+    });
 }
 
 #[test]
-fn deleting_object_in_use_names_its_dependents() {
+fn deleting_referenced_object_fails_with_error_naming_its_dependents() {
     let rig = server_with_users();
     let schedule = pd(&rig, "schedule list -q").trim().to_owned();
     let me = pd(&rig, "user show me -q").trim().to_owned();

@@ -6,7 +6,7 @@ use super::machine::Machine;
 use super::mock_server::MockServer;
 
 #[tokio::test]
-async fn no_arguments_prints_common_commands() {
+async fn running_without_arguments_prints_common_commands() {
     assert_snapshot!(Machine::new().pd("").await.snapshot_text(), @r"
     On-call alerting that never loses an alert.
 
@@ -39,10 +39,10 @@ async fn no_arguments_prints_common_commands() {
 }
 
 #[tokio::test]
-async fn color_follows_options_and_environment() {
+async fn color_is_controlled_by_options_and_environment_variables() {
     let fake = MockServer::start().await;
     let is_colored = async |machine: Machine, line: &str| machine.pd(line).await.stdout.contains('\u{1b}');
-    assert!(!is_colored(Machine::with(&fake), "show 11").await, "a pipe has no colour");
+    assert!(!is_colored(Machine::with(&fake), "show 11").await, "piped output should not be colored");
     assert!(is_colored(Machine::with(&fake), "show 11 --color always").await);
     assert!(is_colored(Machine::with(&fake).env("PD_COLOR", "always"), "show 11").await);
     assert!(is_colored(Machine::with(&fake).env("CLICOLOR_FORCE", "1"), "show 11").await);
@@ -61,6 +61,6 @@ async fn control_characters_in_untrusted_text_are_escaped() {
         assert_eq!(result.code, 0, "{format}: {}", result.stderr);
         assert!(!result.stdout.chars().any(|c| c.is_control() && c != '\n'), "{format}");
     }
-    // CSV has no escapes for control characters, and a pipe must get the original text.
+    // CSV cannot escape control characters, so piped CSV output keeps the original text.
     assert!(machine.pd("show 12 -o csv").await.stdout.contains('\u{1b}'));
 }

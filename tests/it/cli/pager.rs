@@ -1,4 +1,4 @@
-//! The pager, which is optional and is used for long output on a terminal.
+//! Tests the optional pager that displays long output on a terminal.
 
 use std::io::Read as _;
 
@@ -27,24 +27,27 @@ async fn terminal_output(machine: &Machine, line: &str) -> String {
 }
 
 #[tokio::test]
-async fn long_output_uses_the_pager() {
+async fn long_output_is_piped_through_terminal_pager() {
     let fake = MockServer::start().await;
     fake.add_incidents(60);
     let machine = || Machine::with(&fake).env("TERM", "xterm").env("PD_PAGER", "sed 's/^/PAGED /'");
     let long = terminal_output(&machine(), "list").await;
     assert!(long.lines().count() > 60 && long.lines().all(|line| line.contains("PAGED")), "{long}");
-    assert!(long.contains("\u{1b}[31m"), "colours stay: {long:?}");
+    assert!(long.contains("\u{1b}[31m"), "colors should be preserved in the pager: {long:?}");
     for line in ["list -n 5", "list --no-pager", "list -o json", "context list"] {
         assert!(!terminal_output(&machine(), line).await.contains("PAGED"), "{line}");
     }
     let help = terminal_output(&machine(), "list --help").await;
-    assert!(help.contains("PAGED") && help.contains("Usage"), "help is long: {help:?}");
-    assert!(!machine().pd("list").await.stdout.contains("PAGED"), "a pipe needs none");
+    assert!(
+        help.contains("PAGED") && help.contains("Usage"),
+        "long help should be shown in the pager: {help:?}"
+    );
+    assert!(!machine().pd("list").await.stdout.contains("PAGED"), "piped output should not use the pager");
     assert!(!terminal_output(&machine().env("PD_PAGER", "cat"), "list").await.contains("PAGED"));
 }
 
 #[tokio::test]
-async fn missing_or_early_exiting_pager_is_not_an_error() {
+async fn command_succeeds_when_terminal_pager_is_missing_or_exits_early() {
     let fake = MockServer::start().await;
     fake.add_incidents(60);
     let machine = Machine::with(&fake).env("TERM", "xterm").env("PD_PAGER", "/nowhere/pager");

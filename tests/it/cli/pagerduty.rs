@@ -16,7 +16,7 @@ fn pagerduty_machine(vendor: &MockPagerDuty) -> Machine {
 }
 
 #[tokio::test]
-async fn read_commands_work_against_pagerduty() {
+async fn read_commands_fetch_data_from_pagerduty_api() {
     let vendor = MockPagerDuty::start().await;
     let machine = pagerduty_machine(&vendor);
     let list = machine.pd("list -n 250 -q").await;
@@ -48,7 +48,7 @@ async fn read_commands_work_against_pagerduty() {
 }
 
 #[tokio::test]
-async fn write_commands_work_against_pagerduty() {
+async fn write_commands_update_incidents_through_pagerduty_api() {
     let vendor = MockPagerDuty::start().await;
     let machine = pagerduty_machine(&vendor);
     let run_ok = async |line: &str| {
@@ -111,7 +111,10 @@ async fn unsupported_features_and_missing_settings_are_explained() {
     ");
     let with_from = without_from.env("PD_FROM", EMAIL);
     assert_eq!(with_from.pd("ack 12 -q").await.stdout, "Q0012AAAAAAAAA\n");
-    assert!(!vendor.requests().iter().any(|request| request.contains("/undo")), "it is not even asked for");
+    assert!(
+        !vendor.requests().iter().any(|request| request.contains("/undo")),
+        "no undo request should be sent to PagerDuty"
+    );
     let wrong = Machine::new().env("PD_URL", vendor.url()).env("PD_SERVER", "opsgenie").pd("list").await;
     assert_eq!(wrong.code, 2, "{}", wrong.stderr);
 }

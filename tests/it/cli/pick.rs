@@ -12,8 +12,12 @@ async fn command_without_incident_opens_picker() {
     let mut terminal = Screen::run(machine.command("ack").as_std());
     terminal.wait_for_text("ack which?");
     terminal.wait_for_text("> [ ] #101");
-    assert!(!terminal.text().contains("#11 "), "it is acknowledged already: {}", terminal.text());
-    // Two incidents are marked: one by search, one with the arrow keys.
+    assert!(
+        !terminal.text().contains("#11 "),
+        "the picker should not list an already acknowledged incident: {}",
+        terminal.text()
+    );
+    // Filter the list, then mark two incidents with the space bar.
     terminal.type_keys("disk");
     terminal.wait_for_text("ack which? disk");
     terminal.type_keys("  ");
@@ -22,7 +26,11 @@ async fn command_without_incident_opens_picker() {
     assert_eq!(terminal.exit_code(), Some(0), "{}", terminal.text());
     terminal.wait_for_text("acknowledged #101");
     terminal.wait_for_text("acknowledged #100");
-    assert!(!terminal.text().contains("which?"), "the list is gone: {}", terminal.text());
+    assert!(
+        !terminal.text().contains("which?"),
+        "the picker should be cleared from the screen: {}",
+        terminal.text()
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -41,7 +49,7 @@ async fn escape_and_ctrl_c_cancel_without_changes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn single_incident_command_picks_one_incident() {
+async fn show_without_incident_opens_single_select_picker() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     let mut terminal = Screen::run(machine.command("show --color never").as_std());
@@ -65,9 +73,9 @@ async fn note_prompts_for_text_after_picking_incident() {
 }
 
 #[tokio::test]
-async fn missing_incident_is_usage_error_without_terminal() {
+async fn omitting_incident_without_terminal_is_usage_error() {
     let fake = MockServer::start().await;
     let result = Machine::with(&fake).pd("ack").await;
     assert!(result.code == 2 && result.stderr.contains("<INCIDENT>"), "{result:?}");
-    assert!(fake.requests().is_empty(), "nobody was asked");
+    assert!(fake.requests().is_empty(), "no request should be sent to the server");
 }

@@ -1,11 +1,11 @@
-//! Success messages report what the server did.
+//! Tests that success messages report what the server actually did.
 
 use pd_kit::office::{assert_contains_all, office};
 
 use super::grammar::office_with_incidents;
 
 #[test]
-fn changes_name_who_is_paged_or_say_that_nothing_changed() {
+fn incident_command_prints_who_is_paged_or_that_nothing_changed() {
     let office = office_with_incidents(1);
     assert_eq!(
         office.run("pd escalate 1"),
@@ -33,7 +33,7 @@ fn changes_name_who_is_paged_or_say_that_nothing_changed() {
 }
 
 #[test]
-fn a_responder_request_names_who_is_paged_skipped_and_unreachable() {
+fn responder_request_lists_paged_skipped_and_unreachable_users() {
     let office = office_with_incidents(1);
     office.add_signed_in_user("carol", "");
     office.run("pd user contact remove dan email");
@@ -55,7 +55,7 @@ fn a_responder_request_names_who_is_paged_skipped_and_unreachable() {
 }
 
 #[test]
-fn merge_reports_carried_over_data_and_resolve_reports_recipients() {
+fn merge_and_resolve_report_their_side_effects() {
     let office = office_with_incidents(2);
     office.run("pd priority 2 P1; pd subscribe 2 --user carol; pd responder add 2 dan");
     assert_eq!(
@@ -68,14 +68,14 @@ fn merge_reports_carried_over_data_and_resolve_reports_recipients() {
         &["#2: already merged into #1 alert 1.; nothing changed"],
     );
     assert_contains_all(&office.run("pd subscribe 1 --user carol"), &["carol: already subscribed"]);
-    // Bob got no status update, so he is not notified.
+    // Bob received no status update, so he is not notified of the resolution.
     office.run("pd subscribe --service shop --user bob");
     assert_eq!(office.run("pd resolve 1"), "resolved #1 alert 1.\n  notifying carol\n");
     office.wait_for_email("carol", "esolved");
 }
 
 #[test]
-fn bulk_commands_name_a_p1_and_the_picker_offers_it_first() {
+fn bulk_commands_and_picker_highlight_p1_incidents() {
     let office = office_with_incidents(3);
     office.run("pd priority 1 P1");
     let picker = pd_kit::rig::screen::Screen::run_pd(&office.rig, 100, 24, &["ack"], &[]);
@@ -90,7 +90,7 @@ fn bulk_commands_name_a_p1_and_the_picker_offers_it_first() {
 }
 
 #[test]
-fn suggested_snooze_lists_exactly_the_incidents_that_can_page() {
+fn snooze_hint_lists_only_incidents_that_can_page() {
     let office = office_with_incidents(12);
     let create = |options: &str| office.run(&format!("pd maintenance create move --for 1h {options} 2>&1"));
     assert_contains_all(
@@ -110,7 +110,7 @@ fn suggested_snooze_lists_exactly_the_incidents_that_can_page() {
 }
 
 #[test]
-fn a_snooze_that_is_shorter_than_a_hold_gets_a_warning() {
+fn snooze_warns_if_it_expires_before_maintenance_ends() {
     let office = office_with_incidents(0);
     office.run("pd maintenance create move --service shop --for 1h");
     for (key, length, warns) in [("short", "10m", true), ("long", "2h", false)] {
@@ -121,7 +121,7 @@ fn a_snooze_that_is_shorter_than_a_hold_gets_a_warning() {
 }
 
 #[test]
-fn service_disable_hint_includes_context_and_held_incidents() {
+fn service_disable_hint_includes_context_flag_and_held_incidents() {
     let office = office_with_incidents(1);
     office.run("pd maintenance create move --service shop --for 1h; pd trigger held --service shop");
     assert_contains_all(
@@ -131,7 +131,7 @@ fn service_disable_hint_includes_context_and_held_incidents() {
 }
 
 #[test]
-fn a_dry_run_checks_the_condition() {
+fn dry_run_validates_condition() {
     let office = office();
     for command in ["maintenance create move --for 1h", "rule add quiet --suppress"] {
         let dry_run = |condition: &str| format!("pd {command} --dry-run --if \"{condition}\" 2>&1");
@@ -196,7 +196,7 @@ fn disabling_service_via_apply_warns_about_open_incidents() {
 }
 
 #[test]
-fn every_option_of_maintenance_set_takes_effect_or_is_rejected() {
+fn maintenance_set_never_silently_ignores_an_option() {
     let office = office();
     office.run("pd maintenance create patch --service shop --weekly tue --at 22:00 --zone UTC --for 3h");
     for option in ["--until 10s", "--from 1h"] {
@@ -221,7 +221,7 @@ fn every_option_of_maintenance_set_takes_effect_or_is_rejected() {
 }
 
 #[test]
-fn ending_a_weekly_window_names_the_next_occurrence() {
+fn ending_weekly_maintenance_prints_next_occurrence() {
     let office = office();
     let always = "--weekly mon,tue,wed,thu,fri,sat,sun --at 00:00 --zone UTC --for 24h";
     office.run(&format!("pd maintenance create patch --service shop {always}"));
@@ -232,7 +232,7 @@ fn ending_a_weekly_window_names_the_next_occurrence() {
 }
 
 #[test]
-fn applying_a_file_again_does_not_silently_restart_an_ended_window() {
+fn reapplying_file_does_not_silently_restart_ended_maintenance() {
     let office = office();
     let time = |command: &str| office.run(command).trim().to_owned();
     office.run("pd maintenance create move --service shop --for 1d");
@@ -268,7 +268,7 @@ END"#,
 }
 
 #[test]
-fn shift_change_messages_name_affected_users() {
+fn override_and_cover_output_mentions_affected_users() {
     let office = office();
     office.add_signed_in_user("carol", "");
     let deleted =
@@ -285,7 +285,7 @@ fn shift_change_messages_name_affected_users() {
 }
 
 #[test]
-fn service_create_warns_that_every_severity_pages() {
+fn service_create_warns_when_all_severities_are_high_urgency() {
     let office = office();
     let created = office.run("pd service create web --policy ops");
     assert_contains_all(&created, &["pages at high urgency for every severity"]);
@@ -295,7 +295,7 @@ fn service_create_warns_that_every_severity_pages() {
 }
 
 #[test]
-fn orchestrations_are_readable_in_plans_and_mentioned_with_rules() {
+fn orchestrations_appear_in_plans_and_rule_list() {
     let office = office();
     let apply = |orchestration: &str| {
         let service = format!("[[services]]\nname = 'shop'\nescalation_policy = 'ops'\n{orchestration}");

@@ -62,7 +62,7 @@ async fn spooled_events_are_sent_in_order_before_new_ones() {
 }
 
 #[tokio::test]
-async fn read_command_also_flushes_the_spool() {
+async fn read_only_command_also_flushes_the_spool() {
     let mut fake = MockServer::stopped();
     let machine = Machine::with(&fake);
     assert_eq!(machine.pd("trigger one -k a").await.code, 8);

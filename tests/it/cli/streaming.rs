@@ -1,4 +1,4 @@
-//! Commands that follow changes, tested with the real binary while incidents change and while the server is
+//! Tests commands that watch for changes by running the real binary while incidents change and while the server is
 //! unavailable.
 
 use std::io::{BufRead as _, BufReader};
@@ -47,17 +47,24 @@ impl RunningCommand {
         self.err.lock().unwrap().join("\n")
     }
 
-    /// Waits until `text` appears in `count` lines of the output, and asserts that it appears in no more.
+    /// Waits until `text` appears in `count` lines of the output, then asserts that it appears in exactly that
+    /// many.
     fn wait_for_lines(&self, text: &str, count: usize) {
         let found = || self.out().iter().filter(|line| line.contains(text)).count();
         let appeared = poll(LIMIT, || found() >= count);
-        assert!(appeared, "{}: not {count} times {text:?} in {:#?}\n{}", self.name, self.out(), self.err());
+        assert!(
+            appeared,
+            "{}: expected {count} occurrences of {text:?} in {:#?}; stderr:\n{}",
+            self.name,
+            self.out(),
+            self.err()
+        );
         assert_eq!(found(), count, "{}: {text:?} in {:#?}", self.name, self.out());
     }
 
     fn wait_for_error_text(&self, text: &str) {
         let appeared = poll(LIMIT, || self.err().contains(text));
-        assert!(appeared, "{}: no {text:?} in {}", self.name, self.err());
+        assert!(appeared, "{}: expected {text:?} in {}", self.name, self.err());
     }
 
     fn exit_code(&mut self) -> Option<i32> {
@@ -106,7 +113,7 @@ fn trigger(rig: &Rig, key: &str) -> Value {
 }
 
 #[test]
-fn following_commands_resume_after_server_restart() {
+fn streaming_commands_resume_after_server_restart() {
     let mut rig = Rig::start();
     rig.keep_address();
     trigger(&rig, "before");
@@ -197,7 +204,7 @@ fn wait_exits_on_timeout_or_when_status_is_reached() {
     assert_eq!(resolved.exit_code(), Some(0));
     let shown: Value = serde_json::from_str(&resolved.out().join("\n")).unwrap();
     assert_eq!(shown["status"], "resolved");
-    // A resolved incident also ends the wait for an acknowledgement.
+    // Waiting for an acknowledgment also succeeds if the incident is resolved.
     assert_eq!(RunningCommand::start(&rig, &["wait", "k", "--for", "acknowledged"]).exit_code(), Some(0));
     assert_eq!(RunningCommand::start(&rig, &["wait", "nothing", "--for", "resolved"]).exit_code(), Some(5));
 }
@@ -240,8 +247,8 @@ fn watch_filters_by_service_and_urgency() {
     let all = RunningCommand::start(&rig, &["watch"]);
     let low = RunningCommand::start(&rig, &["list", "-w", "--urgency", "low", "-q"]);
     all.wait_for_error_text("watching for changes; 0 open incidents");
-    // Some of these commands print nothing when they connect. Once a command that started later has connected, they
-    // have too.
+    // Some of these commands print nothing when they connect. Start one more command and wait for it to connect, by
+    // which time the earlier commands have connected as well.
     RunningCommand::start(&rig, &["watch"]).wait_for_error_text("watching for changes; 0 open incidents");
     let first = trigger(&rig, "k");
     let id = first["id"].as_str().unwrap();

@@ -97,10 +97,10 @@ fn invalid_times_are_rejected_with_hints() {
 }
 
 #[test]
-fn snooze_and_list_accept_local_times() {
+fn snooze_and_list_commands_accept_local_times() {
     let rig = Rig::start();
     assert_eq!(rig.trigger("disk").status, 202);
-    rig.wait_until("an incident", SOON, || !rig.list("/incidents", "incidents").is_empty());
+    rig.wait_until("the incident is opened", SOON, || !rig.list("/incidents", "incidents").is_empty());
     assert!(run_in_berlin(&rig, "pd list --since today").contains("#1"));
     assert!(run_in_berlin(&rig, "pd list --since 1h").contains("#1"));
     assert_eq!(run_in_berlin(&rig, "pd list --all --since 'last monday' --until yesterday"), "");
@@ -111,12 +111,12 @@ fn snooze_and_list_accept_local_times() {
 }
 
 #[test]
-fn output_uses_only_the_readers_time_zone() {
+fn times_are_shown_in_the_viewers_time_zone() {
     let rig = Rig::start();
     assert_eq!(rig.trigger("disk").status, 202);
-    rig.wait_until("an incident", SOON, || !rig.list("/incidents", "incidents").is_empty());
+    rig.wait_until("the incident is opened", SOON, || !rig.list("/incidents", "incidents").is_empty());
     run_in_berlin(&rig, "pd snooze 1 --until 'tomorrow 9:00'");
-    // Kathmandu's offset, 5:45, cannot be confused with UTC.
+    // Use Kathmandu, because its +05:45 offset cannot be confused with UTC.
     for command in ["pd show 1", "pd log 1", "pd list", "pd explain 1"] {
         let output = run_in_berlin(&rig, &format!("TZ=Asia/Kathmandu {command}"));
         let is_utc =
@@ -125,7 +125,7 @@ fn output_uses_only_the_readers_time_zone() {
         assert!(!utc && output.contains("+05:45"), "{command}: {output}");
     }
     let log = run_in_berlin(&rig, "TZ=Asia/Kathmandu pd log 1");
-    // 9:00 in Berlin, in winter or in summer.
+    // 9:00 in Berlin is 13:45 in Kathmandu in winter, and 12:45 in summer.
     let is_nine =
         |text: &str, end: &str| [" 13:45", " 12:45"].iter().any(|at| text.contains(&format!("{at}{end}")));
     assert!(log.contains("Snoozed by ") && is_nine(&log, "\n"), "{log}");
@@ -135,7 +135,7 @@ fn output_uses_only_the_readers_time_zone() {
     assert!(snoozed["summary"].as_str().unwrap().ends_with(":00Z"), "{snoozed}");
     assert!(snoozed["created_at"].as_str().unwrap().ends_with('Z'), "{snoozed}");
 
-    // The page's script requests the page again with the reader's time zone.
+    // In a browser, a script reloads the page with the reader's time zone.
     let url = rig.list("/incidents", "incidents")[0]["html_url"].as_str().unwrap().to_owned();
     let path = &url[url.find("/i/").unwrap()..];
     let page = |path: &str| {
@@ -146,13 +146,16 @@ fn output_uses_only_the_readers_time_zone() {
     assert!(plain.contains(" UTC</dd>"), "{plain}");
     let script = plain.split("<script>").nth(1).unwrap().split("</script>").next().unwrap();
     let hash = base64::engine::general_purpose::STANDARD.encode(Sha256::digest(script));
-    assert!(policy.contains(&format!("script-src 'sha256-{hash}'")), "{policy} is not of {hash}");
+    assert!(
+        policy.contains(&format!("script-src 'sha256-{hash}'")),
+        "the CSP {policy} should allow the script hash {hash}"
+    );
     let (_, local) = page(&format!("{path}&time_zone=Asia/Kathmandu"));
     assert!(local.contains(" Asia/Kathmandu</dd>") && is_nine(&local, "</li>"), "{local}");
 }
 
 #[test]
-fn override_applies_from_its_exact_start() {
+fn override_takes_effect_exactly_at_its_start_time() {
     let rig = Rig::start();
     let user = |name: &str| {
         let body =

@@ -66,7 +66,7 @@ services = ["api"]
 weekly = { time_zone = "Europe/Berlin", days = ["sunday"], start = "03:00", duration = "2h" }
 "#;
 
-/// Runs `pd`, checks its exit code, and returns the output of both streams.
+/// Runs `pd`, checks its exit code, and returns its stdout followed by its stderr.
 fn pd(rig: &Rig, args: &[&str], code: i32) -> String {
     let output = rig.pd(args);
     let text =
@@ -81,7 +81,7 @@ fn schedule(rig: &Rig, range: &str) -> Value {
 }
 
 #[test]
-fn a_file_is_planned_applied_and_exported() {
+fn config_file_can_be_planned_applied_and_exported() {
     let rig = Rig::start();
     let path = rig.home().join("oncall.toml");
     fs::write(&path, FILE).unwrap();
@@ -125,7 +125,7 @@ fn a_file_is_planned_applied_and_exported() {
         &pd(&rig, &["apply", "-f", file], 1),
         &["oncall.toml: services[\"api\"]: escalation_policy: escalation policy `nowhere` not found"],
     );
-    // Without a terminal there is no prompt.
+    // Without a terminal, `--prune` cannot prompt for confirmation, so it fails.
     fs::write(&path, FILE).unwrap();
     let fewer = FILE.split("[[maintenance_windows]]").next().unwrap().to_owned() + "\n";
     fs::write(&path, "maintenance_windows = []\n".to_owned() + &fewer).unwrap();
@@ -239,7 +239,7 @@ escalation_policy = "default"
 "#;
 
 #[test]
-fn business_services_tags_and_orchestrations_are_applied_exported_and_pruned() {
+fn business_services_tags_and_orchestrations_are_managed_as_code() {
     let rig = Rig::start();
     let path = rig.home().join("catalog.toml");
     let apply = |text: &str| {

@@ -1,4 +1,4 @@
-//! `set`, `edit` and `delete`, shift swaps, and ongoing subscriptions.
+//! Tests the `set`, `edit` and `delete` commands, shift swaps, and long-lived subscriptions.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ fn every_object_kind_supports_set_rename_edit_and_delete() {
          pd webhook create http://127.0.0.1:9/hook --description tickets
          pd forward create shop alertmanager http://127.0.0.1:9 --name copy",
     );
-    // Ordered so that nothing still refers to an object when it is deleted.
+    // The cases are ordered so that no other object still refers to an object when it is deleted.
     for (kind, name, options, in_file) in [
         ("forward", "copy", "--address http://127.0.0.1:19", "127.0.0.1:19"),
         ("webhook", "tickets", "--event resolved --service shop", "[\"incident.resolved\"]"),
@@ -40,7 +40,7 @@ fn every_object_kind_supports_set_rename_edit_and_delete() {
         office.run(&format!(
             "pd {kind} set {name} --name second; TMPDIR=$HOME EDITOR='sed -i.bak s/second/third/' pd {kind} edit second"
         ));
-        assert_eq!(ids(), known, "{kind}: it is the same object");
+        assert_eq!(ids(), known, "{kind}: renaming should keep the same ID");
         let needs_confirm = office.run(&format!("pd {kind} delete --help")).contains("--confirm");
         office.run(&format!("pd {kind} delete third {}", if needs_confirm { "--confirm third" } else { "" }));
         assert!(!office.run("pd export").contains("third"), "{kind}");
@@ -48,7 +48,7 @@ fn every_object_kind_supports_set_rename_edit_and_delete() {
 }
 
 #[test]
-fn levels_members_and_layers_are_changed_by_commands() {
+fn policy_levels_team_members_and_layers_are_editable_via_cli() {
     let office = office();
     let levels = "pd policy show ops --jq '[.escalation_rules[] | [.escalation_delay_in_minutes, .targets[].summary]] | tojson'";
     office.run("pd policy level add ops cleo --at 2 --wait 5m; pd policy level set ops 3 --add dan --remove bob --wait 7m");
@@ -118,7 +118,7 @@ fn users_can_edit_their_profile_but_not_their_role() {
 }
 
 #[test]
-fn undo_reverts_swap_and_users_are_notified() {
+fn undoing_shift_swap_notifies_affected_users() {
     let office = office();
     office.trigger("shop", "disk full");
     office.run("pd ack 1; pd override swap primary --user bob --with cleo");

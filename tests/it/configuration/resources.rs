@@ -8,7 +8,7 @@ use crate::support::command_line::{pd, run};
 use crate::support::fixture::SOON;
 
 #[test]
-fn services_are_created_disabled_enabled_and_deleted() {
+fn service_can_be_created_disabled_enabled_and_deleted() {
     let rig = Rig::start();
     let policy = pd(&rig, "policy list --columns name").lines().next().unwrap().to_owned();
     let key =
@@ -17,10 +17,10 @@ fn services_are_created_disabled_enabled_and_deleted() {
     assert_eq!(key.len(), 32, "{key}");
     let shown = pd(&rig, "service show 'web s'");
     for part in ["web shop", "active, escalation policy", "incidents auto-resolve after 4h", key] {
-        assert!(shown.contains(part), "no {part} in {shown}");
+        assert!(shown.contains(part), "expected {part} in {shown}");
     }
     assert!(pd(&rig, &format!("trigger 'cart is empty' -k cart --routing-key {key}")).contains("cart"));
-    rig.wait_until("the incident is there", SOON, || pd(&rig, "list --service web -q").lines().count() == 1);
+    rig.wait_until("the incident is opened", SOON, || pd(&rig, "list --service web -q").lines().count() == 1);
 
     assert_eq!(pd(&rig, "service disable web --dry-run"), "would disable web shop\n");
     assert!(pd(&rig, "service list shop --columns status").contains("critical"));
@@ -45,7 +45,7 @@ fn services_are_created_disabled_enabled_and_deleted() {
 }
 
 #[test]
-fn users_teams_and_policies_are_shown() {
+fn show_command_prints_user_team_and_policy_details() {
     let rig = Rig::start();
     let bob = json!({"user": {"name": "bob", "email": "bob@example.org", "time_zone": "UTC"}});
     let bob = rig.rest("POST", "/users", Some(&bob))["user"]["id"].as_str().unwrap().to_owned();
@@ -62,7 +62,7 @@ fn users_teams_and_policies_are_shown() {
         "email bob@example.org",
         "high urgency, immediately: email",
     ] {
-        assert!(shown.contains(part), "no {part} in {shown}");
+        assert!(shown.contains(part), "expected {part} in {shown}");
     }
     assert!(pd(&rig, "team show plat").contains("bob, manager"));
     let id = pd(&rig, "policy list -q").lines().next().unwrap().to_owned();
@@ -76,7 +76,7 @@ fn users_teams_and_policies_are_shown() {
 }
 
 #[test]
-fn tokens_are_created_and_revoked() {
+fn read_only_token_allows_only_reads_until_it_is_deleted() {
     let rig = Rig::start();
     let token = pd(&rig, "key create dashboard --read -q");
     let token = token.trim();
@@ -87,7 +87,11 @@ fn tokens_are_created_and_revoked() {
         command.stdin(std::process::Stdio::null()).output().unwrap().status.code()
     };
     assert_eq!(run_with_token(&["list"]), Some(0));
-    assert_eq!(run_with_token(&["key", "create", "other"]), Some(4), "it may only look");
+    assert_eq!(
+        run_with_token(&["key", "create", "other"]),
+        Some(4),
+        "a read-only token should not be able to create keys"
+    );
     assert!(pd(&rig, "key list --columns label,scope --filter label=dash").contains("dashboard\tread"));
     let (_, stderr, code) = run(&rig, "key delete dash");
     assert!(code == 2 && stderr.contains("--confirm dashboard"), "{code} {stderr}");
@@ -96,23 +100,29 @@ fn tokens_are_created_and_revoked() {
 }
 
 #[test]
-fn ack_me_acknowledges_all_assigned_incidents() {
+fn ack_with_me_flag_acknowledges_all_assigned_incidents() {
     let rig = Rig::start();
     rig.trigger("one");
     rig.trigger("two");
-    rig.wait_until("both are mine", SOON, || pd(&rig, "list --me -q").lines().count() == 2);
+    rig.wait_until("both incidents are assigned to the current user", SOON, || {
+        pd(&rig, "list --me -q").lines().count() == 2
+    });
     assert_eq!(pd(&rig, "incident ack -m"), "acknowledged 2 incidents\n");
     assert_eq!(pd(&rig, "incident list -m -s triggered -p"), "");
     assert_eq!(pd(&rig, "list --me --sort -number --columns status"), "acknowledged\nacknowledged\n");
     let id = pd(&rig, "list -q").lines().next().unwrap().to_owned();
-    assert_eq!(pd(&rig, &format!("show {} -q", &id[..13])).trim(), id, "the beginning is enough");
+    assert_eq!(
+        pd(&rig, &format!("show {} -q", &id[..13])).trim(),
+        id,
+        "an ID prefix should identify the incident"
+    );
     assert!(pd(&rig, "open one --print").starts_with("http"));
     let (_, stderr, code) = run(&rig, "override delete nowhere NOPE");
     assert!(code == 5 && stderr.contains("`pd schedule list`"), "{code} {stderr}");
 }
 
 #[test]
-fn undo_with_nothing_to_undo_shows_hint() {
+fn undo_without_previous_action_shows_hint() {
     let rig = Rig::start();
     let (_, stderr, code) = run(&rig, "undo --show");
     assert!(code == 5 && stderr.contains("there is nothing to undo"), "{code} {stderr}");

@@ -66,7 +66,7 @@ fn dry_run_changes_nothing_and_prints_equivalent_config() {
 }
 
 #[test]
-fn a_manager_creates_schedules_but_no_users() {
+fn manager_can_create_schedules_but_not_users() {
     let rig = start();
     let as_bob = format!(
         "export PD_TOKEN={}",
@@ -110,7 +110,7 @@ fn working_day_shifts_can_be_swapped() {
 }
 
 #[test]
-fn interactive_setup_ends_with_working_page() {
+fn interactive_setup_delivers_test_notification() {
     let rig = start();
     let phone = Server::start();
     let mut screen = Screen::run_pd(&rig, 140, 200, &["setup"], &[]);
@@ -137,7 +137,7 @@ fn interactive_setup_ends_with_working_page() {
     let messages = phone.wait_for(1, LIMIT);
     let before = messages.len();
     let message = String::from_utf8_lossy(&messages[0].body);
-    // The command works exactly as printed, even though the token is not Eve's.
+    // The printed verification command works unchanged, even though the CLI's token does not belong to Eve.
     let code = &message.split_once("pd user verify ").unwrap().1[..6];
     let verify_command = screen
         .text()
@@ -185,7 +185,7 @@ fn setup_prints_readable_plan_and_enables_alert_grouping() {
 }
 
 #[test]
-fn setup_service_makes_only_info_events_low_urgency() {
+fn service_created_by_setup_uses_low_urgency_only_for_info_alerts() {
     let rig = start();
     let phone = Server::start();
     let answers = format!("\nUTC\neve@example.org\n{}\n\n\n\n\nshop\nopsgenie", phone.url());
@@ -214,14 +214,14 @@ fn setup_service_makes_only_info_events_low_urgency() {
     let received = |title: &str| {
         phone.requests().iter().any(|request| String::from_utf8_lossy(&request.body).contains(title))
     };
-    rig.wait_until("the telephone rings", LIMIT, || received("loud"));
+    rig.wait_until("the page reaches the phone", LIMIT, || received("loud"));
     assert!(!received("quiet"));
     run(&rig, &output[output.find("pd rule remove").unwrap()..].lines().take(1).collect::<String>());
     assert_eq!(urgency("/v2/enqueue", event("quiet", json!("warning"))), "low");
 }
 
 #[test]
-fn a_heartbeat_is_due_after_its_next_run() {
+fn cron_heartbeat_is_due_at_next_run_plus_grace_period() {
     let rig = start();
     run(
         &rig,
@@ -229,7 +229,7 @@ fn a_heartbeat_is_due_after_its_next_run() {
     );
     let heartbeat = || rig.list("/heartbeats", "heartbeats").remove(0);
     rig.get(&format!("/heartbeat/{}", heartbeat()["key"].as_str().unwrap()));
-    rig.wait_until("it is up", LIMIT, || heartbeat()["status"] == "up");
+    rig.wait_until("the heartbeat is up", LIMIT, || heartbeat()["status"] == "up");
     assert_contains_all(heartbeat()["due_at"].as_str().unwrap(), &["-07-01T04:00:10Z"]);
     assert_contains_all(
         &run(

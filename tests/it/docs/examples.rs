@@ -1,5 +1,4 @@
-//! Checks the documentation: commands run or parse, example configurations are valid, and ARCHITECTURE.md lists
-//! every crate.
+//! Checks that the commands in the documentation run or parse, and that its example configurations are valid.
 
 use std::fs;
 use std::path::Path;
@@ -11,7 +10,7 @@ use pd_kit::rig::Rig;
 /// The server address used in the documentation, which tests replace with the test server's address.
 const ADDRESS: &str = "127.0.0.1:7433";
 
-/// A fenced code block: the info string after the opening fence, and the contents.
+/// A fenced code block, consisting of the info string after the opening fence and the contents.
 struct Block {
     kind: String,
     text: String,
@@ -35,11 +34,11 @@ fn blocks(text: &str) -> Vec<Block> {
             (None, None) => {}
         }
     }
-    assert!(open.is_none(), "a block is not closed");
+    assert!(open.is_none(), "a code block is not closed");
     found
 }
 
-/// The README and the pages that continue it. Their commands run in this order.
+/// The README and the guide pages that follow on from it. The commands on these pages run in the order listed.
 const GUIDE: [&str; 18] = [
     "README.md",
     "docs/tutorials/getting-started.md",
@@ -76,7 +75,7 @@ fn blocks_of_pages(pages: &[&str], kind: &str) -> Vec<String> {
     found
 }
 
-/// The commands run in order in a single shell, against a freshly installed server.
+/// Runs the commands in order in a single shell, against a freshly installed server.
 #[test]
 fn readme_and_guide_commands_succeed() {
     let rig = Rig::start();
@@ -113,7 +112,7 @@ fn change_stream_matches_its_documentation() {
 /// Commands that would install software, start a server or read missing files are not run, but every `pd` command
 /// line must still parse.
 #[test]
-fn untested_readme_and_guide_commands_parse() {
+fn readme_and_guide_commands_not_marked_tested_have_valid_syntax() {
     let rig = Rig::prepare("");
     for block in guide_blocks("sh") {
         let stubs = "cargo() { :; }\n./backup.sh() { :; }\npd() { command pd \"$@\" --help >/dev/null; }\n";
@@ -121,12 +120,12 @@ fn untested_readme_and_guide_commands_parse() {
         assert!(output.status.success(), "{block}\n{}", String::from_utf8_lossy(&output.stderr));
     }
     let wrong = rig.shell("command pd list --no-such-option --help");
-    assert_eq!(wrong.status.code(), Some(2), "an unknown option is an error even with --help");
+    assert_eq!(wrong.status.code(), Some(2), "an unknown option should be an error even with --help");
 }
 
-/// Other tests cover what the commands do to a cluster.
+/// Only checks that the examples parse. Other tests cover the effect of these commands on a cluster.
 #[test]
-fn shared_store_documentation_examples_parse() {
+fn shared_store_documentation_examples_are_valid() {
     let rig = Rig::prepare("");
     let stubs = "nodetool() { :; }\nsystemctl() { :; }\ninstall() { :; }\npd() { command pd \"$@\" --help >/dev/null; }\n";
     for block in blocks_of_pages(
@@ -157,15 +156,15 @@ fn configuration_files_in_the_guides_can_be_applied() {
     }
 }
 
-/// The page's configuration files are applied unchanged, and its commands run.
+/// Applies the guide's configuration files unchanged, and runs its commands.
 #[test]
-fn config_as_code_guide_examples_work() {
+fn config_as_code_guide_examples_are_valid() {
     let rig = Rig::start();
     for block in page_blocks("docs/guides/config-as-code.md", "toml config") {
         fs::write(rig.home().join("page.toml"), block).unwrap();
         let first = rig.shell("pd apply -f page.toml && pd apply -f page.toml --error-unchanged");
         let printed = String::from_utf8_lossy(&first.stderr);
-        assert_eq!(first.status.code(), Some(3), "the second time there is nothing to do: {printed}");
+        assert_eq!(first.status.code(), Some(3), "the second apply should change nothing: {printed}");
     }
     let output = rig.shell(&page_blocks("docs/guides/config-as-code.md", "sh tested").concat());
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -175,7 +174,7 @@ fn config_as_code_guide_examples_work() {
     }
 }
 
-/// The page's example file must be valid for both programs that read it.
+/// The guide's example file must be valid for both the API client and the TUI, because both read it.
 #[test]
 fn tui_guide_examples_are_valid() {
     for block in page_blocks("docs/guides/tui.md", "toml client") {

@@ -1,5 +1,4 @@
-//! Checks the manual's links, table of contents and generated reference pages. Set `PD_UPDATE_REFERENCE=1` to
-//! regenerate the reference pages.
+//! Checks the manual's generated reference pages. Set `PD_UPDATE_REFERENCE=1` to regenerate them.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,7 +11,7 @@ use pd_kit::rig::system::SECOND_LOOPBACK;
 use regex::Regex;
 
 #[test]
-fn the_cli_reference_is_current() {
+fn cli_reference_is_up_to_date() {
     let rig = Rig::prepare("");
     let mut text = String::new();
     for (topic, title) in [
@@ -30,8 +29,9 @@ fn the_cli_reference_is_current() {
 }
 
 #[test]
-fn the_metrics_reference_is_current() {
-    // Some metrics exist only with a certificate, backups or a reference clock, or after the first page.
+fn metrics_reference_is_up_to_date() {
+    // Some metrics exist only if a certificate, backups or a reference clock are configured, or after the first
+    // page is sent.
     let mut rig = Rig::prepare("");
     let clock = Rig::start_alone("");
     write_certificate(&rig, 4000);

@@ -34,7 +34,7 @@ fn post(rig: &Rig, path: &str, body: &Value) -> u16 {
 }
 
 #[test]
-fn opsgenie_import_preserves_keys_and_routing() {
+fn opsgenie_import_preserves_integration_keys_and_routing() {
     let rig = start();
     let source = opsgenie::serve(opsgenie::account(SIZE));
     let key = |n| format!("01234567-89ab-cdef-0123-456789abcde{n}");
@@ -117,7 +117,7 @@ fn opsgenie_import_preserves_keys_and_routing() {
 }
 
 #[test]
-fn rejected_api_key_error_names_where_it_was_set() {
+fn error_says_where_rejected_api_key_came_from() {
     let rig = start();
     let source = opsgenie::serve(opsgenie::account(SIZE));
     let command = format!("pd import opsgenie --from {}", source.url);
@@ -148,7 +148,11 @@ fn interrupted_import_resumes_without_repeating_requests() {
     );
     let served = source.traffic.lock().unwrap().served.clone();
     assert_eq!(BTreeSet::from_iter(&served).len(), served.len());
-    assert_eq!(run(&rig, "find . -path '*/import/*'"), "", "contact data are left behind");
+    assert_eq!(
+        run(&rig, "find . -path '*/import/*'"),
+        "",
+        "the import should not leave files with contact data behind"
+    );
 }
 
 #[test]
@@ -172,7 +176,7 @@ fn interrupted_pagerduty_import_resumes() {
 }
 
 #[test]
-fn verification_detects_changes_made_in_files_or_on_server() {
+fn import_verification_detects_later_schedule_changes() {
     let rig = start();
     let source = opsgenie::serve(opsgenie::account(SIZE));
     assert_contains_all(
@@ -222,7 +226,7 @@ fn terraform_output_uses_references_and_escapes_names() {
 }
 
 #[test]
-fn grafana_oncall_alert_sources_only_need_new_host() {
+fn grafana_oncall_import_preserves_integration_url_paths() {
     let rig = start();
     let source = grafana::serve(SIZE);
     let tables = format!(
@@ -256,7 +260,11 @@ fn grafana_oncall_alert_sources_only_need_new_host() {
     );
     assert_eq!(exported(&rig, "heartbeats", "hook 0")["period"], "10m");
     let levels = &exported(&rig, "escalation_policies", "chain 2")["levels"];
-    assert_eq!(levels[12]["targets"], json!([{"user": "user3@example.org"}]), "the step that the API hides");
+    assert_eq!(
+        levels[12]["targets"],
+        json!([{"user": "user3@example.org"}]),
+        "the escalation step that the API omits should be imported from the database"
+    );
     let path = format!("/integrations/v1/formatted_webhook/{}/", grafana::key(0));
     assert_eq!(
         post(&rig, &path, &json!({"alert_uid": "a", "title": "billing is down", "state": "alerting"})),
@@ -264,21 +272,21 @@ fn grafana_oncall_alert_sources_only_need_new_host() {
     );
     assert_eq!(incident(&rig, 1)["service"]["summary"], "hook 0 / route 1");
     assert_eq!(post(&rig, &path, &json!({"alert_uid": "a", "title": "billing", "state": "OK"})), 200);
-    // Two alerts with the same message. Neither counts as a recovery.
+    // Send two alerts with the same message. Neither is treated as a recovery.
     let generic_path = format!("/integrations/v1/webhook/{}/", grafana::key(1));
     for (number, status) in [(2, "open"), (3, "closed")] {
         assert_eq!(post(&rig, &generic_path, &json!({"message": "door", "status": status})), 200);
         assert_eq!(incident(&rig, number)["status"], "triggered");
     }
     assert_eq!(rig.get(&format!("{path}heartbeat/")).status, 200);
-    rig.wait_until("both count", LIMIT, || {
+    rig.wait_until("the incident is resolved and the heartbeat is up", LIMIT, || {
         incident(&rig, 1)["status"] == "resolved"
             && rig.list("/heartbeats", "heartbeats")[0]["status"] == "up"
     });
 }
 
 #[test]
-fn email_integration_keeps_its_address() {
+fn imported_email_integration_keeps_its_address() {
     let from = start();
     let to = start();
     let email = json!({"name": "mail", "type": "email", "settings": {"integration_email": "db@example.org"}});
@@ -297,7 +305,7 @@ fn email_integration_keeps_its_address() {
 }
 
 #[test]
-fn grafana_cloud_gets_the_url_of_the_grafana_that_issued_the_token() {
+fn grafana_cloud_import_sends_grafana_url_header() {
     let rig = start();
     let engine = pd_kit::mocks::http::Server::start();
     engine.reply_with(pd_kit::mocks::http::Reply::Status(403));

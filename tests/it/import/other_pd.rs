@@ -53,7 +53,7 @@ fn import(from: &Rig) -> String {
 }
 
 #[test]
-fn everything_is_imported_and_only_real_losses_are_listed() {
+fn import_copies_full_configuration_and_lists_unsupported_items() {
     let from = start();
     let to = start();
     from.apply(&account());

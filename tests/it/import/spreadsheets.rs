@@ -55,7 +55,7 @@ fn people_import_is_idempotent_and_keeps_existing_data() {
 }
 
 #[test]
-fn a_rota_is_planned_imported_once_and_corrected() {
+fn rota_import_is_idempotent_and_applies_corrections() {
     let office = office();
     office.run("pd away 'Jan 15-16' --user dan --yes");
     let rota = "Week,Primary,Secondary\n2040-12-31,Gone,Bob\n2041-01-07,Bob,=Cleo\n2041-01-14,Dan,\n2041-01-21,Bob,Dan";
@@ -89,7 +89,7 @@ fn a_rota_is_planned_imported_once_and_corrected() {
 }
 
 #[test]
-fn time_off_during_an_imported_shift_warns_that_nobody_covers_it() {
+fn time_off_during_imported_shift_warns_that_nobody_is_covering() {
     let office = office();
     write(&office, "rota.csv", "Week,Primary\n2041-01-14,Dan\n2041-01-21,Bob");
     office.run("pd import rota rota.csv --at 9am --zone UTC");
@@ -100,7 +100,7 @@ fn time_off_during_an_imported_shift_warns_that_nobody_covers_it() {
 }
 
 #[test]
-fn an_import_that_fails_in_one_schedule_changes_none() {
+fn failure_in_one_schedule_aborts_entire_import() {
     let office = office();
     write(
         &office,
@@ -112,7 +112,7 @@ fn an_import_that_fails_in_one_schedule_changes_none() {
 }
 
 #[test]
-fn overrides_keep_their_parts_outside_the_imported_range() {
+fn overrides_outside_imported_range_are_preserved() {
     let office = office();
     office.run(
         "pd schedule create ops --weekly bob --zone UTC
@@ -129,7 +129,7 @@ fn overrides_keep_their_parts_outside_the_imported_range() {
 }
 
 #[test]
-fn an_exported_rota_imports_unchanged() {
+fn importing_exported_rota_changes_nothing() {
     let office = office();
     office.run(
         "pd schedule create ops --daily bob,cleo --hours 9-17 --zone America/Los_Angeles
@@ -145,7 +145,7 @@ fn an_exported_rota_imports_unchanged() {
 }
 
 #[test]
-fn a_new_schedule_is_fully_covered() {
+fn new_schedule_is_fully_covered() {
     let office = office();
     office.run("pd schedule create ops --weekly bob --zone UTC");
     let chart = office.run("pd schedule show ops --width 100");
@@ -153,7 +153,7 @@ fn a_new_schedule_is_fully_covered() {
 }
 
 #[test]
-fn empty_phone_is_accepted_and_no_break_space_is_reported() {
+fn empty_phone_is_accepted_and_non_breaking_space_is_reported() {
     let office = office();
     assert_contains_all(&office.run("pd user create eve@example.org --phone '' --zone UTC"), &["1 created"]);
     for (name, text) in [("a.toml", "[[teams]]\nname\u{a0}= \"x\""), ("a.yaml", "teams:\n- name:\u{a0}x")] {
@@ -214,7 +214,7 @@ fn plan_shows_how_rows_were_parsed() {
 }
 
 #[test]
-fn an_old_list_does_not_bring_back_an_offboarded_user() {
+fn reimporting_stale_csv_skips_offboarded_users() {
     let office = office();
     write(&office, "old.csv", "Email,Role,Team\nEve@example.org,admin,web");
     assert_contains_all(&office.run("pd import people old.csv"), &["Eve, admin"]);
@@ -229,7 +229,7 @@ fn an_old_list_does_not_bring_back_an_offboarded_user() {
 }
 
 #[test]
-fn the_plan_warns_about_an_unused_schedule_and_a_gap_between_two_files() {
+fn plan_warns_about_unused_schedules_and_coverage_gaps() {
     let office = office();
     write(&office, "january.csv", "Week,Primary\n2041-01-07,Bob\n2041-01-14,Dan");
     assert_contains_all(
@@ -249,7 +249,7 @@ fn the_plan_warns_about_an_unused_schedule_and_a_gap_between_two_files() {
 }
 
 #[test]
-fn monthly_grids_keep_each_others_days() {
+fn importing_monthly_grid_preserves_adjacent_month() {
     let office = office();
     let header = "Week,Mon,Tue,Wed,Thu,Fri,Sat,Sun";
     write(&office, "first.csv", &format!("{header}\n2041-01-28,Bob,Bob,Bob,Bob,,,"));
@@ -269,7 +269,7 @@ fn monthly_grids_keep_each_others_days() {
 }
 
 #[test]
-fn a_rota_that_repeats_the_rotation_does_not_undo_time_off() {
+fn importing_rota_identical_to_rotation_preserves_time_off() {
     let office = office();
     office.run(
         "pd schedule create primary --weekly bob,dan --zone UTC
@@ -286,7 +286,7 @@ fn a_rota_that_repeats_the_rotation_does_not_undo_time_off() {
 }
 
 #[test]
-fn the_plan_warns_if_a_name_may_mean_a_former_user() {
+fn plan_warns_if_name_also_matches_former_user() {
     let office = office();
     office.run(
         "pd user create 'Dan Green <green@example.org>' --zone UTC; pd user offboard dan@example.org --yes",

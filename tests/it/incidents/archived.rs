@@ -1,5 +1,5 @@
-//! Notes, links, status updates and the postmortem on an archived incident. Each topology runs these tests against
-//! its own store.
+//! Tests notes, links, status updates and the postmortem on an archived incident. These tests run once per
+//! topology, each time against that topology's store.
 
 use std::time::Duration;
 

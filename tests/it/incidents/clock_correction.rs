@@ -12,12 +12,12 @@ use crate::support::LIMIT;
 const AHEAD_BY: Duration = Duration::from_hours(3);
 
 #[test]
-fn delays_keep_their_remaining_time_when_the_clock_is_set_back() {
+fn timers_keep_remaining_time_after_clock_correction() {
     check_correction(|rig| rig.set_clock_back(AHEAD_BY));
 }
 
 #[test]
-fn delays_keep_their_remaining_time_when_the_clock_is_set_back_during_a_restart() {
+fn timers_keep_remaining_time_after_clock_correction_during_restart() {
     check_correction(|rig| {
         rig.term();
         rig.set_clock_back(AHEAD_BY);
@@ -25,7 +25,8 @@ fn delays_keep_their_remaining_time_when_the_clock_is_set_back_during_a_restart(
     });
 }
 
-/// Level 1 gets a second notification after 40 minutes, and level 2 is paged after 60. The clock is corrected after 30.
+/// Checks that timers keep their remaining time when `correct_clock` sets the clock back 30 minutes into an
+/// incident. Level 1 must get a second notification after 40 minutes, and level 2 must be paged after 60 minutes.
 fn check_correction(correct_clock: impl FnOnce(&mut Rig)) {
     let [first, delayed, second_level] = [(); 3].map(|()| http::Server::start());
     let mut rig = Rig::prepare("[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n");
@@ -48,17 +49,17 @@ fn check_correction(correct_clock: impl FnOnce(&mut Rig)) {
     correct_clock(&mut rig);
     pass_minutes(&rig, 0);
     pass_minutes(&rig, 8);
-    assert!(delayed.requests().is_empty(), "the second notification is early");
+    assert!(delayed.requests().is_empty(), "the second notification was sent too early");
     pass_minutes(&rig, 4);
     rig.wait_until("the second notification is sent", LIMIT, || !delayed.requests().is_empty());
     pass_minutes(&rig, 16);
-    assert!(second_level.requests().is_empty(), "the escalation is early");
+    assert!(second_level.requests().is_empty(), "the incident escalated too early");
     pass_minutes(&rig, 4);
     rig.wait_until("level 2 is paged", LIMIT, || !second_level.requests().is_empty());
 }
 
-/// Advances the clock and waits until both stages have seen the new time. Creating a team makes them run without
-/// changing any incident.
+/// Advances the clock and waits until both stages have seen the new time. Creates a team to make the stages run
+/// without changing any incident.
 fn pass_minutes(rig: &Rig, minutes: u64) {
     rig.advance_clock(Duration::from_mins(minutes));
     let team =

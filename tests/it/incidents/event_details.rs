@@ -1,10 +1,10 @@
-//! Event details reach the responder by email, on the incident's page, in webhooks and in the terminal.
+//! Tests that event details are shown in emails, on the incident's page, in webhooks and in the terminal.
 
 use serde_json::json;
 
 use crate::support::fixture::{ContactMethod, Fixture, SOON};
 
-/// An event about a group of two alerts, in the format of Alertmanager's PagerDuty receiver.
+/// Returns an event for a group of two alerts, in the format that Alertmanager's PagerDuty receiver sends.
 fn alert_group(routing_key: &str) -> serde_json::Value {
     let alert = |node: &str| {
         format!(
@@ -35,7 +35,7 @@ fn alert_group(routing_key: &str) -> serde_json::Value {
 }
 
 #[test]
-fn alertmanager_group_details_are_rendered_everywhere() {
+fn alertmanager_group_details_are_rendered_in_notifications_and_on_web() {
     let fixture = Fixture::start();
     let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(0)]);
     fixture.set_levels(&[(&ann, 60.0)]);
@@ -85,7 +85,9 @@ fn alertmanager_webhook_details_are_not_duplicated() {
     let path = format!("/integration/{}/enqueue", fixture.rig.add_integration(&["alertmanager"]));
     let group = include_bytes!("../../payloads/alertmanager.json");
     assert_eq!(fixture.rig.request("POST", &path, Some(group)).unwrap().status, 202);
-    fixture.rig.wait_until("both are open", SOON, || fixture.rig.list("/incidents", "incidents").len() == 2);
+    fixture.rig.wait_until("both incidents are open", SOON, || {
+        fixture.rig.list("/incidents", "incidents").len() == 2
+    });
     let page = fixture.rig.ok(&["message", "preview", "1", "--channel", "telegram"]);
     for once in ["Disk of db-1 is full", "https://wiki.example.org/disk", "alertname=DiskFull", "Graph: "] {
         assert_eq!(page.matches(once).count(), 1, "{once}: {page}");

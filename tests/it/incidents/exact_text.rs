@@ -14,7 +14,7 @@ fn open(rig: &Rig) -> String {
     let mut event = event(&rig.context().routing_key, "trigger", "k");
     event["payload"]["summary"] = TITLE.into();
     assert_eq!(rig.post_event(&event).status, 202);
-    rig.wait_until("an incident", SOON, || !rig.list("/incidents", "incidents").is_empty());
+    rig.wait_until("the incident is opened", SOON, || !rig.list("/incidents", "incidents").is_empty());
     rig.list("/incidents", "incidents")[0]["title"].as_str().unwrap().to_owned()
 }
 
@@ -49,7 +49,7 @@ fn machine_readable_output_preserves_text_exactly() {
 }
 
 #[test]
-fn terminal_output_escapes_controls_but_keeps_non_latin_text() {
+fn terminal_output_escapes_control_characters_but_not_persian_text() {
     let rig = Rig::start();
     open(&rig);
     for arguments in [

@@ -1,4 +1,5 @@
-//! A major incident from the command line: what each person sees and receives.
+//! Tests a major incident that is handled from the command line, including the output and notifications that each
+//! person gets.
 
 use std::time::Duration;
 
@@ -71,7 +72,7 @@ fn table_sorts_by_importance_but_json_does_not() {
 }
 
 #[test]
-fn a_page_says_who_sent_it_repeats_and_escalates() {
+fn unacknowledged_direct_page_is_repeated_and_then_escalated() {
     let office = office();
     let output = office.run("as dan pd page carol the replica is stuck");
     assert_contains_all(&output, &["opened #1 the replica is stuck on service shop", "paging carol (email "]);
@@ -91,7 +92,7 @@ fn a_page_says_who_sent_it_repeats_and_escalates() {
 }
 
 #[test]
-fn paging_a_service_shows_the_delivery_until_it_is_acknowledged() {
+fn page_command_with_wait_flag_prints_progress_until_acknowledged() {
     let office = office();
     let output = office.run(
         "(until pd log 1 2>/dev/null | grep -q 'Notified bob'; do sleep 0.2; done; as bob pd ack 1 >/dev/null) &
@@ -117,7 +118,7 @@ fn paging_a_service_shows_the_delivery_until_it_is_acknowledged() {
 }
 
 #[test]
-fn responding_leading_and_a_handoff_make_an_incident_mine() {
+fn my_incidents_include_those_joined_led_or_handed_over() {
     let office = office();
     office.trigger("shop", "checkout is down");
     office.run("as bob pd ack 1; as bob pd lead 1; as bob pd bridge 1 meet.example.org/war-room; as bob pd update 1 'rolling back'");
@@ -171,7 +172,7 @@ fn responding_leading_and_a_handoff_make_an_incident_mine() {
 }
 
 #[test]
-fn updates_and_the_resolution_follow_a_merge() {
+fn subscribers_of_merged_incident_receive_updates_and_resolution() {
     let office = office();
     office.run("pd subscribe --service search --user boss");
     office.trigger("shop", "checkout is down");
@@ -203,13 +204,15 @@ fn updates_and_the_resolution_follow_a_merge() {
 }
 
 #[test]
-fn bundle_subject_prefers_still_triggered_incidents() {
+fn bundled_email_subject_prefers_incident_that_is_still_triggered() {
     let office = office();
     office.trigger("shop", "first");
     office.wait_for_email("shop-list", "first");
     // Posts within 30 seconds of the first are bundled.
     office.run("pd trigger minor --service shop -k minor; pd trigger major --service shop -k major; pd wait major --for acknowledged --timeout 1s || true");
-    office.rig.wait_until("both are open", LIMIT, || numbers(&office.run("pd list")).len() == 3);
+    office
+        .rig
+        .wait_until("both new incidents are open", LIMIT, || numbers(&office.run("pd list")).len() == 3);
     office.run("pd resolve 1 minor");
     office.wait(Duration::from_mins(1));
     office.run("pd note 1 tick");
@@ -218,17 +221,17 @@ fn bundle_subject_prefers_still_triggered_incidents() {
 }
 
 #[test]
-fn show_groups_alerts_and_lists_previous_resolution() {
+fn show_output_groups_alerts_and_includes_previous_resolution() {
     let office = office();
     office.run("pd trigger 'gateway errors' --service shop -k gateway; pd wait gateway --for resolved --timeout 1s || true");
-    office.rig.wait_until("it is open", LIMIT, || office.run("pd list").contains("gateway errors"));
+    office.rig.wait_until("the incident is open", LIMIT, || office.run("pd list").contains("gateway errors"));
     office.run("pd resolve 1 -m 'restarted the gateway'; pd change add 'deployed 2.4.1' --service shop");
     office.rig.wait_until("the change is stored", LIMIT, || office.run("pd change list").contains("2.4.1"));
     office.run(
         "pd trigger 'gateway errors' --service shop -k gateway
          for n in $(seq 40); do pd trigger \"Host is down (web-$n)\" --service shop --source web-$n; done",
     );
-    office.rig.wait_until("all are open", LIMIT, || numbers(&office.run("pd list")).len() == 41);
+    office.rig.wait_until("all incidents are open", LIMIT, || numbers(&office.run("pd list")).len() == 41);
     office.run("pd merge $(seq 3 42) --into 2");
 
     assert_contains_all(&office.run("pd list"), &["[41 alerts] gateway errors"]);
@@ -248,7 +251,7 @@ fn show_groups_alerts_and_lists_previous_resolution() {
 }
 
 #[test]
-fn a_merge_into_a_snoozed_incident_pages_and_the_source_points_to_it() {
+fn merging_triggered_incident_into_snoozed_one_pages_again() {
     let office = office();
     office.trigger("shop", "the cache is cold");
     office.run("pd priority P4 1; as bob pd snooze 1 8h");
@@ -267,7 +270,7 @@ fn a_merge_into_a_snoozed_incident_pages_and_the_source_points_to_it() {
 }
 
 #[test]
-fn a_responder_joins_by_acknowledging_an_acknowledged_incident() {
+fn responder_can_join_by_acknowledging_already_acknowledged_incident() {
     let office = office();
     office.trigger("shop", "checkout is down");
     office.run("as bob pd ack 1; pd lead 1 dan");
@@ -277,7 +280,7 @@ fn a_responder_joins_by_acknowledging_an_acknowledged_incident() {
 }
 
 #[test]
-fn a_resolution_that_is_bundled_with_an_update_is_not_dropped() {
+fn resolution_bundled_with_update_is_not_dropped() {
     let office = office();
     office.trigger("shop", "checkout is down");
     office.run("pd subscribe 1 --user boss; pd update 1 looking");
@@ -288,7 +291,7 @@ fn a_resolution_that_is_bundled_with_an_update_is_not_dropped() {
 }
 
 #[test]
-fn setup_rejects_the_configuration_of_another_server() {
+fn setup_rejects_config_file_for_different_server() {
     let office = office();
     let output = office.run(
         "echo 'listen = \"127.0.0.1:9\"' > other.toml; pd setup --config other.toml </dev/null 2>&1 || true",

@@ -1,11 +1,11 @@
-//! Notifications and command output accurately describe what happened.
+//! Tests that notifications and command output accurately describe what happened.
 
 use pd_kit::office::{assert_contains_all, signed_in};
 
 use crate::support::office::office;
 
 #[test]
-fn regained_shift_notice_states_the_actual_end() {
+fn email_after_undone_override_states_correct_shift_end() {
     let office = office();
     office.run("pd override create primary --user cleo --for 2h");
     office.wait_for_email("bob", "You are no longer on call for primary from now");
@@ -19,7 +19,7 @@ fn regained_shift_notice_states_the_actual_end() {
 }
 
 #[test]
-fn one_unreachable_responder_does_not_mean_that_nobody_was_reached() {
+fn one_unreachable_responder_does_not_cause_nobody_reached_warning() {
     let office = office();
     office.trigger("shop", "disk full");
     office.run(
@@ -36,7 +36,7 @@ fn one_unreachable_responder_does_not_mean_that_nobody_was_reached() {
 }
 
 #[test]
-fn an_explanation_names_who_escalated_and_omits_an_undone_merge() {
+fn explain_shows_who_escalated_and_omits_undone_merge() {
     let office = office();
     office.trigger("shop", "disk full");
     office.trigger("shop", "disk slow");
@@ -55,7 +55,7 @@ fn an_explanation_names_who_escalated_and_omits_an_undone_merge() {
 }
 
 #[test]
-fn choosing_a_user_who_cannot_be_paged_gives_a_warning() {
+fn assigning_to_unreachable_user_prints_warning() {
     let office = office();
     office.trigger("shop", "disk full");
     office.run("pd user create quiet@example.org; pd user contact remove quiet email --yes");
@@ -68,7 +68,7 @@ fn choosing_a_user_who_cannot_be_paged_gives_a_warning() {
 }
 
 #[test]
-fn errors_and_confirmations_are_specific() {
+fn errors_and_confirmations_describe_the_specific_cause_or_change() {
     let office = office();
     office.trigger("shop", "disk full");
     let failure = |line: &str| office.run(&format!("{line} 2>&1 || true"));
@@ -83,7 +83,7 @@ fn errors_and_confirmations_are_specific() {
 }
 
 #[test]
-fn tables_show_effective_roles_and_names() {
+fn table_output_uses_effective_roles_and_readable_names() {
     let office = office();
     office.run("pd key create laptop --user bob; pd rule add urgent --service shop --priority P1");
     assert_eq!(office.run("pd key list --filter label=laptop --columns role"), "user\n");
@@ -93,7 +93,7 @@ fn tables_show_effective_roles_and_names() {
 }
 
 #[test]
-fn reversed_time_off_range_error_uses_form_labels() {
+fn error_for_reversed_time_off_dates_uses_form_labels() {
     let office = office();
     let mut bob = signed_in(&office, "bob");
     let page = bob.open(&office.url("/app/on_call/away?first=2041-01-20&last=2041-01-15"));
@@ -101,7 +101,7 @@ fn reversed_time_off_range_error_uses_form_labels() {
 }
 
 #[test]
-fn setup_reports_adding_user_instead_of_converting_initial_one() {
+fn setup_plan_adds_new_user_instead_of_converting_admin() {
     let office = office();
     office.run("pd user contact add me email first@example.org");
     let answers = r"web\nUTC\nZoe <zoe@example.org>\n\n\n\n\n\n\n\n";
@@ -110,7 +110,7 @@ fn setup_reports_adding_user_instead_of_converting_initial_one() {
 }
 
 #[test]
-fn a_cover_request_shows_when_its_user_is_on_call_again() {
+fn cover_list_shows_when_requester_is_on_call_again() {
     let office = office();
     office.add_signed_in_user("eva", "");
     office.run("pd cover ask 'jan 11 14:00..18:00' --user bob --to eva; as eva pd cover accept 1");
@@ -121,7 +121,7 @@ fn a_cover_request_shows_when_its_user_is_on_call_again() {
 }
 
 #[test]
-fn an_empty_list_and_the_status_mention_held_incidents() {
+fn empty_list_and_status_output_mention_held_incidents() {
     let office = office();
     assert_eq!(office.run("pd list").trim(), "no incidents");
     office

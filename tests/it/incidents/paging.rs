@@ -19,15 +19,15 @@ const SHORT_DELAY_MINUTES: f64 = 0.05;
 const LONG_DELAY_MINUTES: f64 = 5.0;
 const LONG_DELAY: Duration = Duration::from_secs(5 * 60);
 
-/// Advances the clock past the long delay, then waits for a second incident to page. Anything that became due is
-/// sent before that page.
+/// Advances the clock past the long delay, then triggers a second incident and waits for its page. Any notification
+/// that became due in the meantime is sent before that page.
 fn pass_long_delay(fixture: &Fixture) {
     let advanced_to = SystemClock::new().now().plus(LONG_DELAY).whole_second();
     fixture.rig.advance_clock(LONG_DELAY);
     fixture.trigger("later");
     fixture
         .rig
-        .wait_until("there is a second incident", SOON, || fixture.rig.get("/incidents/2").status == 200);
+        .wait_until("the second incident is opened", SOON, || fixture.rig.get("/incidents/2").status == 200);
     fixture.wait_for_log("2", &["Notified ann-smith by email"]);
     let later = fixture.rig.get("/incidents/2").json();
     assert!(
@@ -37,7 +37,7 @@ fn pass_long_delay(fixture: &Fixture) {
 }
 
 #[test]
-fn escalates_after_delay_and_stops_after_ack() {
+fn incident_escalates_after_delay_until_acknowledged() {
     let fixture = Fixture::start_with_clock(TIMEOUT);
     let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(0)]);
     let bob = fixture.create_user("bob", &[ContactMethod::Email(0)]);
@@ -74,10 +74,13 @@ fn escalates_after_delay_and_stops_after_ack() {
         pd_base::time::Timestamp::parse(entry["created_at"].as_str().unwrap()).unwrap()
     };
     let delay = paged_at("Level 2").since(paged_at("Level 1"));
-    assert!(delay >= Duration::from_secs(2), "timelines are in whole seconds: {delay:?}");
+    assert!(
+        delay >= Duration::from_secs(2),
+        "escalation should take at least 2 s (timeline times are in whole seconds): {delay:?}"
+    );
 
     fixture.rig.ok(&["ack", "1"]);
-    // The second incident stays at its first level.
+    // Lengthen the first level's delay so that the second incident does not escalate.
     fixture.set_levels(&[(&ann, 60.0), (&bob, LONG_DELAY_MINUTES), (&eve, 60.0)]);
     pass_long_delay(&fixture);
     assert_eq!(
@@ -92,7 +95,7 @@ fn escalates_after_delay_and_stops_after_ack() {
 }
 
 #[test]
-fn an_ack_before_the_delay_stops_the_escalation() {
+fn ack_before_delay_prevents_escalation() {
     let fixture = Fixture::start_with_clock(TIMEOUT);
     let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0)]);
     let bob = fixture.create_user("bob", &[ContactMethod::Email(0)]);
@@ -104,7 +107,7 @@ fn an_ack_before_the_delay_stops_the_escalation() {
     let acknowledged = fixture.rig.ok(&["list", "--status", "acknowledged"]);
     assert!(acknowledged.contains("disk of db1 is full"), "{acknowledged}");
     pass_long_delay(&fixture);
-    assert_eq!(fixture.email_recipients(), ["ann-smith@example.com"; 2], "one for each incident");
+    assert_eq!(fixture.email_recipients(), ["ann-smith@example.com"; 2], "expected one email per incident");
     assert!(!fixture.rig.ok(&["log", "1", "-o", "json"]).contains("Level 2"));
 }
 
@@ -135,7 +138,7 @@ fn level_that_reaches_nobody_escalates_immediately() {
 }
 
 #[test]
-fn unconfirmed_email_falls_back_immediately_without_retry() {
+fn unconfirmed_email_triggers_immediate_fallback_and_is_not_retried() {
     let fixture = Fixture::start_with_clock("3s");
     let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(30)]);
     let bob = fixture.create_user("bob", &[ContactMethod::Email(0)]);
@@ -199,7 +202,7 @@ fn deferred_email_does_not_delay_paging() {
 }
 
 #[test]
-fn relay_rejection_is_reported_by_incident_and_doctor() {
+fn relay_rejection_appears_in_incident_and_doctor_output() {
     let fixture = Fixture::start();
     let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0)]);
     fixture.set_levels(&[(&ann, 60.0)]);
@@ -303,7 +306,7 @@ fn email_link_opens_only_its_own_incident() {
 
 /// Returns the first link to an incident page in an email.
 fn link(email: &Email) -> String {
-    // Decodes quoted-printable: soft line breaks, and `=3D` for `=`.
+    // Decode the quoted-printable encoding: remove soft line breaks and replace `=3D` with `=`.
     let text = email.raw.replace("=\r\n", "").replace("=3D", "=");
     let at = text.find("/i/").unwrap_or_else(|| panic!("no link in {text}"));
     let start = text[..at].rfind("http://").unwrap();

@@ -1,12 +1,12 @@
-//! An event with a higher severity raises an incident's urgency, and pages according to the notification rules for
-//! that urgency.
+//! Tests that an event with a higher severity raises an incident's urgency, and that responders are then paged
+//! according to their notification rules for the new urgency.
 
 use serde_json::{Value, json};
 
 use crate::support::fixture::{ContactMethod, Fixture, SOON};
 
 #[test]
-fn critical_event_after_warning_pages_with_high_urgency_rules() {
+fn critical_event_after_warning_triggers_high_urgency_notifications() {
     let fixture = Fixture::start();
     // There is no rule for low urgency, so only the first contact method is used.
     let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(0)]);

@@ -1,4 +1,4 @@
-//! Addresses as users type them. Every email address that is accepted must be deliverable.
+//! Tests addresses in the formats that users type. Every email address that is accepted must be deliverable.
 
 use serde_json::json;
 
@@ -34,7 +34,7 @@ fn accepted_email_address_is_normalized_and_receives_email() {
 }
 
 #[test]
-fn config_files_and_cli_accept_same_spellings_as_api() {
+fn config_files_and_cli_normalize_input_like_the_api() {
     let fixture = Fixture::start();
     let file = fixture.rig.home().join("people.toml");
     let text = "[[users]]\nemail = \"<bob@example.com>\"\nname = \"Bob\"\ntime_zone = \"berlin\"\n\
@@ -46,7 +46,7 @@ fn config_files_and_cli_accept_same_spellings_as_api() {
     assert_eq!((&bob["email"], &bob["time_zone"]), (&json!("bob@example.com"), &json!("Europe/Berlin")));
     let shown = fixture.rig.ok(&["user", "show", "mailto:bob@example.com"]);
     assert!(shown.contains("phone +49 1701234567"), "{shown}");
-    // An existing address is found in any of its spellings.
+    // Applying the file again changes nothing, because the addresses in it match their normalized forms.
     let again = fixture.rig.pd(&["apply", "-f", file, "--error-unchanged"]);
     assert_eq!(again.status.code(), Some(3), "{again:?}");
     fixture.rig.ok(&["list", "--since", "9:00", "--zone", "new york"]);

@@ -3,7 +3,7 @@
 use pd_kit::mocks::http::Server;
 use pd_kit::office::{Office, assert_contains_all, signed_in};
 
-/// Restarts the server with Twilio as its only phone provider. Returns the mock server that stands in for it.
+/// Restarts the server with Twilio as its only phone provider. Returns the mock Twilio server.
 fn add_twilio(office: &mut Office) -> Server {
     let token = office.rig.home().join("twilio-token");
     std::fs::write(&token, "0123456789abcdef0123456789abcdef").unwrap();
@@ -21,7 +21,7 @@ fn add_twilio(office: &mut Office) -> Server {
 }
 
 #[test]
-fn a_number_that_twilio_cannot_dial_is_rejected_or_reported() {
+fn phone_number_without_country_code_is_rejected_or_reported() {
     let mut office = Office::open("");
     let created = office.run("pd user create bob@example.org --phone '07700 900102'");
     assert_contains_all(&created, &["no provider is configured for sms"]);
@@ -65,7 +65,7 @@ fn changing_an_address_keeps_its_notification_rules() {
     let assert_rule_uses = |address: &str| {
         let shown = office.run("pd user show bob");
         assert_contains_all(&shown, &[&format!("high urgency, after 5 min: email {address} (m)")]);
-        assert_eq!(shown.matches("(m)").count(), 2, "one contact method and one rule: {shown}");
+        assert_eq!(shown.matches("(m)").count(), 2, "expected one contact method and one rule: {shown}");
     };
     apply("one@example.org");
     apply("two@example.org");
@@ -89,7 +89,7 @@ fn changing_an_address_keeps_its_notification_rules() {
 }
 
 #[test]
-fn check_has_one_row_per_user_and_quotes_names() {
+fn check_command_prints_one_row_per_user_with_shell_quoted_name() {
     let office = Office::open("");
     office.run(
         "pd user invite \"Pat O'Brien <pat@example.org>\" --print

@@ -42,7 +42,7 @@ fn findings(rig: &Rig, kind: &str) -> Vec<String> {
 }
 
 #[test]
-fn user_test_reports_outcome_for_each_contact_method() {
+fn user_test_command_prints_outcome_for_each_contact_method() {
     let email = smtp::Server::start();
     let ntfy = ntfy::Server::start();
     let rig = start(&email, &ntfy);
@@ -53,7 +53,7 @@ fn user_test_reports_outcome_for_each_contact_method() {
     // Adding a push address immediately sends a verification code to it.
     add(&rig, &me, "ntfy_contact_method", "oncall-x7");
     ntfy.wait_for(1, SOON);
-    assert_eq!(ntfy.published()[0]["priority"], 3, "a code wakes nobody");
+    assert_eq!(ntfy.published()[0]["priority"], 3, "a verification code should be sent at normal priority");
     let title = ntfy.published()[0]["title"].as_str().unwrap().to_owned();
     let code: String = title.chars().filter(char::is_ascii_digit).take(6).collect();
     let text = ntfy.published()[0]["message"].as_str().unwrap().to_owned();
@@ -95,14 +95,14 @@ fn user_test_reports_outcome_for_each_contact_method() {
     let shown = rig.ok(&["user", "show", "me"]);
     assert!(shown.contains("sent successfully") && shown.contains("no balance"), "{shown}");
 
-    // A user whom no contact method can reach.
+    // Test a user who cannot be reached by any contact method.
     let bob = json!({"user": {"type": "user", "name": "bob", "email": "bob@example.com"}});
     let bob = rig.rest("POST", "/users", Some(&bob))["user"]["id"].as_str().unwrap().to_owned();
     email.set_behavior(smtp::Phase::Rcpt, smtp::Behavior::Reply("550 5.1.1 no such user"));
     let (stdout, _, exit) = split_output(&rig.pd(&["user", "test", "bob"]));
     assert!(exit == Some(1) && stdout.starts_with("failed      email bob@example.com"), "{stdout}");
     assert!(findings(&rig, "contact_methods_fail")[0].contains("user bob"));
-    // Each server allows five tests, and one has been sent.
+    // Each server allows five test messages, and one has already been sent.
     let send_test =
         || rig.request("POST", &format!("/users/{bob}/test_messages"), Some(b"{}")).unwrap().status;
     let statuses: Vec<_> = (0..5 * rig.server_count()).map(|_| send_test()).collect();
@@ -128,8 +128,11 @@ fn blocked_provider_appears_in_status_and_opens_incident() {
     let doctor: Value = serde_json::from_slice(&rig.pd(&["doctor", "-o", "json"]).stdout).unwrap();
     let found =
         doctor["findings"].as_array().unwrap().iter().find(|finding| finding["what"] == "provider").unwrap();
-    assert_eq!(found["state"], "fail", "it is the only one for text messages: {found}");
-    rig.wait_until("there is an incident of the service pd", SOON, || {
+    assert_eq!(
+        found["state"], "fail",
+        "the check should fail when the only SMS provider is failing: {found}"
+    );
+    rig.wait_until("an incident is opened on the `pd` service", SOON, || {
         let incidents = rig.list("/incidents", "incidents");
         incidents.iter().any(|incident| {
             incident["incident_key"] == "pd/blocked/sms/pager" && incident["service"]["summary"] == "pd"
@@ -169,7 +172,7 @@ fn signed_link_opens_contact_card_without_a_token() {
 }
 
 #[test]
-fn disallowed_webhook_url_is_reported_before_any_page() {
+fn disallowed_webhook_url_is_reported_before_anyone_is_paged() {
     let rig = Rig::start();
     let (_, warning, code) =
         split_output(&rig.pd(&["user", "contact", "add", "me", "webhook", "http://127.0.0.1:9/hook"]));

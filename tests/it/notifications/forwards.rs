@@ -43,7 +43,7 @@ fn incident_lifecycle_is_forwarded_to_pagerduty_and_opsgenie() {
 }
 
 #[test]
-fn backlog_survives_crash_in_order_without_blocking_pages() {
+fn forwarding_backlog_survives_crash_and_does_not_block_paging() {
     let mut rig = start();
     let receiver = Server::start();
     receiver.reply_with(Reply::Hang);
@@ -53,7 +53,7 @@ fn backlog_survives_crash_in_order_without_blocking_pages() {
         rig.post_event(&event(&rig.context().routing_key, action, "a"));
     }
     rig.trigger("b");
-    rig.wait_until("a page goes out", LIMIT, || {
+    rig.wait_until("a page is sent", LIMIT, || {
         rig.get("/incidents/3/log_entries").to_string().contains("notify_log_entry")
     });
     assert_eq!(wait_for(&rig, "waiting", 5)["sent"], 0);
@@ -76,7 +76,7 @@ fn backlog_survives_crash_in_order_without_blocking_pages() {
 }
 
 #[test]
-fn poison_events_block_only_their_own_keys() {
+fn poison_event_blocks_only_events_with_same_dedup_key() {
     let rig = start();
     let receiver = Server::start();
     receiver.reply_with(Reply::StatusFor(500, "poison"));
@@ -114,7 +114,7 @@ fn rejected_event_is_reported_and_skipped() {
 fn forwarding_loop_terminates() {
     let rig = start();
     let other = start();
-    // Events come back through a different integration, so they create a new alert.
+    // Events are forwarded back through a different integration, so they create a new alert.
     forward(&rig, "pagerduty", &other.url(), &other.context().routing_key);
     forward(&other, "pagerduty", &rig.url(), &rig.add_integration(&["events"]));
     rig.trigger("a");
@@ -123,7 +123,7 @@ fn forwarding_loop_terminates() {
 }
 
 #[test]
-fn alertmanager_alerts_are_not_forwarded_back_to_it() {
+fn alertmanager_alerts_are_not_forwarded_back_to_alertmanager() {
     let rig = start();
     let receiver = Server::start();
     forward(&rig, "alertmanager", &receiver.url(), "token");

@@ -1,4 +1,4 @@
-//! Replies to pages that arrive through a gateway, tested with the real binary.
+//! End-to-end tests of replies to pages that are sent through a gateway.
 
 use std::fs;
 
@@ -22,7 +22,7 @@ fn call(rig: &Rig, url: &str, form: &[(&str, &str)]) -> (u16, String) {
 }
 
 #[test]
-fn gateway_page_is_sent_once_and_accepts_replies_and_reports() {
+fn gateway_sends_page_once_and_accepts_replies_and_delivery_reports() {
     let server = Server::start(Provider::Elks);
     let mut rig = Rig::prepare("");
     let elks = example("46elks");
@@ -80,7 +80,7 @@ fn gateway_page_is_sent_once_and_accepts_replies_and_reports() {
     });
     let page: Value = serde_json::from_slice(&fs::read(rig.home().join("page")).unwrap()).unwrap();
     assert_eq!((&page["to"], &page["number"]), (&json!("cids-pager"), &json!(3)));
-    // The callback URL identifies the message, so the request does not need a sender.
+    // The callback URL identifies the message, so the request does not need to include the sender's address.
     let callback = page["callback_url"].as_str().unwrap();
     assert_eq!(call(&rig, callback, &[("failed", "done")]).0, 200);
     rig.wait_until("the report is recorded", LIMIT, || {

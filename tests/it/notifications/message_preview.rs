@@ -1,4 +1,5 @@
-//! `pd message preview` renders a message with the same code that sends it. Templates override the default text.
+//! Tests that `pd message preview` shows the same text that is actually sent, and that templates override the
+//! default text.
 
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};

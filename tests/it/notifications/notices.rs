@@ -23,7 +23,7 @@ fn assert_export_changes_nothing(rig: &Rig) {
 }
 
 #[test]
-fn channel_post_does_not_page_and_tracks_incident_status() {
+fn channel_post_tracks_incident_status_without_paging_anyone() {
     let chat = slack::Server::start();
     let mut rig = Rig::prepare("");
     let token = rig.secret_file("token", slack::TOKEN);
@@ -40,7 +40,7 @@ fn channel_post_does_not_page_and_tracks_incident_status() {
             .contains("Posted to ops via Slack")
     );
 
-    // PagerDuty clients drop the fields that they do not know when they send levels back.
+    // When PagerDuty clients update a policy, they drop any fields of its levels that they do not recognize.
     let mut policy = rig.list("/escalation_policies", "escalation_policies").remove(0);
     assert_eq!(policy["escalation_rules"][0]["targets"].as_array().unwrap().len(), 1);
     policy["escalation_rules"][0].as_object_mut().unwrap().remove("channels").unwrap();
@@ -60,7 +60,10 @@ fn channel_post_does_not_page_and_tracks_incident_status() {
     });
     let [post] = &chat.messages()[..] else { panic!("{:?}", chat.messages()) };
     assert_eq!(post["channel"], "C012AB3CD");
-    assert!(!post.to_string().contains("/a/"), "its readers cannot act in anybody's name: {post}");
+    assert!(
+        !post.to_string().contains("/a/"),
+        "a channel post should not contain personal action links: {post}"
+    );
 
     assert!(rig.ok(&["channel", "test", "ops"]).contains("sent"));
     chat.fail_once(slack::Failure::Error("channel_not_found"));
@@ -102,7 +105,7 @@ fn short_email_page_is_followed_by_resolution_email() {
 }
 
 #[test]
-fn upcoming_shift_sends_test_page_and_handoff_notice() {
+fn user_gets_test_page_and_handoff_notice_before_shift() {
     let phones = twilio::Server::start();
     let mut rig = Rig::prepare("");
     rig.configure(&(phones.config(&rig.secret_file("token", twilio::TOKEN)) + "callbacks = true\n"));

@@ -1,4 +1,4 @@
-//! ntfy: what is published, how responses are interpreted, and who can see topics and tokens.
+//! ntfy: what is published, and who can see topics and tokens.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -24,7 +24,7 @@ fn outcomes(rig: &Rig, incident: u64) -> Vec<(String, String)> {
 }
 
 #[test]
-fn a_page_is_published_once() {
+fn page_is_published_only_once() {
     let server = Server::start();
     let rig = Rig::start_with(&config(&server));
     page_by(&rig, "ann", "oncall-x7", None);
@@ -73,7 +73,7 @@ fn press(rig: &Rig, action: &Value) -> String {
 }
 
 #[test]
-fn a_button_reports_whether_it_worked() {
+fn action_button_gets_http_status_that_reflects_the_outcome() {
     const ANY_ORIGIN: &str = "access-control-allow-origin: *";
     let server = Server::start();
     let rig = Rig::start_with(&config(&server));
@@ -94,7 +94,8 @@ fn a_button_reports_whether_it_worked() {
     assert_eq!(status(&rig, 1), "acknowledged");
     assert_status(&actions[0], 200);
 
-    // A button sent by an earlier release still works, and other origins cannot read any web page.
+    // A button sent by an earlier release still works. Web pages get no CORS header, so other origins cannot read
+    // them.
     let mut earlier = actions[0].clone();
     earlier["url"] = server.published()[0]["click"].clone();
     let response = press(&rig, &earlier);

@@ -12,14 +12,15 @@ use pd_kit::rig::{Rig, event, poll};
 use serde_json::{Value, json};
 
 const LIMIT: Duration = Duration::from_secs(150);
-/// After each check, the server's clock is advanced by `CLOCK_STEP`, which shortens the delays between retries.
+/// The polling interval. After each check, the server's clock is advanced by `CLOCK_STEP`, which shortens the
+/// delays between retries.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 const CLOCK_STEP: Duration = Duration::from_secs(3);
-/// Longer than the retry period of any page.
+/// An outage duration that exceeds the retry period of any page.
 const LONG_OUTAGE: Duration = Duration::from_mins(12);
 
-/// Each failure, with text that `pd status` must include as its cause. The text is empty where the wording varies
-/// by provider.
+/// The provider failures to test, each paired with text that `pd status` must show as the cause. The text is empty
+/// if the wording varies by provider.
 const FAILURES: [(Failure, &str); 5] = [
     (Failure::RefusesConnections, "refused"),
     (Failure::Returns5xx, ""),
@@ -29,7 +30,7 @@ const FAILURES: [(Failure, &str); 5] = [
 ];
 
 #[test]
-fn every_channel_escalates_during_an_outage_and_pages_after_it() {
+fn outage_of_any_channel_causes_escalation_and_delivery_resumes_afterward() {
     std::thread::scope(|scope| {
         for (failure, cause) in FAILURES {
             for (length, outage) in [("short", Duration::ZERO), ("long", LONG_OUTAGE)] {
@@ -54,8 +55,8 @@ fn status_line(channel: Channel) -> Option<&'static str> {
     }
 }
 
-/// Runs one server with all channels. Each channel gets one incident with a working second level, and one with no
-/// second level.
+/// Runs one failure scenario on a single server with all channels. Each channel gets two incidents: one whose
+/// policy has a working second level, and one whose policy has no second level.
 fn run_case(failure: Failure, cause: &str, outage: Duration) {
     let applies = |channel: &Channel| failure != Failure::ReportsUndelivered || channel.spec().reports;
     let channels: Vec<_> = CHANNELS.into_iter().filter(applies).collect();
@@ -69,7 +70,7 @@ fn run_case(failure: Failure, cause: &str, outage: Duration) {
         covered.iter().all(|name| pages.iter().any(|page| page.contains(name.as_str())))
     });
     case.rig.advance_clock(outage);
-    case.wait_until("the incidents without a level 2 are unreached", |case| {
+    case.wait_until("the incidents without a level 2 are marked as unreached", |case| {
         case.unreached() >= alone.len() as u64 && alone.iter().all(|name| !case.has_paged(name))
     });
     case.wait_until("the status names each failing provider", |case| {
@@ -80,14 +81,18 @@ fn run_case(failure: Failure, cause: &str, outage: Duration) {
         };
         status.contains("unreached") && status_lines.iter().all(is_failing)
     });
-    assert!(covered.iter().all(|name| !case.has_paged(name)), "level 1 cannot have been reached");
+    assert!(
+        covered.iter().all(|name| !case.has_paged(name)),
+        "level 1 should not have been reached during the outage"
+    );
 
     case.recover();
     case.wait_until("level 1 is paged on every channel", |case| {
         alone.iter().all(|name| case.has_paged(name))
     });
     case.wait_until("no incident is unreached", |case| case.unreached() == 0);
-    // Accepting messages again does not prove that a provider delivers them.
+    // A provider that reported messages as undelivered is still shown as failing, because accepting messages again
+    // does not prove that it delivers them.
     let expects_ok = failure != Failure::ReportsUndelivered;
     case.wait_until("the status shows the recovery", |case| {
         let status = case.status();
@@ -139,7 +144,8 @@ impl Case {
         }
     }
 
-    /// Opens the incidents. Returns the names of those with a second level and of those without one.
+    /// Opens the incidents. Returns two lists of names: the incidents with a second level, and the incidents
+    /// without one.
     fn open_incidents(&mut self, channels: &[Channel]) -> (Vec<String>, Vec<String>) {
         user(&self.rig, "backup", &[("webhook", &self.second_level.url(), 0)]);
         let level = |name: &str| json!({"delay": "2h", "targets": [{"user": format!("{name}@example.com")}]});
@@ -185,7 +191,12 @@ impl Case {
             false
         });
         let paged: Vec<_> = self.responders.keys().filter(|name| !is_met && self.has_paged(name)).collect();
-        assert!(is_met, "not in time: {what}\npaged: {paged:?}\n{}\n{}", self.status(), self.rig.output());
+        assert!(
+            is_met,
+            "timed out waiting until {what}; paged: {paged:?}; status: {}; server output:\n{}",
+            self.status(),
+            self.rig.output()
+        );
     }
 
     fn report_failures(&mut self) {
@@ -207,7 +218,8 @@ impl Case {
         self.providers.recover();
     }
 
-    /// Whether the incident's timeline has a message to level 1 that was accepted and not reported as undelivered.
+    /// Returns whether the incident's timeline shows a message to level 1 that was accepted and not reported as
+    /// undelivered.
     fn has_paged(&self, name: &str) -> bool {
         let (user, ..) = &self.responders[name];
         let incidents = self.rig.list(&format!("/incidents?incident_key={name}"), "incidents");
@@ -233,7 +245,7 @@ impl Case {
 }
 
 #[test]
-fn a_team_channel_without_a_provider_gets_a_warning() {
+fn creating_team_channel_without_provider_prints_warning() {
     let rig = Rig::start();
     let created = rig.pd(&["channel", "create", "ops", "slack", "C012AB3CD"]);
     let warning = String::from_utf8_lossy(&created.stderr);

@@ -20,7 +20,7 @@ fn start(server: &Server) -> Rig {
 }
 
 #[test]
-fn a_confirmation_on_the_phone_acknowledges() {
+fn confirming_on_phone_acknowledges_incident() {
     let server = Server::start();
     let rig = start(&server);
     page_by(&rig, KIND, "ann", &key("ann"), None);

@@ -1,4 +1,5 @@
-//! Replying to an email notification: the reply link, how it handles link scanners, and the buttons on its page.
+//! Tests the reply link in email notifications, including its protection against link scanners and the buttons on
+//! its page.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -39,7 +40,7 @@ fn escalation_state(rig: &Rig) -> (String, bool) {
 }
 
 #[test]
-fn email_link_acknowledges_for_a_person_but_not_a_scanner() {
+fn email_link_lets_a_person_acknowledge_but_not_a_link_scanner() {
     let mut fixture = Fixture::prepare("");
     fixture.rig.set_env("PD_LOG", "trace");
     fixture.rig.up();
@@ -66,7 +67,7 @@ fn email_link_acknowledges_for_a_person_but_not_a_scanner() {
         let (status, response) = browse(rig, method, path, headers, "");
         assert_eq!(status, expected, "{method} {path}: {response}");
     }
-    // Some scanners press buttons, but they do not go on to press those on the confirmation page.
+    // Some link scanners press buttons, but they do not go on to press the button on the confirmation page.
     let (status, page) = browse(rig, "POST", &path, "", "choice=acknowledge");
     assert!(status == 200 && page.contains("Tap again to confirm"), "{page}");
     assert_eq!(escalation_state(rig), ("triggered".to_owned(), true));
@@ -93,7 +94,7 @@ fn email_link_acknowledges_for_a_person_but_not_a_scanner() {
 }
 
 #[test]
-fn links_from_before_restore_cannot_reach_reused_incident_number() {
+fn link_issued_before_restore_cannot_open_new_incident_with_same_number() {
     let mut fixture = Fixture::prepare("");
     fixture.rig.ignore_topology();
     fixture.rig.up();
@@ -103,7 +104,7 @@ fn links_from_before_restore_cannot_reach_reused_incident_number() {
     let [data, copy] =
         [fixture.rig.data(), &fixture.rig.home().join("copy")].map(|path| path.display().to_string());
     fixture.rig.ok(&["backup", "--data", &data, &copy]);
-    // Restore twice, because the second restore starts an epoch with the same number as the first.
+    // Restore twice, to cover the case in which both restores start an epoch with the same number.
     let mut earlier: Vec<String> = Vec::new();
     let mut lost_ids: Vec<String> = Vec::new();
     for round in 0..3 {
@@ -132,7 +133,8 @@ fn links_from_before_restore_cannot_reach_reused_incident_number() {
         let id = rig.rest("GET", "/incidents/1", None)["incident"]["id"].as_str().unwrap().to_owned();
         assert_eq!(rig.rest("GET", &format!("/incidents/{id}"), None)["incident"]["incident_number"], 1);
         lost_ids.push(id);
-        // Link timestamps have one-second resolution, and links issued after a restore are dated one second later.
+        // Wait before the next restore so that this round's links are dated before it. Link timestamps have
+        // one-second resolution, and links issued after a restore are dated one second later.
         std::thread::sleep(Duration::from_secs(2));
     }
 }

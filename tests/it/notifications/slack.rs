@@ -1,5 +1,4 @@
-//! Slack: how API errors are interpreted, reply buttons, and messages that are updated to show the incident's
-//! status.
+//! Slack: reply buttons, and messages that are updated to show the incident's status.
 
 use std::time::Duration;
 
@@ -13,7 +12,7 @@ use super::paging::{outcomes, page_by, status};
 const ANN: &str = "U012AB3CD";
 
 #[test]
-fn a_page_arrives_once() {
+fn page_is_delivered_only_once() {
     let server = Server::start();
     let mut rig = Rig::prepare("");
     rig.configure(&server.config(rig.home(), &[("token_file", TOKEN)]));
@@ -61,7 +60,7 @@ fn button_press_acknowledges_incident_and_updates_message() {
     let acknowledge = server.button_payload(0, "Acknowledge");
     assert_eq!(call_back(&address, &acknowledge, "another secret", now), 403);
     assert_eq!(call_back(&address, &acknowledge, SIGNING_SECRET, Duration::from_secs(600)), 403);
-    // A press in a channel is not accepted, because anyone could have made it.
+    // A button press in a shared channel is rejected, because anyone in the channel could have pressed the button.
     let mut shared = acknowledge.clone();
     shared["container"]["channel_id"] = json!("C012AB3CD");
     assert_eq!(call_back(&address, &shared, SIGNING_SECRET, now), 200);
@@ -74,7 +73,7 @@ fn button_press_acknowledges_incident_and_updates_message() {
     let shown = || server.messages()[0]["blocks"].to_string();
     rig.wait_until("the message shows it", LIMIT, || shown().contains("cknowledged by ann"));
     assert!(!shown().contains("\"Acknowledge\""), "{}", shown());
-    // Slack opens links itself, but still reports the button press.
+    // Slack opens a link button's URL itself, but still sends a callback for the press.
     assert_eq!(call_back(&address, &server.button_payload(0, "Open"), SIGNING_SECRET, now), 200);
 
     // The alert source resolves the incident.
@@ -101,7 +100,7 @@ fn button_press_acknowledges_incident_and_updates_message() {
 }
 
 #[test]
-fn buttons_work_without_a_public_address() {
+fn buttons_acknowledge_and_resolve_in_socket_mode() {
     let server = Server::start();
     let mut rig = Rig::prepare("");
     let secrets = [("token_file", TOKEN), ("app_token_file", APP_TOKEN)];
@@ -127,7 +126,7 @@ fn buttons_work_without_a_public_address() {
 }
 
 #[test]
-fn status_reports_socket_connection_failure() {
+fn socket_connection_failure_appears_in_status() {
     let server = Server::start();
     let mut rig = Rig::prepare("");
     rig.configure(&server.config(rig.home(), &[("token_file", TOKEN), ("app_token_file", "xapp-wrong")]));

@@ -1,4 +1,4 @@
-//! Microsoft Teams: how workflow responses are interpreted, and that a page is posted only once.
+//! Microsoft Teams: checks that a page is posted only once.
 
 use pd_kit::mocks::teams::{CONFIG, Failure, Server};
 use pd_kit::office::LIMIT;
@@ -7,7 +7,7 @@ use pd_kit::rig::Rig;
 use super::paging::{outcomes, page_by};
 
 #[test]
-fn a_page_is_posted_once() {
+fn page_is_posted_only_once() {
     let server = Server::start();
     let rig = Rig::start_with(CONFIG);
     // The card is accepted but the response is lost, so it is not retried.
@@ -28,7 +28,7 @@ fn a_page_is_posted_once() {
 }
 
 #[test]
-fn a_retired_url_gets_a_warning_when_it_is_added_changed_or_checked() {
+fn retired_workflow_url_triggers_warning() {
     const WARNING: &str = "retired Teams workflow URLs on logic.azure.com";
     let retired =
         "https://prod-05.westeurope.logic.azure.com/workflows/6f/triggers/manual/paths/invoke?sig=x";

@@ -11,7 +11,8 @@ use super::paging::{outcomes, page_by, status};
 
 const ANN: i64 = 5_000_000_042;
 
-/// Starts a server that pages Ann through this bot, and waits until the first incident has been sent to her.
+/// Starts a server that pages Ann through the mock bot, and waits until the page for the first incident has been
+/// sent.
 fn paging_ann(server: &Server) -> Rig {
     let mut rig = Rig::prepare("");
     let token = rig.secret_file("telegram-token", TOKEN);
@@ -25,7 +26,7 @@ fn paging_ann(server: &Server) -> Rig {
 }
 
 #[test]
-fn a_button_acknowledges() {
+fn button_press_acknowledges_incident() {
     let server = Server::start();
     let mut rig = Rig::prepare("");
     let token = rig.home().join("telegram-token");
@@ -66,7 +67,7 @@ fn a_button_acknowledges() {
 }
 
 #[test]
-fn reply_applies_to_incident_of_quoted_message() {
+fn reply_acts_on_the_incident_in_the_quoted_message() {
     let server = Server::start();
     let rig = paging_ann(&server);
     // Advance the clocks so that the second page is not delayed for bundling.
@@ -82,7 +83,7 @@ fn reply_applies_to_incident_of_quoted_message() {
 }
 
 #[test]
-fn flood_from_strangers_does_not_block_replies() {
+fn message_flood_from_unknown_chats_does_not_block_replies() {
     let server = Server::start();
     let mut rig = paging_ann(&server);
     rig.kill9();
@@ -98,7 +99,7 @@ fn flood_from_strangers_does_not_block_replies() {
 }
 
 #[test]
-fn status_reports_malformed_poll_response() {
+fn malformed_poll_response_appears_in_status() {
     let server = Server::start();
     server.garble_updates(json!({"ok": true}));
     let rig = paging_ann(&server);
@@ -108,7 +109,7 @@ fn status_reports_malformed_poll_response() {
 }
 
 #[test]
-fn a_topic_can_be_named_on_the_command_line() {
+fn cli_accepts_topic_in_chat_address() {
     let server = Server::start();
     let rig = paging_ann(&server);
     rig.ok(&["user", "contact", "add", "me", "telegram", "-1001234/14", "--label", "ops"]);

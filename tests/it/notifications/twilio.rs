@@ -1,4 +1,4 @@
-//! Twilio: how API responses are interpreted, who is contacted next, and replies by SMS and keypad.
+//! Twilio: who is contacted after a failure, and replies by SMS and keypad.
 
 mod polling;
 
@@ -83,7 +83,7 @@ fn phone(number: &str) -> impl FnMut(&Rig, &str) -> String {
 }
 
 #[test]
-fn sms_replies_cover_several_pages_and_auto_responders_are_limited() {
+fn sms_reply_targets_latest_page_and_auto_responders_are_throttled() {
     let server = Server::start();
     let rig = start(&server, "callbacks = true");
     user(&rig, "ann", &[("sms", "+52 55 1234 5678", 0)]);
@@ -111,7 +111,7 @@ fn sms_replies_cover_several_pages_and_auto_responders_are_limited() {
 }
 
 #[test]
-fn escalated_page_says_who_escalated_and_why() {
+fn escalated_page_includes_who_escalated_and_why() {
     let server = Server::start();
     let rig = start(&server, "callbacks = true");
     page(&rig, &[user(&rig, "erin", &[("sms", ANN, 0)]), user(&rig, "bob", &[("sms", BOB, 0)])]);
@@ -123,7 +123,7 @@ fn escalated_page_says_who_escalated_and_why() {
 }
 
 #[test]
-fn reply_works_after_crash_between_sending_and_recording_page() {
+fn reply_acknowledges_even_if_server_crashed_before_recording_the_sms() {
     let server = Server::start();
     let mut rig = start(&server, "callbacks = true\ntimeout = '30s'");
     user(&rig, "ann", &[("sms", ANN, 0)]);
@@ -136,7 +136,7 @@ fn reply_works_after_crash_between_sending_and_recording_page() {
 }
 
 #[test]
-fn stop_opt_out_warns_user_and_is_reported_until_start() {
+fn sms_opt_out_is_reported_until_user_sends_start() {
     let server = Server::start();
     let rig = start(&server, "callbacks = true");
     let ann = user(&rig, "ann", &[("sms", ANN, 0), ("phone", ANN, 5)]);
@@ -206,7 +206,7 @@ fn undelivered_sms_falls_back_to_call_then_next_level() {
 }
 
 #[test]
-fn no_message_is_lost_or_repeated() {
+fn sms_is_retried_only_if_definitely_not_accepted() {
     let server = Server::start();
     let rig = start(&server, "callbacks = true");
     let ann = user(&rig, "ann", &[("sms", ANN, 0)]);

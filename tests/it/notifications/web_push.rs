@@ -1,4 +1,4 @@
-//! Web Push, from the server's encryption to the button in the notification.
+//! Tests Web Push end to end, from encryption on the server to the button in the notification.
 
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ fn throttled_push_is_retried_and_expired_subscription_is_reported() {
 }
 
 #[test]
-fn server_errors_are_retried_with_the_same_id_and_vapid_token() {
+fn push_is_retried_after_5xx_with_same_id_and_vapid_token() {
     for status in [500, 502, 504] {
         let office = office();
         let subscription = subscribe(&office, &mut signed_in(&office, "bob"));
@@ -59,7 +59,7 @@ fn server_errors_are_retried_with_the_same_id_and_vapid_token() {
 }
 
 #[test]
-fn the_reason_for_a_rejected_push_is_logged() {
+fn push_rejection_reason_is_logged() {
     let office = office();
     let subscription = subscribe(&office, &mut signed_in(&office, "bob"));
     subscription.service.reply_with(Reply::Error(403, r#"{"reason":"BadJwtToken"}"#));
@@ -69,7 +69,7 @@ fn the_reason_for_a_rejected_push_is_logged() {
 }
 
 #[test]
-fn push_survives_applying_an_older_file_and_a_renewed_subscription() {
+fn push_is_delivered_after_applying_stale_config_and_resubscribing() {
     let office = office();
     office.run("pd export > team.toml");
     let mut bob = signed_in(&office, "bob");
@@ -94,7 +94,7 @@ fn evicting_a_session_removes_its_push_subscription() {
 }
 
 #[test]
-fn push_survives_new_sign_in_but_not_session_revocation() {
+fn push_subscription_survives_new_sign_in_but_not_session_revocation() {
     let office = office();
     let mut bob = signed_in(&office, "bob");
     let subscription = subscribe(&office, &mut bob);

@@ -13,7 +13,7 @@ fn start() -> Rig {
     start_with_timeout(crate::support::fixture::TIMEOUT)
 }
 
-/// Starts a server with the given webhook timeout. Tests with hanging receivers use a short one.
+/// Starts a server with the given webhook timeout. Tests with hanging receivers use a short timeout.
 fn start_with_timeout(timeout: &str) -> Rig {
     Rig::start_with(&format!("[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\ntimeout = \"{timeout}\"\n"))
 }
@@ -34,7 +34,8 @@ fn subscribed_events_are_signed_and_delivered_in_order() {
     let rig = start();
     let all = Server::start();
     let few = Server::start();
-    // Without a terminal, the first level reaches no one, so the incident escalates immediately.
+    // Subscribe only to these event types, to exclude escalation events. The server has no terminal to print pages
+    // on, so the first level reaches no one and the incident escalates immediately.
     let chosen = ["triggered", "acknowledged", "annotated", "resolved"]
         .map(|event_type| ["--event", event_type])
         .concat();
@@ -59,7 +60,11 @@ fn subscribed_events_are_signed_and_delivered_in_order() {
     assert_eq!(requests[2].json()["event"]["data"]["content"], "looking");
     let resolved = few.wait_for(1, SOON);
     assert_eq!(types(&resolved), ["incident.resolved"]);
-    assert_eq!(resolved[0].json()["event"]["id"], requests[3].json()["event"]["id"], "an event has one id");
+    assert_eq!(
+        resolved[0].json()["event"]["id"],
+        requests[3].json()["event"]["id"],
+        "an event should have the same ID for every subscription"
+    );
 
     let shown: Value = serde_json::from_str(&rig.ok(&["webhook", "show", "all", "-o", "json"])).unwrap();
     assert_eq!(shown["delivery_method"]["secret"], Value::Null);
@@ -98,7 +103,7 @@ fn failing_receiver_is_retried_without_delaying_others() {
 }
 
 #[test]
-fn persistently_rejecting_receiver_is_disabled_until_reenabled() {
+fn repeated_rejections_disable_subscription_until_reenabled() {
     let rig = start();
     let receiver = Server::start();
     subscribe(&rig, &receiver, &["--description", "gone", "--event", "triggered"]);
@@ -110,7 +115,7 @@ fn persistently_rejecting_receiver_is_disabled_until_reenabled() {
     assert!(poll(SOON, || rig.ok(&["webhook", "list"]).contains("failed")), "{}", rig.output());
     receiver.reply_with(Reply::Normal);
     rig.trigger("d");
-    rig.wait_until("its incident opens", SOON, || rig.list("/incidents", "incidents").len() >= 4);
+    rig.wait_until("the fourth incident is opened", SOON, || rig.list("/incidents", "incidents").len() >= 4);
     rig.ok(&["webhook", "enable", "gone"]);
     rig.trigger("e");
     let requests = receiver.wait_for(4, SOON);

@@ -1,4 +1,5 @@
-//! On-call agendas, times in the reader's time zone, and overrides and invitations in the web app.
+//! Tests of on-call agendas, of showing times in the viewer's time zone, and of creating overrides and invitations
+//! in the web app.
 
 use std::process::Command;
 
@@ -38,7 +39,7 @@ fn terminal(office: &Office, line: &str) -> Screen {
 }
 
 #[test]
-fn shifts_are_listed_by_day_in_the_readers_zone() {
+fn shifts_are_listed_by_day_in_viewer_time_zone() {
     let office = office();
     as_cleo(&office, "away 'jan 19-20'");
     office.run("pd override create primary --user bob --start 2041-01-16T20:00Z --for 4h");
@@ -94,7 +95,7 @@ Sat 19 Jan – Sun 20 Jan
 }
 
 #[test]
-fn tables_show_dates_in_the_readers_zone() {
+fn tables_show_dates_in_viewer_time_zone() {
     let office = office();
     assert_contains_all(
         &as_cleo(&office, "away 'jan 21..jan 25'"),
@@ -109,7 +110,7 @@ fn tables_show_dates_in_the_readers_zone() {
 }
 
 #[test]
-fn terminal_asks_about_zones_and_backwards_ranges() {
+fn cli_prompts_on_ambiguous_zone_or_reversed_range() {
     let office = office();
     let create = "override create primary --user me --start 'thursday 9am' --for 2h";
     assert_contains_all(
@@ -139,7 +140,7 @@ fn terminal_asks_about_zones_and_backwards_ranges() {
 }
 
 #[test]
-fn schedule_is_inferred_from_the_shift() {
+fn omitted_schedule_is_inferred_from_the_users_shifts() {
     let office = office();
     office.run("pd schedule create database --weekly cleo,bob --at 'monday 17:00' --zone UTC");
     assert_contains_all(
@@ -155,7 +156,7 @@ fn schedule_is_inferred_from_the_shift() {
 }
 
 #[test]
-fn rotation_changes_from_a_later_date() {
+fn future_rotation_change_leaves_earlier_shifts_unchanged() {
     let office = office();
     let shifts = |range: &str| office.run(&format!("pd shifts '{range}' --schedule primary --zone UTC"));
     let before = shifts("jan 9..jan 31");
@@ -173,7 +174,7 @@ fn rotation_changes_from_a_later_date() {
 }
 
 #[test]
-fn overrides_in_the_app_and_the_tui_warn_about_conflicts() {
+fn app_and_tui_warn_about_override_conflicts() {
     let office = office();
     as_cleo(&office, "away 'jan 8..jan 10'");
     let mut bob = signed_in(&office, "bob");
@@ -204,7 +205,7 @@ fn overrides_in_the_app_and_the_tui_warn_about_conflicts() {
 }
 
 #[test]
-fn app_shows_a_backup_as_off_call() {
+fn app_shows_backup_responder_as_off_call() {
     let office = office();
     let mut cleo = signed_in(&office, "cleo");
     for path in ["/app/", "/app/on_call"] {
@@ -216,7 +217,7 @@ fn app_shows_a_backup_as_off_call() {
 }
 
 #[test]
-fn manager_invites_only_new_users_with_lesser_roles() {
+fn manager_can_only_invite_new_users_with_lower_roles() {
     let office = office();
     let mut bob = signed_in(&office, "bob");
     let mut dan = signed_in(&office, "dan");

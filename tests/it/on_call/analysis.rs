@@ -1,4 +1,4 @@
-//! `pd check`, `pd simulate` and `pd explain`, with the real binary.
+//! End-to-end tests of `pd check`, `pd simulate` and `pd explain`.
 
 use std::time::Duration;
 
@@ -41,7 +41,7 @@ fn add_webhook(rig: &Rig, hook: &http::Server, user: &str, minutes: u64) {
 }
 
 #[test]
-fn check_simulate_and_explain_report_who_is_paged() {
+fn check_simulate_and_explain_commands_describe_who_is_paged() {
     let hook = http::Server::start();
     let rig = Rig::start_with("[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n");
     // This server has neither a terminal nor an email relay, so no one can be reached.
@@ -49,7 +49,8 @@ fn check_simulate_and_explain_report_who_is_paged() {
     assert_contains(
         &report,
         &[
-            // On a slow machine the service `pd` may have an incident by now.
+            // On a slow machine, the service `pd` may already have an incident, so the list of services is not
+            // matched.
             "problem: policy default (services: ",
             "): never reaches anyone",
             "the last resort",
@@ -86,7 +87,10 @@ fn check_simulate_and_explain_report_who_is_paged() {
     let all = check["findings"].as_array().unwrap().iter();
     let mentions =
         all.filter(|finding| finding["summary"].as_str().unwrap().contains("for schedule Primary")).count();
-    assert_eq!(mentions, 1, "neither of the level nor of the schedule as well: {check}");
+    assert_eq!(
+        mentions, 1,
+        "the gap should be reported once, not again for the level or the schedule: {check}"
+    );
     assert!(!check.to_string().contains("schedule_gap"), "{check}");
     let span = &gap["spans"][0];
     assert!(
@@ -127,7 +131,7 @@ fn check_simulate_and_explain_report_who_is_paged() {
     );
     let simulation = parse_json(&pd(&rig, &["simulate", "--summary", "disk full", "-o", "json"], 0));
     assert_eq!((&simulation["end"], &simulation["route"]["outcome"]), (&json!("exhausted"), &json!("opens")));
-    assert!(rig.list("/incidents", "incidents").is_empty(), "nothing was stored");
+    assert!(rig.list("/incidents", "incidents").is_empty(), "no incident should be stored");
 
     pd(&rig, &["override", "create", "primary", "--user", &admin, "--for", "4h"], 0);
     assert_eq!(rig.post_event(&body).status, 202);

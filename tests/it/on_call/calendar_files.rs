@@ -1,5 +1,5 @@
-//! Importing holidays and time off from calendar files written by other applications, and their effect on
-//! schedules.
+//! Tests of importing holidays and time off from third-party calendar files, and of how the imported time off
+//! affects schedules.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 
 use crate::support::command_line::{pd, run};
 
-/// Returns next year. Tests use it because past absences are not kept.
+/// Returns the number of next year. Tests put their absences in that year, because the server does not keep past
+/// absences.
 fn next_year() -> u16 {
     SystemClock::new().now().to_iso()[..4].parse::<u16>().unwrap() + 1
 }
@@ -69,18 +70,26 @@ fn import_reads_third_party_calendars_and_reports_skipped_events() {
         "New Moon has no duration, so it does not count as time off",
         "old custom stops recurring before its start date",
     ] {
-        assert!(output.contains(part), "no `{part}` in {output}");
+        assert!(output.contains(part), "expected `{part}` in {output}");
     }
     let import = |file: &str, user: &str| {
         absences(&pd(&rig, &format!("calendar import {file} --name away --user {user} -o json")))
     };
-    assert_eq!(import("holidays.ics", "mia"), ["04-30T22:00:00Z 05-01T22:00:00Z"], "her own day");
-    assert_eq!(import("holidays.ics", "yui"), ["04-30T15:00:00Z 05-01T15:00:00Z"], "and hers");
+    assert_eq!(
+        import("holidays.ics", "mia"),
+        ["04-30T22:00:00Z 05-01T22:00:00Z"],
+        "an all-day event should use Mia's time zone"
+    );
+    assert_eq!(
+        import("holidays.ics", "yui"),
+        ["04-30T15:00:00Z 05-01T15:00:00Z"],
+        "an all-day event should use Yui's time zone"
+    );
     assert_eq!(import("leave.ics", "mia"), ["07-06T06:00:00Z 07-09T16:00:00Z"]);
     assert_eq!(
         import("leave.ics", "yui"),
         ["07-06T06:00:00Z 07-09T16:00:00Z"],
-        "a time in a zone is the same for all"
+        "an event with an explicit time zone should be the same for every user"
     );
 
     // The same file in the encodings that Windows applications use.
@@ -103,13 +112,13 @@ fn import_reads_third_party_calendars_and_reports_skipped_events() {
 
 /// The layer has two users in different time zones, who share the same holiday.
 #[test]
-fn import_warns_when_everyone_in_a_layer_is_off() {
+fn import_warns_when_everyone_in_a_layer_is_on_time_off() {
     let rig = Rig::start();
     let users = [create_user(&rig, "mia", "Europe/Berlin"), create_user(&rig, "yui", "Asia/Tokyo")];
     let members: Vec<_> =
         users.iter().map(|id| json!({"user": {"id": id, "type": "user_reference"}})).collect();
     let day = SystemClock::new().now().plus(Duration::from_secs(10 * 86_400)).to_iso()[..10].to_owned();
-    // The handoff is at the end of that day, so that one user is on call until then.
+    // The handoff is at the end of the holiday, so the same user is on call for the whole time until then.
     let first = "2026-01-05T09:00:00Z";
     let handoff = format!("{day}T23:30:00Z");
     let schedule = json!({"schedule": {"name": "Primary", "time_zone": "UTC", "schedule_layers": [
@@ -137,7 +146,7 @@ fn import_warns_when_everyone_in_a_layer_is_off() {
             "1 event in holidays for yui\n",
             "everyone is on time off in Days of Primary",
         ] {
-            assert!(output.contains(part), "no `{part}` in {output}");
+            assert!(output.contains(part), "expected `{part}` in {output}");
         }
         assert!(output.contains("stays in the schedule, but is paged only if nobody else"), "{output}");
     }
@@ -149,14 +158,18 @@ fn import_warns_when_everyone_in_a_layer_is_off() {
         None,
     );
     let absent = &shown["schedule"]["final_schedule"]["absent_layers"];
-    assert_eq!(absent[0]["end"], format!("{day}T15:00:00Z"), "her day ends first: {absent}");
+    assert_eq!(
+        absent[0]["end"],
+        format!("{day}T15:00:00Z"),
+        "the period when both are off should end with Yui's holiday, which ends first: {absent}"
+    );
     let chart = pd(&rig, &format!("schedule show primary --since {day} --days 1 --width 80"));
     assert!(chart.contains("everyone is on time off in Days from "), "{chart}");
     let (found, _, _) = run(&rig, "check");
     assert!(found.contains("schedule Primary: everyone in layer Days is off at the same time; "), "{found}");
 }
 
-/// A very short recurrence rule can describe an event that repeats every second forever.
+/// A short recurrence rule is enough to describe an event that repeats every second forever.
 #[test]
 fn recurrence_bomb_does_not_exhaust_server_memory() {
     let rig = Rig::start();

@@ -18,7 +18,7 @@ macro_rules! leave {
 }
 
 #[test]
-fn calendar_is_refreshed_and_keeps_content_when_refresh_fails() {
+fn failed_calendar_refresh_keeps_previous_content() {
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     let provider = Server::start();
     provider.reply_with(leave!("20410114", "20410116"));
@@ -61,8 +61,8 @@ fn calendar_at_private_address_must_be_allowlisted() {
     assert_eq!(provider.connections(), 0);
 }
 
-/// Builds a feed of all-day events in January 2041. Each event is a title, its first day, and the day after its
-/// last.
+/// Builds a calendar feed of all-day events in January 2041. Each event is given as its title, its start day and
+/// its exclusive end day.
 macro_rules! feed {
     ($(($title:literal, $start:literal, $end:literal)),+) => {
         Reply::Text(concat!(
@@ -85,7 +85,7 @@ fn time_off(office: &Office) -> Vec<String> {
 }
 
 #[test]
-fn company_feed_matches_users_by_name_and_keeps_filter_on_refresh() {
+fn company_feed_events_are_matched_to_users_by_name_after_refresh() {
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     let provider = Server::start();
     provider.reply_with(feed![
@@ -137,7 +137,7 @@ fn company_feed_matches_users_by_name_and_keeps_filter_on_refresh() {
 }
 
 #[test]
-fn exchange_feed_counts_only_out_of_office_events() {
+fn only_out_of_office_exchange_events_count_as_time_off() {
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     let events =
         [("Busy", "BUSY", 14), ("Tentative", "TENTATIVE", 15), ("Away", "OOF", 16), ("Free", "FREE", 17)];
@@ -165,7 +165,7 @@ fn exchange_feed_counts_only_out_of_office_events() {
 }
 
 #[test]
-fn unfiltered_calendar_is_unchanged_until_suggested_fix_is_run() {
+fn check_suggests_command_that_fixes_unfiltered_calendar() {
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     let provider = Server::start();
     provider.reply_with(feed![("bob (Vacation - 2 days)", "14", "16")]);
@@ -210,7 +210,8 @@ fn ambiguous_events_leave_everyone_on_call_and_are_reported() {
         &["with 1 event", "unmatched names: Annie (1 event); Yara (1 event)"],
     );
 
-    // Simulate an upgrade from 0.4.0: after a refresh, an event that applied to all users applies to none.
+    // Simulate an upgrade from 0.4.0: the calendar's event applies to all of its users at first, but after a
+    // refresh it matches none of them.
     provider.reply_with(feed![("Company holiday", "16", "17")]);
     office.run(&import);
     assert_eq!(time_off(&office).len(), 2);
@@ -218,7 +219,7 @@ fn ambiguous_events_leave_everyone_on_call_and_are_reported() {
     for _ in 0..2 {
         let downloads = provider.requests().len();
         office.wait(Duration::from_hours(1));
-        office.rig.wait_until("the refresh", LIMIT, || {
+        office.rig.wait_until("the calendar is refreshed", LIMIT, || {
             provider.requests().len() > downloads && time_off(&office).is_empty()
         });
     }
@@ -250,7 +251,7 @@ fn ambiguous_events_leave_everyone_on_call_and_are_reported() {
 }
 
 #[test]
-fn importing_again_replaces_the_calendars_of_all_time_zones() {
+fn reimport_replaces_earlier_calendars_in_all_time_zones() {
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     let provider = Server::start();
     office
@@ -272,7 +273,7 @@ fn importing_again_replaces_the_calendars_of_all_time_zones() {
 }
 
 #[test]
-fn a_responder_can_change_only_their_own_calendar() {
+fn responder_can_change_only_their_own_calendar() {
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     let provider = Server::start();
     office.run("for name in bob cleo; do pd user create $name@example.org --zone UTC --role responder; done");

@@ -1,4 +1,4 @@
-//! A month in the life of a team of eight in two time zones, managed entirely with commands.
+//! A month-long scenario in which a team of eight in two time zones manages on-call entirely from the CLI.
 
 use pd_kit::mocks::ntfy;
 use pd_kit::office::{LIMIT, Office, assert_contains_all, link};
@@ -8,15 +8,15 @@ const BERLIN: [&str; 4] = ["anke", "bob", "cleo", "dan"];
 const SINGAPORE: [&str; 4] = ["eva", "fen", "gus", "ida"];
 
 #[test]
-fn team_manages_on_call_for_a_month() {
-    // A Monday.
+fn month_of_team_changes_keeps_check_passing_without_stray_emails() {
+    // The scenario starts on a Monday.
     let office = Office::open_at(Some("2041-01-07T13:00:00Z"), "");
     let phones = ntfy::Server::start();
     set_up(&office, &phones);
     for step in [member_joins, take_time_off, request_cover, hand_off, change_rotation, member_leaves] {
         step(&office, &phones);
         assert_contains_all(&office.run("pd check --strict"), &["ok"]);
-        assert_eq!(office.unread_subjects(), [""; 0], "nobody is told what does not concern them");
+        assert_eq!(office.unread_subjects(), [""; 0], "nobody should receive unrelated emails");
     }
 }
 
@@ -50,7 +50,7 @@ fn on_call(office: &Office, at: &str) -> String {
     list.trim().to_lowercase()
 }
 
-/// Checks that each of these users was notified of both gained and lost shifts.
+/// Checks that each of these users was notified both of shifts that they gained and of shifts that they lost.
 fn expect_shift_notices(office: &Office, names: &[&str]) {
     for name in names {
         office.wait_for_email(name, "You are on call for sun");
@@ -73,7 +73,7 @@ fn join(office: &Office, phones: &ntfy::Server, name: &str) {
     browser.press(&profile, "Send me a test page", &[]).shows(200, &["A test page is on its way"]);
     office.wait_for_email(name, "est");
     let test_page = || phones.published().into_iter().find(|message| message["topic"] == name);
-    office.rig.wait_until("the telephone rings", LIMIT, || test_page().is_some());
+    office.rig.wait_until("the test page reaches the phone", LIMIT, || test_page().is_some());
     let page = browser.open(test_page().unwrap()["click"].as_str().unwrap());
     browser.press(&page, "Confirm receipt", &[]);
     browser.open(&office.url("/app/me")).shows(200, &["✓ Test page acknowledged at"]);

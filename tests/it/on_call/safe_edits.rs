@@ -1,4 +1,4 @@
-//! Edits to policies and shifts that could leave someone unpaged.
+//! Edits to policies and shifts that could cause a missed page.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ fn office() -> Office {
 }
 
 #[test]
-fn removing_the_current_level_pages_the_next_one() {
+fn incident_still_escalates_after_its_current_level_is_removed() {
     let office = office();
     office.run("pd policy create ops bob cleo; pd service create shop --policy ops");
     office.trigger("shop", "checkout is down");
@@ -22,7 +22,7 @@ fn removing_the_current_level_pages_the_next_one() {
 }
 
 #[test]
-fn overrides_swaps_and_the_check_warn_about_conflicts() {
+fn override_swap_and_check_commands_warn_about_conflicts() {
     let office = office();
     office.run(
         "pd schedule create primary --weekly bob,cleo --zone UTC; pd schedule create backup --weekly cleo,bob --zone UTC
@@ -75,7 +75,7 @@ fn edits_and_offboarding_do_not_change_past_on_call_hours() {
 }
 
 #[test]
-fn level_pages_the_current_members_of_a_team() {
+fn level_targeting_a_team_notifies_its_current_members() {
     let office = office();
     office.run(
         "pd team create ops; pd team set ops --add bob; pd schedule create ops --weekly dan --zone UTC
@@ -100,7 +100,7 @@ fn level_pages_the_current_members_of_a_team() {
 }
 
 #[test]
-fn a_team_channel_announces_handoffs() {
+fn team_channel_announces_handoffs() {
     let office = office();
     office.run(
         "pd schedule create primary --daily bob,cleo --at 9:00 --zone Europe/Berlin
@@ -115,7 +115,7 @@ fn a_team_channel_announces_handoffs() {
 }
 
 #[test]
-fn plans_point_out_the_side_effects_of_schedule_edits() {
+fn plans_warn_about_side_effects_of_schedule_edits() {
     let office = office();
     assert_contains_all(
         &office
@@ -155,7 +155,7 @@ fn policy_and_team_edits_warn_about_conflicts() {
 }
 
 #[test]
-fn the_shifts_of_deleted_schedules_and_offboarded_users_can_be_looked_up() {
+fn shift_history_survives_schedule_deletion_and_offboarding() {
     let office = office();
     let created = office.run(
         r#"pd apply -f - --yes 2>&1 <<'END'
@@ -188,7 +188,7 @@ END"#,
 }
 
 #[test]
-fn time_off_warns_if_nobody_is_left_to_stand_in() {
+fn time_off_warns_when_nobody_can_cover() {
     let office = office();
     office.run("pd schedule create primary --weekly bob,cleo --zone UTC");
     assert!(!office.run("pd away 'Jan 10-12' --user bob --yes 2>&1").contains("everyone is on time off"));

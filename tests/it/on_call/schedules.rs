@@ -1,4 +1,4 @@
-//! Schedule commands, with a real server.
+//! Tests of the schedule commands against a real server.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ fn set_up(rig: &Rig) -> String {
 }
 
 #[test]
-fn schedules_are_shown_and_overridden() {
+fn schedules_can_be_shown_and_overridden() {
     let rig = Rig::start();
     set_up(&rig);
     assert_contains_all(&pd(&rig, "schedule list"), &["Primary\tEurope/Berlin\tann\tP"]);
@@ -117,7 +117,7 @@ fn on_call_user_is_listed_and_paged() {
         &["\"summary\": \"bob\""],
     );
     assert_eq!(rig.trigger("disk").status, 202);
-    rig.wait_until("the story of the page", Duration::from_secs(60), || {
+    rig.wait_until("the timeline shows why Bob was paged", Duration::from_secs(60), || {
         let output = rig.pd(&["show", "disk"]);
         let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
         stdout.contains("Level 1 paged bob") && stdout.contains("bob was on call for Primary (override)")

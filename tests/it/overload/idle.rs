@@ -1,4 +1,4 @@
-//! Resource usage of an idle server, and of one with ten thousand idle connections.
+//! Resource usage of an idle server, and of a server that holds ten thousand idle connections.
 
 use std::io::{ErrorKind, Write as _};
 use std::net::TcpStream;
@@ -30,7 +30,7 @@ fn idle_connections_use_little_memory_and_do_not_block_events() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
     let count = maximum.map_or(CONNECTIONS, |limit| CONNECTIONS.min(limit.saturating_sub(RESERVED_FDS)));
-    assert!(count >= 1_000, "the limit of open files is too low to try this: {maximum:?}");
+    assert!(count >= 1_000, "the open file limit is too low for this test: {maximum:?}");
 
     let rig = Rig::start_alone("[limits]\nclient_timeout = \"10m\"\n");
     // Warm up threads and caches before the first measurement.
@@ -41,14 +41,15 @@ fn idle_connections_use_little_memory_and_do_not_block_events() {
     let connections: Vec<TcpStream> = (0..count)
         .map(|n| {
             let mut stream = TcpStream::connect(&rig.context().address).unwrap();
-            // Some clients send half of a request line.
+            // Some clients send an incomplete request line.
             if n % 3 == 0 {
                 stream.write_all(b"POST /v2/enqueue HTT").unwrap();
             }
             stream
         })
         .collect();
-    // Connections are accepted in order, so once a later one succeeds, all of the idle ones have been accepted.
+    // Connections are accepted in order, so once a request on a later connection succeeds, all the idle connections
+    // have been accepted.
     for n in 0..20 {
         assert_eq!(rig.trigger(&format!("meanwhile-{n}")).status, 202);
     }
@@ -63,10 +64,10 @@ fn idle_connections_use_little_memory_and_do_not_block_events() {
     assert_eq!(rig.trigger("after").status, 202);
 }
 
-/// Reads every store file once, so that later reads do not count as writes.
+/// Reads every store file once, so that the kernel does not count the server's later reads as writes.
 ///
-/// The kernel charges the first reader after a write for two updates: the file's access time, and SQLite's read
-/// mark in the memory-mapped `-shm` file. Later readers change neither.
+/// The first read after a write causes two updates, which the kernel attributes to the reading process: the file's
+/// access time, and SQLite's read mark in the memory-mapped `-shm` file. Later reads cause neither update.
 fn read_stores(rig: &Rig) {
     for file in list_files(rig.data()) {
         let path = rig.data().join(file);
@@ -84,7 +85,8 @@ fn idle_server_writes_nothing_and_rarely_wakes_up() {
     let rig = Rig::start_alone("");
     assert_eq!(rig.trigger("one").status, 202);
     rig.wait_until_idle();
-    // No one can be reached in this setup, so the incident would be retried unless it is acknowledged.
+    // No one can be reached in this setup, so the server would keep retrying the page unless the incident is
+    // acknowledged.
     rig.ok(&["ack", "1"]);
     rig.wait_until_idle();
     std::thread::sleep(Duration::from_secs(5));
@@ -105,14 +107,15 @@ fn idle_server_writes_nothing_and_rarely_wakes_up() {
         files.sort();
         files
     };
-    // A background job reads the stores at a random time, so this test must be their first reader.
+    // A background job in the server reads the stores at a random time. Read them first, so that the job's read is
+    // not counted as a write.
     read_stores(&rig);
     let bytes = written(rig.pid());
     let files = modified();
     // The server's timers cause about 25 wakeups per second.
     assert_idle(rig.pid(), Duration::from_secs(12), 100);
-    assert_eq!(written(rig.pid()), bytes, "something was written");
-    assert_eq!(modified(), files, "something was written");
+    assert_eq!(written(rig.pid()), bytes, "an idle server should not write to disk");
+    assert_eq!(modified(), files, "an idle server should not modify files");
     let resident = status_kib(rig.pid(), "VmRSS:");
     assert!(resident < 120 * 1024, "{resident} KiB");
     // Most of the resident memory is the code of the unoptimized binary.

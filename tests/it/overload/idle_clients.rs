@@ -1,4 +1,4 @@
-//! Events are still accepted and pages are still sent while many clients send little or nothing.
+//! The server keeps accepting events and sending pages while many connected clients send little or no data.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
@@ -9,14 +9,14 @@ use pd_kit::rig::poll;
 use crate::support::fixture::{ContactMethod, Fixture, SOON};
 use crate::support::raw_connection::{RawConnection, status};
 
-/// Number of idle clients, which exceeds every connection limit in these tests.
+/// Number of idle clients. It is higher than every connection limit in these tests.
 const CLIENTS: usize = 60;
 /// Maximum time to accept an event while idle clients are connected. It is shorter than the server's client
 /// timeout.
 const ACCEPT_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// Checks that an event is accepted promptly and that its page is sent. The page uses a webhook, which is not
-/// delayed for bundling.
+/// Checks that an event is accepted promptly and that its page is sent. The page uses a webhook because webhook
+/// notifications are not delayed for bundling.
 fn assert_pages(fixture: &Fixture, key: &str) {
     let clock = SystemClock::new();
     let start = clock.monotonic();
@@ -52,15 +52,19 @@ fn idle_clients_do_not_block_events() {
     fixture.set_levels(&[(&ann, 60.0)]);
     let mut silent = connect_all(&fixture, "");
     assert_pages(&fixture, "db1");
-    // Repeat with request heads that are never completed, and with clients that stay connected after their
-    // response.
+    // Repeat with clients that never finish sending their request headers, and with clients that stay connected
+    // after receiving a response.
     let heads = connect_all(&fixture, "POST /v2/enqueue HTTP/1.1\r\nhost: p");
     assert_pages(&fixture, "db2");
     let keep_alive = connect_all(&fixture, "GET /health HTTP/1.1\r\nhost: pd\r\n\r\n");
     assert_pages(&fixture, "db3");
     let http2 = connect_all(&fixture, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\u{4}\0\0\0\0\0");
     assert_pages(&fixture, "db-h2");
-    assert_eq!(silent.pop().unwrap().read_all(), "", "its time is over");
+    assert_eq!(
+        silent.pop().unwrap().read_all(),
+        "",
+        "a silent connection should be closed after the timeout"
+    );
     drop((heads, keep_alive, http2));
 
     // Busy clients are not disconnected. Instead, new clients are rejected immediately, with `retry-after`.
@@ -81,7 +85,7 @@ fn idle_clients_do_not_block_events() {
     assert_eq!(status(&response), Some(408), "{response}");
     assert_pages(&fixture, "db4");
 
-    // Bodies that are declared but never sent do not use up the buffer space that real bodies need.
+    // Requests that declare a body but never send it do not use up the buffer space for other requests' bodies.
     let announced = connect_some(
         40,
         &fixture,
@@ -97,7 +101,7 @@ fn idle_clients_do_not_block_events() {
 }
 
 #[test]
-fn file_descriptors_are_reserved_for_stores_and_pages() {
+fn file_descriptors_are_reserved_for_storage_and_notifications() {
     let mut fixture = Fixture::prepare("[limits]\nconnections = 5000\n");
     let wrapper = fixture.rig.home().join("few-files");
     let script =

@@ -1,4 +1,4 @@
-//! Under overload, the server throttles with clear errors and keeps its goodput.
+//! Under overload, the server throttles clients with clear errors and maintains its goodput.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -9,8 +9,9 @@ use pd_kit::rig::{Rig, event};
 use serde_json::json;
 
 const LOAD_DURATION: Duration = Duration::from_secs(3);
-/// Minimum goodput with many clients that never back off, as a percentage of the goodput with a few clients. It is
-/// close to 100% on a quiet machine, but here the clients compete with the server for CPU.
+/// Minimum goodput with many clients that never back off, as a percentage of the goodput with a few clients. The
+/// ratio is close to 100% on a quiet machine, but the threshold is lower because the test's clients compete with
+/// the server for CPU.
 const MIN_GOODPUT_PERCENT: u64 = 35;
 
 /// Response counts by status code.
@@ -59,8 +60,8 @@ fn send_load(rig: &Rig, connections: u32, body: &Arc<str>) -> Arc<ResponseCounts
 }
 
 #[test]
-fn overload_is_throttled_without_goodput_collapse() {
-    // The queue holds about 60 events of this size, and the second run uses four times as many clients.
+fn overloaded_server_throttles_clients_and_maintains_throughput() {
+    // The queue holds about 60 events of this size, and the second run uses four times that many clients.
     let rig = Rig::start_alone("[limits]\nwaiting = \"1MiB\"\n");
     let mut event = event(&rig.context().routing_key, "trigger", "same");
     event["payload"]["custom_details"] = json!({"text": "z".repeat(16 << 10)});
@@ -71,14 +72,17 @@ fn overload_is_throttled_without_goodput_collapse() {
     let [accepted, throttled, unavailable] =
         [&overloaded.accepted, &overloaded.throttled, &overloaded.unavailable]
             .map(|counter| counter.load(Ordering::Relaxed));
-    assert!(throttled > 0, "nobody was refused: {accepted} accepted, {unavailable} told to come later");
+    assert!(
+        throttled > 0,
+        "expected some requests to be throttled: {accepted} accepted, {unavailable} unavailable"
+    );
     assert!(
         accepted * 100 >= peak * MIN_GOODPUT_PERCENT,
-        "{peak} accepted of 16 senders, {accepted} of 256; {throttled} refused"
+        "goodput dropped under overload: {peak} accepted with 16 clients, {accepted} with 256, {throttled} throttled"
     );
     assert_eq!(rig.trigger("after").status, 202);
     // All events from the load runs belong to one incident.
-    rig.wait_until("the backlog is done", Duration::from_secs(60), || {
+    rig.wait_until("the backlog is processed", Duration::from_secs(60), || {
         rig.list("/incidents", "incidents").len() == 2
     });
 }

@@ -1,4 +1,5 @@
-//! With a slow store, reads are throttled before events, and an event whose client has timed out is not stored.
+//! Load shedding with a slow store: reads are throttled before events are, and an event is not stored if its
+//! request has timed out.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -8,7 +9,7 @@ use pd_kit::rig::{Rig, event};
 use serde_json::json;
 
 const LONG: Duration = Duration::from_secs(180);
-/// Number of clients that send large events, which is enough to exceed the queue limit.
+/// Number of clients that send large events. Together they exceed the queue limit.
 const WRITERS: usize = 96;
 /// Number of clients that read from the slow store.
 const READERS: usize = 24;
@@ -28,10 +29,12 @@ fn metric(rig: &Rig, name: &str) -> Option<u64> {
 }
 
 #[test]
-fn reads_are_throttled_before_low_volume_source() {
+fn reads_are_throttled_before_low_volume_alert_source() {
     let rig = Rig::start_alone("[limits]\nwaiting = \"1MiB\"\n");
     assert_eq!(rig.trigger("read").status, 202);
-    rig.wait_until("it is an incident", LONG, || rig.list("/incidents", "incidents").len() == 1);
+    rig.wait_until("the event has opened an incident", LONG, || {
+        rig.list("/incidents", "incidents").len() == 1
+    });
     let id = rig.list("/incidents", "incidents")[0]["id"].as_str().unwrap().to_owned();
     // The low-volume source uses a separate service, so that it gets its own share of the queue.
     let policy = rig.list("/escalation_policies", "escalation_policies")[0]["id"].clone();
@@ -85,13 +88,17 @@ fn reads_are_throttled_before_low_volume_source() {
             throttled > 0 && accepted
         });
         stop.store(true, Ordering::Relaxed);
-        assert!(seen, "refused readers, and whether the quiet sender was accepted: {attempts:?}");
+        assert!(
+            seen,
+            "readers should be throttled while the quiet source is accepted, got (throttled, accepted): {attempts:?}"
+        );
     });
-    assert_eq!(rig.get("/health").status, 200, "health checks always get a response");
+    assert_eq!(rig.get("/health").status, 200, "health checks should succeed during load shedding");
     rig.ok(&["drill", "stop"]);
 }
 
-/// Each event fills a whole entry, so the last one would be written long after its client has timed out.
+/// Number of large events to send. Each one fills a whole journal entry, so the last one would be written long
+/// after its request has timed out.
 const LARGE_EVENTS: usize = 14;
 
 #[test]
@@ -130,15 +137,15 @@ fn timed_out_events_are_not_stored() {
     rig.wait_until("the drill is over", LONG, || {
         !rig.rest("GET", &format!("/drills/{id}"), None)["drill"]["ended_at"].is_null()
     });
-    // The queue has reached these events and skipped them.
-    rig.wait_until("what was given up is counted", LONG, || {
+    // The metric counts the timed-out events once they have reached the front of the queue and been skipped.
+    rig.wait_until("the timed-out events are counted", LONG, || {
         metric(&rig, "pd_events_given_up_total{} ") == Some(timed_out.len() as u64)
     });
     let is_stored = |n: &usize| {
         let incidents = rig.list("/incidents", "incidents");
         incidents.iter().any(|incident| incident["incident_key"] == format!("huge {n}"))
     };
-    rig.wait_until("what was accepted is there", LONG, || accepted.iter().all(is_stored));
+    rig.wait_until("the accepted events are stored", LONG, || accepted.iter().all(is_stored));
     let stored: Vec<_> = timed_out.iter().filter(|n| is_stored(n)).collect();
-    assert!(stored.is_empty(), "{stored:?} were stored after their senders were told that they are not");
+    assert!(stored.is_empty(), "{stored:?} were stored even though their requests were rejected");
 }

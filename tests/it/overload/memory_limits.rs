@@ -1,4 +1,5 @@
-//! Input that could expand without bound is rejected early, so everything works under a memory limit.
+//! Input that could expand without bound is rejected early, so the server and the CLI keep working under a memory
+//! limit.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -26,7 +27,7 @@ pub(super) fn limited_server_with(config: &str) -> Rig {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "only Linux enforces ulimit -v")]
-fn runaway_filters_and_templates_fail_with_clear_errors() {
+fn runaway_jq_filter_or_template_fails_with_clear_error() {
     let rig = Rig::start();
     let repeat = |text: &str, count: usize| text.repeat(count);
     let cases = [
@@ -73,7 +74,9 @@ fn alert_list_size_is_bounded_for_large_events() {
         assert_eq!(rig.post_event(&event).status, 202);
     }
     let alerts = || rig.list("/incidents/1/alerts", "alerts");
-    rig.wait_until("all alerts are in it", std::time::Duration::from_secs(20), || alerts().len() == 12);
+    rig.wait_until("all alerts are grouped into the incident", std::time::Duration::from_secs(20), || {
+        alerts().len() == 12
+    });
     let response = rig.get("/incidents/1/alerts?limit=100");
     assert!(response.body.len() < 8 << 20, "{} bytes", response.body.len());
     let alerts = alerts();
@@ -85,7 +88,11 @@ fn alert_list_size_is_bounded_for_large_events() {
     }
     let last = alerts.iter().find(|alert| alert["body"]["details"]["log"] != json!(log)).unwrap();
     let single = rig.rest("GET", &format!("/incidents/1/alerts/{}", last["id"].as_str().unwrap()), None);
-    assert_eq!(single["alert"]["body"]["details"]["log"], json!(log), "asked for alone, it is whole");
+    assert_eq!(
+        single["alert"]["body"]["details"]["log"],
+        json!(log),
+        "an alert fetched individually should have its full details"
+    );
 }
 
 #[test]
@@ -100,7 +107,7 @@ fn deeply_nested_details_are_accepted_and_shown() {
         let response = rig.request("POST", "/v2/enqueue", Some(event.as_bytes())).unwrap();
         assert_eq!(response.status, 202, "{response}");
         let number = n.to_string();
-        rig.wait_until("it is there", std::time::Duration::from_secs(20), || {
+        rig.wait_until("the incident is created", std::time::Duration::from_secs(20), || {
             rig.pd(&["show", &number]).status.success()
         });
         let shown = rig.ok(&["show", &number]);

@@ -1,5 +1,5 @@
-//! Every route quickly rejects oversized and amplifying requests, under a memory limit and without interrupting
-//! paging.
+//! Every route quickly rejects oversized requests and amplification attempts, while staying under a memory limit
+//! and without interrupting paging.
 
 use pd_api::table;
 use pd_app::{page_table, public_table};
@@ -68,7 +68,7 @@ fn amplifying_bodies(bytes: usize) -> [(&'static str, String); 3] {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "only Linux enforces ulimit -v")]
-fn every_route_limits_request_and_error_size() {
+fn every_route_limits_request_size_and_error_response_size() {
     let rig = server();
     let pager = Server::start();
     page_by_webhook(&rig, &pager.url());
@@ -101,10 +101,14 @@ fn every_route_limits_request_and_error_size() {
                     &body,
                 );
                 let bytes = response.body.len();
-                // Some routes need no body, and succeed without looking at it.
+                // Some routes do not need a body, so they ignore it and succeed.
                 let is_bounded =
                     response.status < 400 || (response.status < 500 && bytes <= RESPONSE_BYTES_MAX);
-                assert!(is_bounded, "{target:?}: {} with {bytes} bytes", response.status);
+                assert!(
+                    is_bounded,
+                    "{target:?}: the response should be bounded in size, got status {} with {bytes} bytes",
+                    response.status
+                );
             }
         }
     }
@@ -113,7 +117,7 @@ fn every_route_limits_request_and_error_size() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "only Linux enforces ulimit -v")]
-fn a_title_is_not_copied_for_each_selected_incident() {
+fn bulk_rename_with_huge_title_is_rejected() {
     let rig = server();
     let form = |count| format!("act=rename&n={}1&text={}", "1,".repeat(count), "x".repeat(900_000));
     for (role, count, status) in [("observer", 20_000, 403), ("admin", 20_000, 413), ("user", 200, 413)] {
@@ -152,7 +156,7 @@ fn oversized_addresses_and_secrets_are_rejected() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "only Linux enforces ulimit -v")]
-fn calendars_of_short_lines_are_read_in_bounded_memory() {
+fn calendar_with_many_short_lines_uses_bounded_memory() {
     let rig = server();
     let provider = Server::start();
     let file =

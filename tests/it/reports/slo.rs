@@ -43,7 +43,7 @@ fn each_slo_miss_is_listed_with_its_cause() {
 
     restart_at(&mut rig, 100, WEBHOOKS);
     rig.wait_until("the stop is recorded", LIMIT, || slo(&rig)["away_seconds"] == 100.0);
-    rig.wait_until("the sign of life is renewed", LIMIT, || {
+    rig.wait_until("the liveness file is rewritten", LIMIT, || {
         std::fs::read_to_string(rig.data().join("alive")).is_ok_and(|text| text.trim() == "running")
     });
     rig.kill9();
@@ -72,7 +72,7 @@ fn each_slo_miss_is_listed_with_its_cause() {
 }
 
 #[test]
-fn rejected_requests_lower_the_share_of_accepted_events() {
+fn events_rejected_on_full_disk_count_against_slo() {
     let mut rig = Rig::start();
     assert_eq!(rig.trigger("accepted").status, 202);
     assert_eq!(rig.post_event(&json!({"routing_key": "wrong"})).status, 400);
@@ -80,11 +80,11 @@ fn rejected_requests_lower_the_share_of_accepted_events() {
     rig.configure("[limits]\nfree_disk = \"1000000GiB\"\n");
     rig.keep_address();
     rig.spawn();
-    rig.wait_until("events are refused", Duration::from_secs(60), || {
+    rig.wait_until("the server rejects events", Duration::from_secs(60), || {
         rig.request("GET", "/health", None).is_ok_and(|response| response.status == 503)
     });
     assert_eq!([(); 3].map(|()| rig.trigger("refused").status), [503; 3]);
-    rig.wait_until("the refusals are recorded", LIMIT, || report(&rig)["events_refused"] == 3);
+    rig.wait_until("the rejections are recorded", LIMIT, || report(&rig)["events_refused"] == 3);
     assert_contains_all(
         &rig.ok(&["report", "promise", "--since", "1d"]),
         &["events accepted", "rejected 3 requests", "the disk is nearly full"],

@@ -1,4 +1,4 @@
-//! Reports, ratings, and testing event rules with `pd rule try` and shadow mode.
+//! Workload reports, page ratings, and trying out event rules with `pd rule try` and shadow mode.
 
 use pd_kit::mocks::http::Server;
 use pd_kit::office::assert_contains_all;
@@ -12,13 +12,13 @@ use crate::support::shell::run;
 
 fn page(rig: &Rig, number: u64, key: &str) {
     rig.trigger(key);
-    rig.wait_until("it pages", LIMIT, || {
+    rig.wait_until("the incident has paged someone", LIMIT, || {
         rig.get(&format!("/incidents/{number}/log_entries")).to_string().contains("notify_log_entry")
     });
 }
 
 #[test]
-fn on_call_hours_are_reported_by_month_and_kind() {
+fn monthly_report_splits_on_call_hours_by_day_type() {
     let rig = start();
     let layer = json!({"name": "all", "users": ["eve@example.org"], "turn": "7d", "rotation_start": "2026-01-05", "start": "2026-01-05"});
     let eve = json!({"email": "eve@example.org", "name": "Eve", "time_zone": "Europe/Berlin"});
@@ -46,9 +46,10 @@ fn on_call_hours_are_reported_by_month_and_kind() {
 }
 
 #[test]
-fn holiday_files_share_one_budget() {
+fn recurrence_limit_is_shared_across_holiday_files() {
     let rig = start();
-    // Expanding this file's daily rule from the year 1 uses a third of the budget.
+    // Expanding this file's daily recurrence rule, which starts in the year 1, uses a third of the request's
+    // budget.
     let file = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART;VALUE=DATE:00010101\nRRULE:FREQ=DAILY;COUNT=999999\nEND:VEVENT\nEND:VCALENDAR";
     let report = |files: usize| {
         let body = json!({"holidays": vec![file; files]}).to_string();
@@ -61,7 +62,7 @@ fn holiday_files_share_one_budget() {
 }
 
 #[test]
-fn reports_and_rule_trials_include_archived_incidents() {
+fn archived_incidents_are_included_in_reports_and_rule_try() {
     let rig = start_with("[retention]\nincidents = \"1s\"");
     let phone = Server::start();
     run(
@@ -77,7 +78,7 @@ fn reports_and_rule_trials_include_archived_incidents() {
     run(&rig, "pd note 2 'cleaned up'; pd report rate 2 yes; pd resolve 2");
     page(&rig, 3, "db-2");
     page(&rig, 4, "web");
-    rig.wait_until("it is archived", LIMIT, || {
+    rig.wait_until("the first incident is archived", LIMIT, || {
         String::from_utf8_lossy(&rig.pd(&["rename", "1", "x"]).stderr).contains("archived")
     });
     assert_contains_all(
@@ -96,7 +97,7 @@ fn reports_and_rule_trials_include_archived_incidents() {
 }
 
 #[test]
-fn a_shadow_rule_changes_nothing_until_it_is_enabled() {
+fn shadow_rule_has_no_effect_until_enabled() {
     let rig = start();
     run(&rig, "pd rule add quiet --drop --stop --shadow; pd rule add later --note reached");
     page(&rig, 1, "a");
@@ -106,7 +107,7 @@ fn a_shadow_rule_changes_nothing_until_it_is_enabled() {
     );
     run(&rig, "pd rule enable quiet");
     rig.trigger("b");
-    rig.wait_until("it drops", LIMIT, || {
+    rig.wait_until("the rule drops the event", LIMIT, || {
         rig.get("/event_rules").json()["event_rules"][0]["counts"]["dropped"] == 1
     });
 }

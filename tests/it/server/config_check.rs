@@ -5,7 +5,7 @@ use insta::assert_snapshot;
 use crate::cli::machine::Machine;
 
 #[tokio::test]
-async fn config_check_reports_same_errors_as_serve() {
+async fn config_check_accepts_valid_file_and_locates_errors_in_invalid_one() {
     let machine = Machine::new();
     let file = machine.path().join("pd.toml");
     std::fs::write(&file, "listen = \"0.0.0.0:80\"\n").unwrap();

@@ -1,4 +1,4 @@
-//! Self-monitoring of disk space and clock skew, and two servers that monitor each other.
+//! Self-monitoring of disk space and clock skew, and monitoring of one server by another.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use pd_kit::rig::system::SECOND_LOOPBACK;
 use crate::support::shell::run;
 
 #[test]
-fn full_disk_pages_while_events_are_rejected() {
+fn full_disk_sends_page_even_though_events_are_rejected() {
     let webhooks = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n";
     let mut rig = Rig::start_with(webhooks);
     let phone = http::Server::start();
@@ -22,7 +22,7 @@ fn full_disk_pages_while_events_are_rejected() {
     rig.spawn();
     let is_paged =
         || phone.requests().iter().any(|request| String::from_utf8_lossy(&request.body).contains("is full"));
-    rig.wait_until("the telephone rings", LIMIT, is_paged);
+    rig.wait_until("the page reaches the phone", LIMIT, is_paged);
     assert_eq!(rig.trigger("refused").status, 503);
     assert_contains_all(
         &String::from_utf8_lossy(&rig.get("/metrics").body),
@@ -44,7 +44,7 @@ fn clock_skew_opens_incident() {
 }
 
 #[test]
-fn dead_server_opens_incident_on_its_watcher() {
+fn monitoring_server_opens_incident_when_peer_dies() {
     let watcher = Rig::start();
     let url = run(&watcher, "pd heartbeat create pd-2 --service pd --period 10s --grace 1s --jq .url");
     let mut watched = Rig::start_with(&format!(
@@ -52,11 +52,11 @@ fn dead_server_opens_incident_on_its_watcher() {
         url.lines().next().unwrap()
     ));
     let status = || watcher.list("/heartbeats", "heartbeats").remove(0)["status"].take();
-    watcher.wait_until("the first ping", LIMIT, || status() == "up");
+    watcher.wait_until("the first ping arrives", LIMIT, || status() == "up");
     watched.kill9();
     own_incident(&watcher, "triggered", "pd-2");
     watched.up();
-    watcher.wait_until("it is back", LIMIT, || status() == "up");
+    watcher.wait_until("the heartbeat is up again", LIMIT, || status() == "up");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! `pd doctor`, with a real server and without one.
+//! Tests of `pd doctor`, with and without a running server.
 
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
@@ -19,7 +19,7 @@ fn state<'a>(report: &'a Value, what: &str) -> (&'a str, &'a str) {
 }
 
 #[test]
-fn doctor_reports_healthy_server_without_leaking_secrets() {
+fn doctor_passes_on_healthy_server_without_leaking_secrets() {
     let rig = Rig::start_on_terminal();
     let (code, report, text) = report(&rig, &[]);
     for what in
@@ -39,7 +39,7 @@ fn doctor_reports_healthy_server_without_leaking_secrets() {
 }
 
 #[test]
-fn doctor_reports_problems_with_suggested_fixes() {
+fn doctor_detects_problems_and_suggests_fixes() {
     let mut rig = Rig::start();
     std::fs::set_permissions(
         rig.home().join("config/pd/config.toml"),
@@ -58,7 +58,7 @@ fn doctor_reports_problems_with_suggested_fixes() {
     assert_eq!((code, state(&signed_out, "token")), (Some(1), ("fail", "no token is configured")));
     assert!(!text.contains("rejected the token"), "{text}");
     // Users can be paged only on the console, and this server has no terminal. Both `pd check` and `pd doctor`
-    // report that.
+    // report that no one can be reached.
     let (_, unreached, _) = report(&rig, &[]);
     let check = rig.command().args(["check", "-o", "json"]).output().unwrap();
     let check: Value = serde_json::from_slice(&check.stdout).unwrap();

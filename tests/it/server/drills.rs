@@ -1,4 +1,4 @@
-//! Drills, with the real binary and SQLite stores.
+//! End-to-end tests of drills on SQLite stores.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// Starts a drill and returns its id.
+/// Starts a drill and returns its ID.
 fn start_drill(rig: &Rig, drill: &Value) -> String {
     let created = rig.rest("POST", "/drills", Some(&json!({ "drill": drill })));
     created["drill"]["id"].as_str().unwrap().to_owned()
@@ -42,7 +42,7 @@ fn metrics(rig: &Rig) -> String {
     String::from_utf8_lossy(&rig.get("/metrics").body).into_owned()
 }
 
-/// Returns the longest time, in seconds, between a canary event in this phase and its message.
+/// Returns the longest delay, in seconds, between a canary event and its notification during the given phase.
 fn max_wait(drill: &Value, phase: &str) -> f64 {
     drill[phase]["page_seconds"]["max"].as_f64().unwrap()
 }
@@ -63,22 +63,27 @@ fn slow_store_and_duplicate_input_drills_pass() {
     let slow = rig.list("/drills", "drills")[0].clone();
     assert_eq!((&slow["verdict"], &slow["seconds"]), (&json!("passed"), &json!(3)));
     let accepted = &slow["during"]["accept_seconds"]["median"];
-    assert!(accepted.as_f64().unwrap() >= 0.3, "an append took longer: {slow:#}");
+    assert!(accepted.as_f64().unwrap() >= 0.3, "accept latency should include the injected delay: {slow:#}");
 
     let id = start_drill(&rig, &json!({"kind": "duplicate-input", "seconds": 4}));
     let other = json!({"drill": {"kind": "clock", "seconds": 5}}).to_string().into_bytes();
     let response = rig.request("POST", "/drills", Some(&other)).unwrap();
-    assert_eq!(response.status, 409, "one at a time: {response}");
+    assert_eq!(response.status, 409, "only one drill should run at a time: {response}");
     wait_for_phase(&rig, &id, "during");
-    rig.wait_until("it is made", TIMEOUT, || metrics(&rig).contains("pd_drill{drill=\"duplicate-input\"} 1"));
+    rig.wait_until("the fault is injected", TIMEOUT, || {
+        metrics(&rig).contains("pd_drill{drill=\"duplicate-input\"} 1")
+    });
     assert_eq!(rig.trigger("twice").status, 202);
     wait_until_passed(&rig, &id);
-    assert!(!metrics(&rig).contains("pd_drill{"), "the failure is still active");
+    assert!(!metrics(&rig).contains("pd_drill{"), "the injected fault should be cleared after the drill");
     let incidents = rig.list("/incidents", "incidents");
     let matching: Vec<_> = incidents.iter().filter(|incident| incident["incident_key"] == "twice").collect();
     assert_eq!(matching.len(), 1, "{incidents:#?}");
     let number = matching[0]["incident_number"].as_u64().unwrap().to_string();
-    assert!(rig.ok(&["log", &number]).contains("Triggered once more"), "it was stored twice");
+    assert!(
+        rig.ok(&["log", &number]).contains("Triggered once more"),
+        "the drill should have stored the event twice"
+    );
     assert_nothing_open(&rig);
     let listed = rig.ok(&["drill", "report"]);
     assert_eq!(listed.lines().count(), 2, "{listed}");
@@ -91,7 +96,7 @@ fn slow_store_and_duplicate_input_drills_pass() {
 }
 
 #[test]
-fn node_drill_passes_and_crash_interrupts_a_drill() {
+fn node_drill_passes_and_crashed_drill_is_marked_interrupted() {
     let mut rig = Rig::start_alone("");
     let rejected = rig.pd(&["drill", "run", "node", "--for", "31s"]);
     let stderr = String::from_utf8_lossy(&rejected.stderr).into_owned();
@@ -104,9 +109,12 @@ fn node_drill_passes_and_crash_interrupts_a_drill() {
 
     let id = start_drill(&rig, &json!({"kind": "node", "seconds": 4}));
     wait_for_phase(&rig, &id, "during");
-    rig.wait_until("it is made", TIMEOUT, || metrics(&rig).contains("pd_drill{drill=\"node\"} 1"));
+    rig.wait_until("the fault is injected", TIMEOUT, || metrics(&rig).contains("pd_drill{drill=\"node\"} 1"));
     let node = wait_until_passed(&rig, &id);
-    assert!(max_wait(&node, "during") >= 2.0, "what was sent first waited for the end: {node:#}");
+    assert!(
+        max_wait(&node, "during") >= 2.0,
+        "the first event should have waited until the fault ended: {node:#}"
+    );
     // The announcement is in the incident's timeline before the drill begins.
     let number = node["incident_number"].as_u64().unwrap().to_string();
     let log = rig.ok(&["log", &number]);
@@ -119,9 +127,11 @@ fn node_drill_passes_and_crash_interrupts_a_drill() {
     rig.kill9();
     rig.up();
     let interrupted = drill(&rig, &id);
-    rig.wait_until("the next start knows", TIMEOUT, || drill(&rig, &id)["verdict"] == "interrupted");
+    rig.wait_until("the restarted server marks the drill as interrupted", TIMEOUT, || {
+        drill(&rig, &id)["verdict"] == "interrupted"
+    });
     assert!(clock_offset(&rig).abs() < 15_000, "the failure outlived the process: {interrupted:#}");
-    rig.wait_until("its alerts are resolved", TIMEOUT, || {
+    rig.wait_until("the drill's incidents are resolved", TIMEOUT, || {
         let open = rig.list("/incidents?statuses[]=triggered", "incidents");
         !open.iter().any(|incident| incident["service"]["summary"] == "pd drill")
     });
@@ -155,7 +165,7 @@ fn provider_outage_and_clock_skew_drills_pass() {
 
     let id = start_drill(&rig, &json!({"kind": "clock", "seconds": 4, "by_ms": -50_000}));
     wait_for_phase(&rig, &id, "during");
-    rig.wait_until("the clock is wrong", TIMEOUT, || {
+    rig.wait_until("the clock is skewed", TIMEOUT, || {
         clock_offset(&rig) < -25_000 || drill(&rig, &id)["phase"] != "during"
     });
     wait_until_passed(&rig, &id);

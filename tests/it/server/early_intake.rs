@@ -1,4 +1,4 @@
-//! A server that uses SQLite accepts events during startup, after loading only the routing keys.
+//! A server that uses SQLite accepts events during startup, as soon as it has loaded the routing keys.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,8 +36,8 @@ fn events_are_accepted_during_startup_while_other_requests_wait() {
     std::thread::scope(|scope| {
         let unknown_key = scope.spawn(|| post(&address, &"0".repeat(32), "wrong"));
         let health = scope.spawn(|| Connection::open(&address).unwrap().request("GET", "/health", "", None));
-        // Sleep past the time that an unknown key normally waits for newer state, after which the event would be
-        // accepted.
+        // An event with an unknown key normally waits a limited time for newer state, and is then accepted. Sleep
+        // for longer than that limit, to check that the event keeps waiting during startup.
         std::thread::sleep(Duration::from_millis(2_500));
         assert!(!unknown_key.is_finished() && !health.is_finished());
         std::fs::write(&pipe, "").unwrap();
@@ -47,8 +47,8 @@ fn events_are_accepted_during_startup_while_other_requests_wait() {
     rig.wait_until("the event is an incident", LIMIT, || rig.list("/incidents", "incidents").len() == 1);
 }
 
-/// Checks that loading only the keys from a stopped server's store gives the same keys as loading the full state.
-/// Returns whether the store has a snapshot.
+/// Checks that a keys-only load of a stopped server's store finds the same routing keys as a load of the full
+/// state. Returns whether the store has a snapshot.
 fn compare_keys(rig: &Rig) -> bool {
     let store = SqliteStore::open(rig.data().join("pd.db"), Options::default(), Arc::new(SystemClock::new()));
     let store = store.unwrap();
@@ -83,7 +83,7 @@ fn change_keys(rig: &Rig, service: &str) {
 }
 
 #[test]
-fn keys_only_load_matches_full_state() {
+fn loading_only_integration_keys_gives_same_keys_as_full_load() {
     let mut rig = Rig::start_alone("");
     change_keys(&rig, "first");
     rig.term();

@@ -7,11 +7,11 @@ use pd_kit::rig::system::IS_LINUX;
 use crate::support::shell::{run, run_expecting};
 
 #[test]
-fn check_warns_until_team_chooses_last_resort() {
+fn check_warns_until_last_resort_user_is_chosen() {
     let rig = Rig::start();
     assert!(
         !run_expecting(&rig, 9, "pd check").contains("only be notified on the server console"),
-        "one user alone has no choice"
+        "there should be no last-resort warning with only one user"
     );
     run(&rig, "pd user create 'Lena Vogt <lena@example.org>'");
     assert_contains_all(
@@ -41,7 +41,7 @@ fn feed_and_heartbeat_urls_use_public_url() {
 }
 
 #[test]
-fn a_server_starts_without_a_home_directory() {
+fn server_starts_without_home_directory() {
     for home in ["-u HOME", "HOME=/proc/nonexistent"] {
         let rig = pd_kit::rig::Rig::prepare("");
         let script = format!(
@@ -102,7 +102,7 @@ fn config_check_fails_the_same_way_as_serve() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "per-thread credentials require Linux")]
 #[ignore = "needs root"]
-fn config_check_as_root_uses_server_user_permissions() {
+fn config_check_run_as_root_reads_files_as_the_server_user() {
     let rig = pd_kit::rig::Rig::prepare("");
     let check = "pd config check --config pd.toml --data data";
     run(&rig, "chmod 755 .; install -d -o 65534 data; echo 1:a > token; chmod 600 token");
@@ -112,7 +112,7 @@ fn config_check_as_root_uses_server_user_permissions() {
 }
 
 #[test]
-fn the_doctor_names_missing_safeguards() {
+fn doctor_lists_missing_safeguards() {
     let mut rig = Rig::start();
     let doctor = |rig: &pd_kit::rig::Rig| String::from_utf8(rig.pd(&["doctor"]).stdout).unwrap();
     assert_contains_all(
@@ -138,7 +138,7 @@ fn team_answers(person: &str, contact: &str) -> String {
 }
 
 #[test]
-fn setup_converts_first_user_and_routes_self_monitoring_to_them() {
+fn setup_converts_initial_admin_into_real_responder() {
     let rig = Rig::start_with("[deliver.ntfy]\nallow = '127.0.0.1'");
     let phone = pd_kit::mocks::http::Server::start();
     let answers = team_answers("Lena Vogt <lena@example.org>", &phone.url());
@@ -220,7 +220,7 @@ fn local_setup_needs_no_token_and_writes_config() {
 }
 
 #[test]
-fn name_shared_with_first_user_is_ambiguous() {
+fn name_shared_by_initial_admin_and_another_user_is_ambiguous() {
     let rig = Rig::start();
     run(
         &rig,

@@ -8,7 +8,7 @@ use pd_kit::rig::{Rig, event};
 use crate::support::shell::run;
 
 #[test]
-fn rotated_key_works_until_its_overlap_ends() {
+fn old_integration_key_is_accepted_until_rotation_overlap_ends() {
     let mut rig = Rig::prepare("");
     rig.control_clock();
     rig.up();
@@ -30,13 +30,13 @@ fn rotated_key_works_until_its_overlap_ends() {
         &[&new, "The previous key is valid until"],
     );
     assert_eq!((send(&old, "trigger").status, send(&new, "resolve").status), (202, 202));
-    rig.wait_until("the new key resolves what the old one opened", LIMIT, || {
+    rig.wait_until("the new key resolves the incident that the old key opened", LIMIT, || {
         let resolved = rig.list("/incidents?statuses[]=resolved", "incidents");
         resolved.len() == 1 && rig.list("/incidents?statuses[]=triggered", "incidents").is_empty()
     });
     assert!(send_webhook(&old).status < 300);
     assert_contains_all(&run(&rig, "pd apply -f before.toml --prune --yes"), &["nothing to do"]);
-    assert!(!run(&rig, "pd audit -o json").contains(&old), "the audit log shows a key");
+    assert!(!run(&rig, "pd audit -o json").contains(&old), "the audit log should not reveal the key");
 
     rig.advance_clock(Duration::from_secs(3600));
     let rejected = send(&old, "trigger");
@@ -51,7 +51,7 @@ fn rotated_key_works_until_its_overlap_ends() {
 }
 
 #[test]
-fn token_last_use_survives_restart() {
+fn token_last_used_time_survives_restart() {
     let mut rig = Rig::start();
     run(&rig, "umask 077; pd key create used -q > used; pd key create unused -q > unused");
     let position = |rig: &Rig| rig.get("/status").json()["status"]["stages"][0]["position"].as_u64().unwrap();

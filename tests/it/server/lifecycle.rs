@@ -28,7 +28,7 @@ fn sigterm_drains_in_flight_requests() {
     let (mut raw, rest) = send_partial(&rig, "last");
     assert_eq!(rig.trigger("first").status, 202);
     rig.signal(Signal::TERM);
-    rig.wait_until("nobody new is let in", SOON, || {
+    rig.wait_until("new connections are refused", SOON, || {
         std::net::TcpStream::connect(&rig.context().address).is_err()
     });
     raw.send(rest);
@@ -43,22 +43,27 @@ fn sigterm_drains_in_flight_requests() {
             .map(|incident| incident["incident_key"].as_str().unwrap().to_owned())
             .collect::<Vec<_>>()
     };
-    rig.wait_until("both are incidents", SOON, || keys().len() == 2);
+    rig.wait_until("both events have opened incidents", SOON, || keys().len() == 2);
     assert!(keys().contains(&"last".to_owned()));
 }
 
 #[test]
-fn second_signal_exits_immediately() {
+fn server_exits_immediately_on_second_signal() {
     let mut rig = Rig::start_alone("");
     let (_raw, _) = send_partial(&rig, "never");
-    // Connections are accepted in order, so after this the server has the partial request to wait for.
+    // Connections are accepted in order, so once this event is accepted, the server has also accepted the partial
+    // request and must wait for it during shutdown.
     assert_eq!(rig.trigger("first").status, 202);
     rig.signal(Signal::TERM);
-    rig.wait_until("it drains", SOON, || std::net::TcpStream::connect(&rig.context().address).is_err());
+    rig.wait_until("the server starts draining", SOON, || {
+        std::net::TcpStream::connect(&rig.context().address).is_err()
+    });
     // After the first signal, the server waits up to ten seconds for the body.
     rig.signal(Signal::INT);
-    assert!(rig.wait_for_exit(SOON).is_some(), "it did not end");
-    rig.wait_until("it has not waited for the body", SOON, || rig.output().contains("exiting immediately"));
+    assert!(rig.wait_for_exit(SOON).is_some(), "the server should exit on the second signal");
+    rig.wait_until("the server exits without waiting for the body", SOON, || {
+        rig.output().contains("exiting immediately")
+    });
 }
 
 #[test]
@@ -86,7 +91,7 @@ fn second_server_cannot_share_data_directory_or_address() {
 }
 
 #[test]
-fn config_error_reports_file_and_line() {
+fn config_error_includes_file_name_and_line_number() {
     for (text, line, expected) in [
         ("node = \"a\"\nlissten = \"127.0.0.1:0\"\n", 2, "`listen`"),
         ("[deliver.webhok]\nallow = []\n", 1, "`webhook`"),
@@ -104,7 +109,7 @@ fn config_error_reports_file_and_line() {
         assert_eq!(output.status.code(), Some(2), "{text:?}: {stderr}");
         let location = format!("{}:{line}", path.display());
         assert!(stderr.contains(&location) && stderr.contains(expected), "{text:?}: {stderr}");
-        assert!(!rig.data().exists(), "the server started all the same");
+        assert!(!rig.data().exists(), "the server should not have started");
     }
 }
 
@@ -121,11 +126,13 @@ fn new_integration_key_works_immediately() {
         let response = rig.post_event(&event(key, "trigger", &format!("k{n}")));
         assert_eq!(response.status, 202, "{response}");
     }
-    rig.wait_until("all are incidents", SOON, || rig.list("/incidents", "incidents").len() == 10);
+    rig.wait_until("all events have opened incidents", SOON, || {
+        rig.list("/incidents", "incidents").len() == 10
+    });
 }
 
 #[test]
-fn second_server_does_not_change_current_context() {
+fn starting_second_server_does_not_change_current_cli_context() {
     let mut rig = Rig::start_alone("");
     assert!(rig.output().contains("pd trigger \"hello\"\n"), "{}", rig.output());
     assert_eq!(rig.term(), Some(0));
@@ -139,7 +146,8 @@ fn second_server_does_not_change_current_context() {
         String::from_utf8(output.stdout).unwrap()
     };
     assert_eq!(current(), "local\n");
-    // A context that is current only because it is the only one also stays current.
+    // If a context is current by default because no other context exists, it also stays current when another is
+    // added.
     assert!(rig.command().args(["context", "remove", "local-2"]).status().unwrap().success());
     let file = rig.home().join("config/pd/config.toml");
     let text = std::fs::read_to_string(&file).unwrap().replace("current = \"local\"\n", "");
@@ -177,7 +185,7 @@ fn restart_preserves_state_and_credentials() {
         assert_eq!(rig.list(path, name).len(), count, "{path}");
     }
     assert_eq!(rig.trigger("kept").status, 202);
-    rig.wait_until("it is still the one incident", SOON, || {
+    rig.wait_until("the event is deduplicated into the existing incident", SOON, || {
         rig.ok(&["log", "1"]).contains("Triggered once more")
     });
     assert_eq!(rig.list("/incidents", "incidents").len(), 1);

@@ -43,7 +43,7 @@ impl Fixture {
         Self { rig: Rig::prepare(&config), email, hook, heartbeat_receiver, _intakes: intakes }
     }
 
-    /// Returns the title and open state of each incident on the `pd` service that has this key.
+    /// Returns the title of each incident on the `pd` service with the given key, and whether the incident is open.
     fn own_incidents(&self, key: &str) -> Vec<(String, bool)> {
         let all =
             "/incidents?statuses[]=triggered&statuses[]=acknowledged&statuses[]=resolved&date_range=all";
@@ -80,13 +80,13 @@ fn text(value: &Value) -> String {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn stalled_stage_stops_heartbeat_sends_outage_alert_and_opens_incident() {
+fn stalled_stage_stops_heartbeat_and_sends_outage_alert() {
     let mut fixture = Fixture::prepare(|hook| {
         format!("contact_email = \"ops@example.com\"\ncontact_webhook = \"{hook}\"\n")
     });
     let faults = DiskFaults::install(&mut fixture.rig);
     fixture.rig.up();
-    // The service exists before it is needed, and no alert is sent.
+    // The self-monitoring service exists from startup, and a healthy server sends no outage alert.
     let services = fixture.rig.list("/services", "services");
     assert!(services.iter().any(|service| service["name"] == "pd"), "{services:?}");
     fixture.heartbeat_receiver.wait_for(3, LIMIT);
@@ -113,7 +113,7 @@ fn stalled_stage_stops_heartbeat_sends_outage_alert_and_opens_incident() {
     assert_eq!(
         fixture.heartbeat_receiver.requests().len(),
         heartbeats,
-        "a heartbeat was sent although nothing can be stored"
+        "no heartbeat should be sent while the store is failing"
     );
 
     faults.recover();
@@ -168,7 +168,7 @@ fn slow_webhook_opens_incident_even_if_pd_service_was_deleted() {
 }
 
 #[test]
-fn the_unreached_hint_prefers_a_users_incident_to_one_about_pd() {
+fn status_hint_prefers_unreached_user_incident_over_self_monitoring_incident() {
     let mut fixture = Fixture::prepare(|_| String::new());
     fixture.rig.up();
     server::page_by_webhook(&fixture.rig, &fixture.hook.url());
@@ -183,7 +183,7 @@ fn the_unreached_hint_prefers_a_users_incident_to_one_about_pd() {
 }
 
 #[test]
-fn an_unreached_incident_is_shown_everywhere_and_paged_once_the_receiver_works() {
+fn status_warns_that_nobody_was_notified_until_webhook_recovers() {
     let mut fixture = Fixture::prepare(|_| String::new());
     fixture.rig.up();
     server::page_by_webhook(&fixture.rig, &fixture.hook.url());
@@ -218,7 +218,7 @@ fn an_unreached_incident_is_shown_everywhere_and_paged_once_the_receiver_works()
 }
 
 #[test]
-fn failing_webhook_opens_incident_with_its_error_until_recovery() {
+fn incident_for_failing_webhook_opens_and_resolves_on_recovery() {
     let mut fixture = Fixture::prepare(|_| String::new());
     fixture.rig.up();
     server::page_by_webhook(&fixture.rig, &fixture.hook.url());
@@ -247,7 +247,7 @@ fn failing_webhook_opens_incident_with_its_error_until_recovery() {
 }
 
 #[test]
-fn unresponsive_provider_opens_incident_until_it_recovers() {
+fn incident_for_unresponsive_provider_opens_and_resolves_on_recovery() {
     let mut fixture = Fixture::prepare(|_| "provider_failures = 3\n".to_owned());
     fixture.rig.up();
     fixture.add_email();
@@ -266,12 +266,17 @@ fn unresponsive_provider_opens_incident_until_it_recovers() {
     fixture.email.accept_all();
     fixture.email.wait_for(2, LIMIT);
     fixture.rig.wait_until("it is resolved", LIMIT, || !opened());
-    assert_eq!(fixture.own_incidents(key).len(), 1, "it flapped: {:?}", fixture.own_incidents(key));
+    assert_eq!(
+        fixture.own_incidents(key).len(),
+        1,
+        "the incident should not flap: {:?}",
+        fixture.own_incidents(key)
+    );
     assert_eq!(fixture.rig.term(), Some(0));
 }
 
 #[test]
-fn the_heartbeat_stops_while_the_only_channel_is_failing() {
+fn heartbeat_stops_while_sole_channel_is_failing() {
     let mut fixture =
         Fixture::prepare(|hook| format!("provider_failures = 3\ncontact_webhook = \"{hook}\"\n"));
     fixture.rig.up();

@@ -1,4 +1,5 @@
-//! A server under a fake supervisor that implements systemd's protocols. `tests/production` uses the real systemd.
+//! Tests a server under a fake supervisor that implements systemd's protocols. The tests in `tests/production` use
+//! the real systemd.
 
 use std::net::TcpListener;
 use std::os::fd::OwnedFd;
@@ -15,7 +16,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn readiness_is_reported_and_watchdog_pings_survive_store_failure() {
+fn watchdog_pings_continue_during_store_failure() {
     let mut rig = Rig::prepare("");
     let path = rig.home().join("notify");
     let supervisor = UnixDatagram::bind(&path).unwrap();
@@ -52,7 +53,7 @@ fn activate(rig: &Rig, socket: &TcpListener, listen: &str) -> Running {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "socket activation is a systemd feature")]
-fn restart_with_socket_activation_rejects_no_events() {
+fn no_events_are_rejected_during_restart_with_socket_activation() {
     let mut rig = Rig::start();
     assert_eq!(rig.term(), Some(0));
     let socket = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -81,7 +82,7 @@ fn restart_with_socket_activation_rejects_no_events() {
 }
 
 #[test]
-fn reload_applies_safe_changes_and_keeps_old_config_on_error() {
+fn reload_applies_only_valid_reloadable_changes() {
     let rig = Rig::start_with("node = 'pd-1'");
     let monitor = pd_kit::mocks::http::Server::start();
     let reload = |config: &str, hint: &str| {
@@ -95,7 +96,7 @@ fn reload_applies_safe_changes_and_keeps_old_config_on_error() {
     let backup = format!("[backup]\ndir = '{}/backups'\n", rig.home().display());
     reload(&format!("node = 'pd-2'\n{watch}{backup}"), "require a restart: node\"");
     monitor.wait_for(1, LIMIT);
-    rig.wait_until("a backup is made", LIMIT, || rig.shell("ls backups/pd-*/key").status.success());
+    rig.wait_until("a backup is created", LIMIT, || rig.shell("ls backups/pd-*/key").status.success());
     reload("[watch]\nhartbeat = 1", "did you mean `heartbeat`?");
     reload("[deliver.telegram]\ntoken_file = 'missing'", "cannot read missing");
     monitor.wait_for(monitor.requests().len() + 2, LIMIT);

@@ -1,4 +1,4 @@
-//! HTTPS, and a certificate that is replaced while the server runs.
+//! HTTPS, including replacing the certificate while the server is running.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
@@ -30,7 +30,7 @@ fn write_certificate(folder: &Path) -> String {
     certified.cert.pem()
 }
 
-/// Whether a client that trusts only this certificate gets a response.
+/// Returns whether a client that trusts only this certificate gets a response.
 fn accepts_certificate(url: &str, certificate: &str) -> bool {
     let certificate = Certificate::from_pem(certificate.as_bytes()).unwrap();
     let client = reqwest::Client::builder().tls_certs_only([certificate]).no_proxy().build().unwrap();
@@ -79,12 +79,12 @@ fn certificate_is_reloaded_on_sighup() {
     let process = rustix::process::Pid::from_raw(i32::try_from(server.0.id()).unwrap()).unwrap();
     let reload = || rustix::process::kill_process(process, rustix::process::Signal::HUP).unwrap();
     let second = write_certificate(rig.home());
-    assert!(accepts_certificate(url, &first), "nothing changes before it is asked to");
+    assert!(accepts_certificate(url, &first), "the old certificate should be served until a reload");
     reload();
     assert!(poll(SOON, || accepts_certificate(url, &second)), "{}", read_log());
     assert!(!accepts_certificate(url, &first));
 
-    // A client that does not trust the certificate gets an error with the reason and the fix.
+    // A client that does not trust the certificate gets an error that explains the cause and how to fix it.
     let status = |trusted: Option<&str>| {
         let mut command = rig.command();
         command.args(["status", "--retry", "0s", "--url", url]);
@@ -97,7 +97,7 @@ fn certificate_is_reloaded_on_sighup() {
     let (code, stderr) = status(None);
     assert_eq!(code, Some(6), "{stderr}");
     assert!(stderr.contains("self-signed") && stderr.contains("set SSL_CERT_FILE"), "{stderr}");
-    // With a trusted certificate, the server is reached and requires a token.
+    // Once the client trusts the certificate, it reaches the server, which then requires a token.
     assert_eq!(status(Some("cert.pem")).0, Some(4));
     let mut authority = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
     authority.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
@@ -115,7 +115,7 @@ fn certificate_is_reloaded_on_sighup() {
     reload();
     assert!(poll(SOON, || accepts_certificate(url, &second)), "{}", read_log());
 
-    // An invalid certificate is rejected with the reason, and the current one stays in use.
+    // An invalid certificate is rejected, the reason is logged, and the current certificate stays in use.
     std::fs::write(rig.home().join("cert.pem"), "no certificate").unwrap();
     reload();
     assert!(poll(SOON, || read_log().contains("cannot reload the certificate")), "{}", read_log());

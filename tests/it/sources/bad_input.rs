@@ -125,7 +125,7 @@ fn oversized_event_is_truncated_and_still_opens_incident() {
     });
     assert!((4 << 20..EVENT_BYTES_READ).contains(&long.to_string().len()));
     assert_eq!(enqueue(&rig, long.to_string().as_bytes()).status, 202);
-    // Details that are a list instead of a string, encoded in UTF-16 as some hosts send them.
+    // Send details that are a list instead of a string, and encode the event in UTF-16 as some hosts do.
     let lines: Vec<String> = (0..100_000).map(|n| format!("line {n}")).collect();
     let many = changed_event(&rig, |e| {
         e["payload"]["custom_details"] = json!(lines);
@@ -133,7 +133,7 @@ fn oversized_event_is_truncated_and_still_opens_incident() {
     });
     let wide: Vec<u8> = many.to_string().encode_utf16().flat_map(u16::to_le_bytes).collect();
     assert_eq!(enqueue(&rig, &wide).status, 202);
-    rig.wait_until("both opened an incident", Duration::from_secs(20), || {
+    rig.wait_until("both events have opened incidents", Duration::from_secs(20), || {
         rig.list("/incidents", "incidents").len() == 2
     });
     let details = |key: &str| {
@@ -152,19 +152,19 @@ fn oversized_event_is_truncated_and_still_opens_incident() {
     let many = details("many");
     let text = many.as_str().unwrap();
     assert!(text.starts_with("[\"line 0\"") && text.ends_with("\"line 99999\"]"));
-    // A heartbeat failure is recorded, whatever the request contains.
+    // A heartbeat failure is recorded even if the request has an oversized body and an invalid timestamp.
     let created =
         rig.ok(&["heartbeat", "create", "job", "--service", "default", "--period", "1d", "-o", "json"]);
     let key = serde_json::from_str::<Value>(&created).unwrap()["key"].as_str().unwrap().to_owned();
     let path = format!("/heartbeat/{key}/fail?at=soon");
     assert_eq!(rig.request("POST", &path, Some(&vec![0; EVENT_BYTES_READ + 1])).unwrap().status, 200);
-    rig.wait_until("it is known", Duration::from_secs(20), || {
+    rig.wait_until("the heartbeat is marked as failed", Duration::from_secs(20), || {
         rig.ok(&["heartbeat", "list"]).contains("failed")
     });
 }
 
 #[test]
-fn rest_errors_describe_the_problem() {
+fn rest_api_error_response_describes_the_problem() {
     let rig = Rig::start();
     let send = |method: &str, path: &str, token: &str, body: Option<&str>| {
         let mut connection = Connection::open(&rig.context().address).unwrap();
@@ -231,14 +231,15 @@ fn malformed_http_does_not_affect_other_requests() {
     let order: Vec<_> =
         received.match_indices("HTTP/1.1 ").map(|(at, _)| &received[at + 9..at + 12]).collect();
     assert_eq!(order, ["202", "200", "400"], "{received}");
-    // A request head that is too large, first as one long line and then as many headers.
+    // Send a request head that is too large, first because of one long line and then because of too many headers.
     for head in [format!("GET /{} HTTP/1.1\r\n\r\n", "a".repeat(200_000)), many_headers()] {
         let mut raw = RawConnection::open(address);
         let _ = raw.try_send(head);
         let received = raw.read_all();
         assert!(matches!(status(&received), Some(414 | 431) | None), "{received}");
     }
-    // Two `Content-Length` headers, or one combined with chunked encoding, are a request smuggling technique.
+    // Sending two `Content-Length` headers, or combining one with chunked encoding, is a request smuggling
+    // technique.
     let mut raw = RawConnection::open(address);
     raw.send("POST /v2/enqueue HTTP/1.1\r\nhost: pd\r\ncontent-length: 3\r\ncontent-length: 4\r\n\r\nabcd");
     assert_eq!(status(&raw.read_all()), Some(400));
@@ -256,7 +257,7 @@ fn many_headers() -> String {
 }
 
 #[test]
-fn http2_prior_knowledge_is_supported() {
+fn server_accepts_http2_with_prior_knowledge() {
     let rig = Rig::start_alone("");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
@@ -275,7 +276,7 @@ fn http2_prior_knowledge_is_supported() {
         let response = client.post(format!("{}/v2/enqueue", rig.url())).body(larger).send().await;
         assert!(response.as_ref().map_or(true, |response| response.status() == 413), "{response:?}");
     });
-    rig.wait_until("it is one incident", Duration::from_secs(20), || {
+    rig.wait_until("the events are deduplicated into one incident", Duration::from_secs(20), || {
         rig.list("/incidents", "incidents").len() == 1
     });
     assert_eq!(rig.trigger("after").status, 202);

@@ -23,7 +23,7 @@ fn expect(code: &str, reply: String) {
 }
 
 #[test]
-fn emails_open_join_and_resolve_incidents_exactly_once() {
+fn emails_are_processed_exactly_once_across_restart() {
     let mut rig = Rig::start_with(CONFIG);
     rig.add_integration(&["email", "--address", DB, "--settings", &path("docs/senders/mail-rules.toml")]);
     assert!(
@@ -59,7 +59,7 @@ fn emails_open_join_and_resolve_incidents_exactly_once() {
 }
 
 #[test]
-fn auto_replies_are_detected_by_header_and_can_be_accepted() {
+fn auto_replies_are_ignored_unless_integration_accepts_them() {
     let rig = Rig::start_with(CONFIG);
     rig.add_integration(&["email", "--address", DB]);
     let accepts = rig.secret_file("accepts.toml", "email_accepts = ['automatic_replies']");
@@ -85,7 +85,7 @@ fn auto_replies_are_detected_by_header_and_can_be_accepted() {
 }
 
 #[test]
-fn any_smtp_login_succeeds_but_grants_nothing() {
+fn smtp_auth_accepts_any_credentials_but_does_not_allow_relaying() {
     let rig = Rig::start_with(CONFIG);
     rig.add_integration(&["email", "--address", DB]);
     let logins: [&[(&str, &str)]; 5] = [
@@ -108,7 +108,7 @@ fn any_smtp_login_succeeds_but_grants_nothing() {
 }
 
 #[test]
-fn smtp_session_without_email_is_reported() {
+fn smtp_session_that_sends_no_email_is_reported() {
     let rig = Rig::start_with(CONFIG);
     rig.add_integration(&["email", "--address", DB]);
     let (mut client, _) = Client::connect(&rig);
@@ -180,7 +180,7 @@ fn smtp_limits_are_enforced_and_smuggling_is_rejected() {
     }
     expect("554", smuggler.command(format!("one\n.\r\nMAIL FROM:<>\r\nRCPT TO:<{DB}>\r\nDATA\r\ntwo\r\n.")));
     assert_eq!(smuggler.reply(), "");
-    // Send more than twice the per-minute limit, because a new minute may begin in the meantime.
+    // Send more than twice the per-minute limit, because the rate limit window may reset partway through.
     assert!((0..11).any(|_| client.send(DB, email("1", "bomb")).starts_with("451")));
     expect("421", client.command("x".repeat(3_000)));
     expect_incidents(&rig, &["triggered bomb"]);
@@ -250,7 +250,7 @@ fn email_reply_acts_as_the_paged_user() {
     );
     expect("250", client.send(&to, reply("", "resolve")));
     expect_incidents(&rig, &["resolved disk of db is full"]);
-    // The reply token must not appear in ingest records, incident details or the server log either.
+    // The reply token must also be removed from ingest records, incident details and the server log.
     expect("250", client.send(DB, format!("{} /a/{token}", email("9", &format!("Fwd: /a/{token}")))));
     expect("550", client.send(&to.replace("reply+", "other+"), reply("", "ack")));
     let ingest_records = expect_output(&rig, "integration watch --once", &["opened #2", "other+REMOVED@"]);

@@ -48,7 +48,7 @@ fn output_text(output: &Output) -> String {
 }
 
 #[test]
-fn events_are_decoded_from_common_encodings() {
+fn events_in_common_text_encodings_are_decoded() {
     let rig = Rig::start();
     let event_json = |key: &str| {
         let mut event = event(&rig.context().routing_key, "trigger", key);
@@ -145,16 +145,16 @@ fn any_piped_output_triggers_an_incident() {
         shown[0]["last_ping"]["detail"].as_str().unwrap_or_default().to_owned()
     };
     assert_eq!(ping(&to_latin1("Größe geprüft")), 200);
-    rig.wait_until("it is readable", SOON, || detail() == "Größe geprüft");
+    rig.wait_until("the ping's body is decoded", SOON, || detail() == "Größe geprüft");
     assert_eq!(ping(&[b"begin ", "ж".repeat(600_000).as_bytes(), b" end"].concat()), 200);
-    rig.wait_until("both ends are kept", SOON, || {
+    rig.wait_until("the truncated body keeps its beginning and end", SOON, || {
         let detail = detail();
         detail.starts_with("begin ж") && detail.ends_with("ж end")
     });
 }
 
 #[test]
-fn windows_encoded_files_are_read_or_rejected_with_a_fix() {
+fn windows_encoded_files_are_decoded_or_rejected_with_hint() {
     let rig = Rig::start();
     let file = |name: &str, bytes: &[u8]| {
         std::fs::write(rig.home().join(name), bytes).unwrap();

@@ -72,7 +72,8 @@ fn retried_trigger_does_not_reopen_resolved_incident() {
     proxy.drops_responses.store(false, Ordering::SeqCst);
     let (code, stderr) = run_via_proxy(&["spool", "flush"]);
     assert!(code == Some(0) && stderr.contains("sent 1 event"), "{stderr}");
-    // Events from one intake are processed in order, so once this one is visible, the retry has been processed.
+    // Events from one intake are processed in order, so once the event below has opened an incident, the retried
+    // event has also been processed.
     rig.trigger("after it");
     rig.wait_until("the one after it is there", LIMIT, || pd(&rig, "list -q").lines().count() == 1);
     assert_eq!(pd(&rig, "list --all --columns status,title").lines().count(), 2);

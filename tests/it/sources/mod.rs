@@ -1,4 +1,4 @@
-//! Alert sources: how events get in, and what happens to invalid ones.
+//! Alert sources: how events are ingested, and how invalid events are handled.
 
 mod bad_input;
 mod calls;
@@ -55,7 +55,7 @@ fn expect_output(rig: &Rig, command: &str, texts: &[&str]) -> String {
             String::from_utf8_lossy(&rig.pd(&command.split(' ').collect::<Vec<_>>()).stdout).into_owned();
         texts.iter().all(|text| stdout.contains(text))
     });
-    assert!(found, "pd {command} does not say {texts:?}:\n{stdout}");
+    assert!(found, "pd {command} should print {texts:?}, got:\n{stdout}");
     stdout
 }
 
@@ -64,8 +64,8 @@ fn expect_ingest_records(rig: &Rig, texts: &[&str]) {
     expect_output(rig, "integration watch --once", texts);
 }
 
-/// Adds Ann and Bob with phone numbers, as levels 1 and 2 of the default service's policy, and a second policy with
-/// only Bob.
+/// Adds Ann and Bob, each with a phone number, as levels 1 and 2 of the default service's policy. Also adds a
+/// second policy that contains only Bob.
 fn add_team(rig: &Rig) {
     let user = |name: &str, number: &str| {
         serde_json::json!({

@@ -53,7 +53,7 @@ fn start() -> Rig {
 }
 
 #[test]
-fn request_id_identifies_the_alert_it_created() {
+fn request_id_from_create_response_can_be_used_as_alert_id() {
     let rig = start();
     let client = Client(&rig, KEY);
     for alert in [json!({"message": "disk"}), json!({"message": "fan", "alias": "fan"})] {
@@ -67,7 +67,7 @@ fn request_id_identifies_the_alert_it_created() {
 }
 
 #[test]
-fn an_alert_is_created_changed_read_and_closed() {
+fn alert_can_be_created_updated_read_and_closed() {
     let rig = start();
     let client = Client(&rig, KEY);
     let alert = json!({
@@ -148,7 +148,7 @@ fn aliases_are_shared_only_among_opsgenie_integrations() {
 }
 
 #[test]
-fn responders_decide_who_is_paged() {
+fn alert_responders_determine_who_is_paged() {
     let relay = pd_kit::mocks::smtp::Server::start();
     let rig = Rig::start_with(&relay.config());
     rig.add_integration(&["opsgenie", "--key", KEY]);
@@ -182,7 +182,7 @@ fn heartbeats_are_pinged_by_name() {
 }
 
 #[test]
-fn key_can_be_scoped_to_own_or_team_alerts() {
+fn api_key_scope_limits_access_to_own_or_team_alerts() {
     let rig = start();
     let keys = ["1", "2", "3"].map(|digit| KEY.replace("cafe", &digit.repeat(4)));
     let [own, team, colleague] = &keys;
@@ -206,7 +206,7 @@ fn key_can_be_scoped_to_own_or_team_alerts() {
     {
         assert_eq!(Client(&rig, key).result("POST", path, json!({}))["success"], false, "{path}");
     }
-    // An alert must still page if its alias is already in use outside the key's scope.
+    // A new alert must still page even if an alert outside the key's scope already uses its alias.
     Client(&rig, own).succeed("POST", "", json!({"message": "own", "alias": "a"}));
     Client(&rig, team).succeed("POST", "b/close", json!({}));
     Client(&rig, own).succeed("POST", "", json!({"message": "own too", "alias": "c"}));

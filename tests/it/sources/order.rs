@@ -7,7 +7,7 @@ use super::webhooks::{body, send};
 use super::{expect_incidents, expect_output};
 
 #[test]
-fn out_of_order_events_are_ignored_and_listed_after_restart() {
+fn out_of_order_events_are_ignored_with_reason_that_survives_restart() {
     let mut rig = Rig::start();
     let [prometheus, github] = ["alertmanager", "github"].map(|kind| rig.add_integration(&[kind]));
     let alert = |name: &str, status: &str, hour: u8| {

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::{expect_incidents, expect_ingest_records, expect_output, post};
 
 #[test]
-fn events_v1_and_nagios_share_keys_with_events_v2() {
+fn events_v1_and_nagios_endpoints_accept_events_v2_routing_key() {
     let rig = Rig::start();
     let key = &rig.context().routing_key;
     let send = |key: &str, action: &str| {
@@ -106,7 +106,7 @@ fn change_event_is_shown_on_later_incidents() {
 }
 
 #[test]
-fn a_vendor_integration_accepts_events_v1_and_v2_at_every_url() {
+fn vendor_integration_accepts_events_v1_and_v2_payloads() {
     let rig = Rig::start();
     let key = "c".repeat(32);
     let integration = json!({"name": "AWS", "vendor": "Amazon CloudWatch", "key": key});

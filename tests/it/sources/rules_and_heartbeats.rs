@@ -1,4 +1,4 @@
-//! Event rules, maintenance windows, heartbeats and `pd exec`, with the real binary.
+//! End-to-end tests of event rules, maintenance windows, heartbeats and `pd exec`.
 
 use std::process::Stdio;
 
@@ -139,7 +139,8 @@ fn exec_wraps_a_job_and_pings_its_heartbeat() {
     std::io::BufRead::read_line(&mut std::io::BufReader::new(child.stdout.take().unwrap()), &mut line)
         .unwrap();
     assert_eq!(line, "ready\n");
-    // Wait for the signal handlers to be installed. Any earlier, the signal would kill `pd` itself.
+    // Wait until `pd` has installed its signal handlers. Before that, the signal would kill `pd` instead of being
+    // forwarded.
     let pid = rustix::process::Pid::from_raw(i32::try_from(child.id()).unwrap()).unwrap();
     rig.wait_until("it handles signals", LIMIT, || {
         let status = std::fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap();
@@ -171,7 +172,8 @@ fn exec_wraps_a_job_and_pings_its_heartbeat() {
     rig.wait_until("the ping arrived", LIMIT, || status(&rig)["last_ping"]["exit_status"] == 4);
     assert!(!status(&rig)["due_at"].is_null());
     rig.ok(&["heartbeat", "delete", "job"]);
-    // Intake does not wait for the store, so this read makes sure that a second server has seen the deletion.
+    // Unlike API reads, the intake does not wait for its process to catch up with the store. When the test runs
+    // with two servers, this read ensures that the second server has seen the deletion.
     rig.ok(&["heartbeat", "list"]);
     assert_eq!(rig.request("POST", &format!("/heartbeat/{key}"), None).unwrap().status, 404);
 }

@@ -114,7 +114,7 @@ fn integration_with_secret_accepts_only_signed_requests() {
 }
 
 #[test]
-fn sns_messages_are_verified_by_signature() {
+fn sns_message_is_accepted_only_with_valid_signature() {
     let amazon = Server::start();
     amazon.reply_with(Reply::Text(include_str!("../../payloads/sns.pem")));
     amazon.reply_once_with(Reply::Status(500));
@@ -142,7 +142,7 @@ fn sns_messages_are_verified_by_signature() {
 }
 
 #[test]
-fn integration_settings_are_tested_used_exported_and_applied() {
+fn integration_settings_can_be_tested_exported_and_applied() {
     let rig = Rig::start();
     let key = rig.add_integration(&["webhook", "--settings", &path("docs/senders/pingdom.toml")]);
     rig.add_integration(&["email", "--settings", &path("docs/senders/mail-rules.toml")]);

@@ -26,7 +26,7 @@ fn files_written_by_root_belong_to_data_directory_owner() {
 }
 
 #[test]
-fn failed_daily_backup_opens_incident_and_keeps_good_backups() {
+fn failed_backup_opens_incident_without_deleting_good_backups() {
     let mut rig = Rig::prepare("");
     let dir = rig.home().join("backups");
     let foreign = dir.join("pd-20200101T033000Z-000000");
@@ -40,7 +40,9 @@ fn failed_daily_backup_opens_incident_and_keeps_good_backups() {
             .collect::<Vec<_>>()
     };
     let next = |rig: &Rig, known: &[String]| {
-        rig.wait_until("a new backup", LIMIT, || names(rig).last() != known.last() && names(rig).len() <= 2);
+        rig.wait_until("a new backup is created", LIMIT, || {
+            names(rig).last() != known.last() && names(rig).len() <= 2
+        });
         names(rig)
     };
     let first = next(&rig, &[]);
@@ -51,7 +53,11 @@ fn failed_daily_backup_opens_incident_and_keeps_good_backups() {
     rig.advance_clock(Duration::from_secs(25 * 3600));
     let third = next(&rig, &second);
     assert_eq!((second.len(), &third[0], foreign.exists()), (2, &second[1], true));
-    assert_eq!(run(&rig, "find backups -name '*.db-*'"), "", "the check has left files");
+    assert_eq!(
+        run(&rig, "find backups -name '*.db-*'"),
+        "",
+        "backup verification should not leave temporary files behind"
+    );
 
     let other = Rig::start();
     std::fs::copy(other.data().join("key"), rig.data().join("key")).unwrap();
@@ -67,7 +73,7 @@ fn failed_daily_backup_opens_incident_and_keeps_good_backups() {
 }
 
 #[test]
-fn streamed_backup_is_complete_or_fails() {
+fn interrupted_backup_stream_fails_and_cannot_be_restored() {
     let mut rig = Rig::start();
     assert_eq!(rig.trigger("in the stream").status, 202);
     assert_contains_all(
@@ -92,5 +98,5 @@ fn streamed_backup_is_complete_or_fails() {
         "rm -r data; cat pd.tar | pd restore --data data --keep-tokens -; test ! -e data/backup-stream",
     );
     rig.up();
-    rig.wait_until("the event is back", LIMIT, || rig.ok(&["list"]).contains("in the stream"));
+    rig.wait_until("the event is restored", LIMIT, || rig.ok(&["list"]).contains("in the stream"));
 }

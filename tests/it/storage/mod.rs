@@ -1,4 +1,4 @@
-//! Durability: crashes, backups, retention, and the data of earlier releases.
+//! Durability: crashes, backups, retention, and compatibility with data from earlier releases.
 
 mod backups;
 mod crash;

@@ -1,7 +1,9 @@
-//! Opens data written by earlier releases, and checks that every response matches the one from that release.
+//! Opens data written by earlier releases, and checks that every API response matches the response recorded from
+//! the release that wrote the data.
 //!
-//! `tests/golden/15bf717/make.sh` shows how the data was generated. The clock is frozen at the time generation
-//! finished, so time-dependent values do not change, no one is paged, and recent actions can still be undone.
+//! `tests/golden/15bf717/make.sh` shows how the data was generated. The clock is frozen at the moment when
+//! generation finished, so time-dependent values do not change, no one is paged, and recent actions can still be
+//! undone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -15,8 +17,8 @@ use pd_kit::rig::http::Connection;
 
 use crate::support::LIMIT;
 
-/// Intentional differences from earlier releases. Each entry has the first format with the change, the route (with
-/// `*` for IDs), the path within the response (with `*` for list items), and the reason.
+/// Intentional differences from earlier releases. Each entry lists the first storage format that has the change,
+/// the route (with `*` for IDs), the path within the response (with `*` for list items), and the reason.
 const INTENDED_CHANGES: [(u16, &str, &str, &str); 5] = [
     (
         4,
@@ -30,11 +32,11 @@ const INTENDED_CHANGES: [(u16, &str, &str, &str); 5] = [
     (7, "/vendors", "vendors", "lists more vendors; the earlier ones keep their IDs"),
 ];
 
-/// The format of the last release with the old wording.
+/// The storage format of the last release that used the old wording in its responses.
 const REWORDED_AFTER: u16 = 6;
 
-/// Text fields that were reworded after that release, by route and path. They must still pass
-/// [`keeps_names_and_numbers`].
+/// The route and path of each text field that was reworded after format `REWORDED_AFTER`. The new text must still
+/// pass [`keeps_names_and_numbers`].
 const REWORDED: [(&str, &str); 22] = [
     ("/check", "check.findings.*.summary"),
     ("/feeds", "feeds.*.summary"),
@@ -60,8 +62,8 @@ const REWORDED: [(&str, &str); 22] = [
     ("/users/*/license", "license.description"),
 ];
 
-/// Whether both values are strings and the new one contains every number and capitalized word of the old one.
-/// Capitalization of the old string's first word is ignored.
+/// Returns whether both values are strings and the new string contains every number and capitalized word of the old
+/// string. The old string's first word does not count as capitalized.
 fn keeps_names_and_numbers(old: &Value, new: &Value) -> bool {
     let (Some(old), Some(new)) = (old.as_str(), new.as_str()) else { return false };
     let is_separator = |c: char| !c.is_alphanumeric();
@@ -73,8 +75,8 @@ fn keeps_names_and_numbers(old: &Value, new: &Value) -> bool {
     })
 }
 
-/// Whether a difference is one of two fixes made since the latest release, which omitted some abilities and gave
-/// the note type to log entries that are not notes.
+/// Returns whether a difference results from one of two bug fixes since the latest release. That release omitted
+/// some abilities, and it reported some log entries as notes although they were not.
 fn is_corrected(object: &serde_json::Map<String, Value>, key: &str, new: &Value) -> bool {
     match (key, &object[key]) {
         ("abilities", Value::Array(old)) => {
@@ -85,8 +87,8 @@ fn is_corrected(object: &serde_json::Map<String, Value>, key: &str, new: &Value)
     }
 }
 
-/// Whether a difference is the fix for incident #14's explanation. It paged before its urgency was lowered, and
-/// earlier releases wrongly attributed those pages to the low-urgency rules.
+/// Returns whether a difference results from the fix to the explanation of incident #14. The incident paged before
+/// its urgency was lowered, and earlier releases wrongly attributed those pages to the low-urgency rules.
 fn is_corrected_explanation(response: &Value, old: &Value, new: &Value) -> bool {
     let (Some(old), Some(new)) = (old.as_str(), new.as_str()) else { return false };
     let summary = response["explanation"]["summary"].as_str().unwrap_or_default();
@@ -94,18 +96,18 @@ fn is_corrected_explanation(response: &Value, old: &Value, new: &Value) -> bool 
     summary.starts_with("#14 ") && cites_low_urgency_rule && new.ends_with("notification sent")
 }
 
-/// The retention periods are long enough that none of the golden data is purged.
+/// The server configuration. Its retention periods are long enough that none of the golden data is purged.
 const CONFIG: &str = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n\
                       [retention]\nincidents = \"3000d\"\narchive = \"3600d\"\njournal = \"3000d\"\n";
 
-/// An object's sub-routes. The second element is the response key of a list whose items are also fetched, or empty
-/// if there is no such list.
+/// An object's sub-routes. Each route is paired with the response key of a list whose items are also fetched, or
+/// with an empty string if there is no such list.
 type Routes = &'static [(&'static str, &'static str)];
 
 /// The list endpoints, each with the response key of its items and the sub-routes to fetch for each item.
 ///
-/// This omits `/status` and `/metrics`, which describe the process rather than the data, `/stream`, which sends
-/// only new changes, and `/ical`, whose URLs are known only to their owners.
+/// Some routes are omitted. `/status` and `/metrics` describe the process rather than the data, `/stream` sends
+/// only new changes, and the `/ical` URLs are known only to their owners.
 const LISTS: [(&str, &str, Routes); 25] = [
     (
         "/incidents?date_range=all&held=all&statuses[]=triggered&statuses[]=acknowledged&statuses[]=resolved",
@@ -195,7 +197,7 @@ struct Release {
     days: [&'static str; 2],
 }
 
-/// Add a release here when it stores data in a new format.
+/// The releases to test. Add a release here whenever it introduces a new storage format.
 const RELEASES: [Release; 7] = [
     Release { commit: "15bf717", format: 1, days: ["2026-12-18", "2026-12-23"] },
     Release { commit: "f366fb7", format: 2, days: ["2026-12-22", "2026-12-27"] },
@@ -243,7 +245,8 @@ fn upgrade(rig: &mut Rig, release: &Release) {
     assert_eq!(copies.len(), usize::from(release.format < NEWEST), "{copies:?}");
     assert!(!partial.exists());
     let Some(copy) = copies.first() else { return };
-    // A downgrade restores the copy, which contains nothing that the earlier release does not know.
+    // A downgrade restores the backup, so the backup must not contain anything that the earlier release cannot
+    // read.
     let restored = rig.home().join("restored");
     rig.ok(&["restore", copy.to_str().unwrap(), "--data", restored.to_str().unwrap()]);
     let switches = |data: &Path| {
@@ -302,7 +305,8 @@ fn fetch_all(rig: &Rig, release: &Release) -> BTreeMap<String, Value> {
     responses
 }
 
-/// Records every path at which a value is missing or different. New keys are allowed.
+/// Compares two values, and records every path at which the new value is missing or different. New keys are
+/// allowed.
 fn compare(place: &str, old: &Value, new: &Value, differences: &mut Vec<(String, Value, Value)>) {
     match (old, new) {
         (Value::Object(old), Value::Object(_)) => {
@@ -329,7 +333,8 @@ fn page_url(url: &str) -> Option<&str> {
     Some(url.split_once("?s=")?.0).filter(|url| url.contains("/i/"))
 }
 
-/// `/incidents/Q1A2B3C4D5E6F7/notes?limit=100` becomes `/incidents/*/notes`.
+/// Converts a request path to its route. For example, `/incidents/Q1A2B3C4D5E6F7/notes?limit=100` becomes
+/// `/incidents/*/notes`.
 fn route(path: &str) -> String {
     let is_id = |part: &str| part.len() >= 7 && !part.contains(|c: char| c.is_ascii_lowercase() || c == '_');
     let parts = path.split('?').next().unwrap().split('/');
@@ -386,12 +391,20 @@ fn check_responses(rig: &Rig, release: &Release) {
     }
     mismatches.truncate(30);
     assert!(mismatches.is_empty(), "{mismatches:#?}\n{}", rig.output());
-    assert_eq!(corrected.len(), intended.len(), "{corrected:?} of those that are listed are different");
+    assert_eq!(
+        corrected.len(),
+        intended.len(),
+        "every listed correction should appear, but only found {corrected:?}"
+    );
     if release.format == REWORDED_AFTER {
-        assert_eq!(reworded.len(), REWORDED.len(), "only these are reworded: {reworded:#?}");
+        assert_eq!(
+            reworded.len(),
+            REWORDED.len(),
+            "every entry in REWORDED should differ, but only found: {reworded:#?}"
+        );
     }
 
-    // Links sent by the release still open their pages, until the incident is archived.
+    // Incident links that the earlier release sent out still work, unless the incident has been archived.
     let mut opened = [0, 0];
     for incident in responses.iter().filter(|(path, _)| route(path) == "/incidents/*").map(|(_, old)| old) {
         let link = incident["body"]["incident"]["html_url"].as_str().unwrap();
@@ -406,7 +419,7 @@ fn check_responses(rig: &Rig, release: &Release) {
     let table = |text: &str| serde_json::to_value(toml::from_str::<toml::Table>(text).unwrap()).unwrap();
     let mut found = Vec::new();
     compare("", &table(exported), &table(&rig.ok(&["export"])), &mut found);
-    assert!(found.is_empty(), "pd export: {found:#?}");
+    assert!(found.is_empty(), "unexpected differences in pd export: {found:#?}");
     let file = rig.home().join("exported.toml");
     fs::write(&file, exported).unwrap();
     let plan = rig.ok(&["apply", "-f", file.to_str().unwrap(), "--dry-run", "-o", "json"]);
@@ -437,7 +450,7 @@ fn check_release(release: &Release) {
     upgrade(&mut rig, release);
     check_responses(&rig, release);
 
-    // Earlier actions can still be undone: a merge by Ann, an override by Bob.
+    // Actions from before the upgrade can still be undone: a merge by Ann and an override by Bob.
     let status = |key: &str| {
         let shown: Value = serde_json::from_str(&rig.ok(&["show", key, "-o", "json"])).unwrap();
         (shown["status"].as_str().unwrap().to_owned(), shown["alerts"].as_array().unwrap().len())
@@ -455,7 +468,7 @@ fn check_release(release: &Release) {
     let [generated_on, until] = release.days;
     assert!(end().starts_with(until), "{}", end());
     as_user(&rig, release, "token-bob", &["undo"]);
-    // The override has begun, so undoing it ends it.
+    // The override has already started, so undoing it ends the override now instead of deleting it.
     assert!(end().starts_with(generated_on), "{}", end());
 }
 
@@ -468,7 +481,10 @@ fn journals_from_earlier_releases_replay_to_same_state() {
     for release in &RELEASES {
         let mut rig = installation(release);
         let store = rusqlite::Connection::open(rig.data().join("pd.db")).unwrap();
-        assert!(store.execute("DELETE FROM snapshot", []).unwrap() >= 2, "both stages had one");
+        assert!(
+            store.execute("DELETE FROM snapshot", []).unwrap() >= 2,
+            "both stages should have had a snapshot"
+        );
         store.execute("DELETE FROM snapshot_part", []).unwrap();
         drop(store);
         upgrade(&mut rig, release);

@@ -1,4 +1,4 @@
-//! Checks, with the real binary, that data survives journal truncation and incident archiving.
+//! End-to-end tests that data survives journal truncation and incident archiving.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,7 +15,7 @@ const SHORT_RETENTION: &str = "[retention]\nincidents = \"1s\"\njournal = \"1s\"
 const TIMEOUT: Duration = Duration::from_secs(180);
 /// Number of slots that are truncated together.
 const SEGMENT: u64 = 256;
-/// Enough individual events to fill more than two segments of an intake journal.
+/// Number of filler events, which is enough to fill more than two segments of an intake journal.
 const FILLER: usize = 2 * SEGMENT as usize + 20;
 /// Number of distinct dedup keys among the filler events. The first and latest event are kept for each key.
 const KEYS: usize = 20;
@@ -133,14 +133,17 @@ fn event_details_survive_truncation_archiving_and_restarts() {
     client.trigger("half", Some(&latest));
 
     // The details are still complete after the intake journal is truncated.
-    rig.wait_until("the door is truncated", TIMEOUT, || {
+    rig.wait_until("the intake journal is truncated", TIMEOUT, || {
         journal(&rig, |log| first_intake == log)["first"].as_u64().is_none_or(|first| first >= 2 * SEGMENT)
     });
     assert_eq!(first_and_latest_details(&rig, "gone"), (first.clone(), latest.clone()));
     assert_eq!(first_and_latest_details(&rig, "half"), (other.clone(), latest.clone()));
     let text = rig.ok(&["show", "gone"]);
     for details in [&first, &latest] {
-        assert!(text.contains(details["dump"].as_str().unwrap()), "incomplete details in the text");
+        assert!(
+            text.contains(details["dump"].as_str().unwrap()),
+            "`pd show` should print the full event details"
+        );
     }
     rig.restart();
     assert_eq!(first_and_latest_details(&rig, "gone"), (first.clone(), latest.clone()));
@@ -152,16 +155,16 @@ fn event_details_survive_truncation_archiving_and_restarts() {
     let path = format!("/incidents/{}", incident["id"].as_str().unwrap());
     let before = rig.list(&format!("{path}/log_entries"), "log_entries");
     rig.ok(&["resolve", "gone"]);
-    rig.wait_until("it is resolved", TIMEOUT, || {
+    rig.wait_until("the incident is resolved", TIMEOUT, || {
         rig.rest("GET", &path, None)["incident"]["status"] == "resolved"
     });
-    rig.wait_until("it is archived", TIMEOUT, || count(&rig, "resolved") == 0);
+    rig.wait_until("the incident is archived", TIMEOUT, || count(&rig, "resolved") == 0);
     let archived = check_archived(&rig, &path, &before, (&first, &latest));
     rig.restart();
     assert_eq!(count(&rig, "resolved"), 0);
     assert!(
         check_archived(&rig, &path, &before, (&first, &latest)) == archived,
-        "changed by the restart: {archived}"
+        "the archived incident should be unchanged after a restart: {archived}"
     );
     assert_eq!(rig.term(), Some(0));
 }
@@ -181,7 +184,8 @@ fn idle_server_purges_raw_events_without_a_restart() {
     }
 }
 
-/// Checks that the incident `gone` can be read as before. Returns the output of `pd show`.
+/// Checks that the archived incident `gone` returns the same data as before it was archived. Returns the output of
+/// `pd show`.
 fn check_archived(rig: &Rig, path: &str, before: &[Value], (first, latest): (&Value, &Value)) -> String {
     assert_eq!(first_and_latest_details(rig, "gone"), (first.clone(), latest.clone()));
     let shown = show(rig, "gone");
@@ -195,7 +199,7 @@ fn check_archived(rig: &Rig, path: &str, before: &[Value], (first, latest): (&Va
 
     let entries = rig.list(&format!("{path}/log_entries"), "log_entries");
     assert!(ids(&entries).is_superset(&ids(before)), "{before:#?}\n{entries:#?}");
-    assert!(entries.len() > before.len(), "no entries after the resolution: {entries:#?}");
+    assert!(entries.len() > before.len(), "resolving should have added log entries: {entries:#?}");
     let log = rig.ok(&["log", "gone"]);
     assert!(log.contains("bitte warten – 待って") && log.to_lowercase().contains("resolved"), "{log}");
     let keys = |incidents: &[Value]| -> BTreeSet<String> {
@@ -216,16 +220,16 @@ fn restart_resumes_from_snapshot() {
     for number in 0..FILLER {
         client.trigger(&format!("filler-{number}"), None);
     }
-    // Keep sending events, because a second snapshot needs new facts and the journal is only truncated once that
-    // snapshot exists.
+    // Keep sending events. The journal is truncated only after a second snapshot, and a snapshot is taken only if
+    // there are new facts.
     let mut ticks = 0;
-    rig.wait_until("the journal of incidents is truncated", TIMEOUT, || {
+    rig.wait_until("the incidents journal is truncated", TIMEOUT, || {
         ticks += 1;
         client.trigger(&format!("tick-{ticks}"), None);
         std::thread::sleep(Duration::from_millis(200));
         journal(&rig, |log| log == "incidents")["first"].as_u64() >= Some(SEGMENT)
     });
-    rig.wait_until("every event is an incident", TIMEOUT, || {
+    rig.wait_until("every event has opened an incident", TIMEOUT, || {
         count(&rig, "triggered") == (FILLER + ticks) as u64
     });
     rig.ok(&["ack", "filler-1"]);
@@ -251,14 +255,15 @@ fn restart_resumes_from_snapshot() {
     let mut client = EventClient::new(&rig);
     client.trigger("filler-0", None);
     client.trigger("new", None);
-    rig.wait_until("the new one is there", TIMEOUT, || all_incidents(&rig).len() == before.len() + 1);
+    rig.wait_until("the new incident is opened", TIMEOUT, || all_incidents(&rig).len() == before.len() + 1);
     assert_eq!(incident(&rig, "new")["incident_number"], before.len() + 1);
     assert_eq!(count(&rig, "triggered") + count(&rig, "acknowledged"), before.len() as u64 + 1);
 }
 
 #[test]
-fn after_twenty_restarts_only_retained_data_remains() {
-    // The size after the next checkpoint. The stores' own tests check the length of the files.
+fn only_retained_data_remains_after_twenty_restarts() {
+    // Measure the size that a database will have after its next checkpoint. The stores' own tests check the actual
+    // file sizes.
     let bytes = |rig: &Rig, file: &str| {
         let flags = rusqlite::OpenFlags::SQLITE_OPEN_READ_ONLY;
         let database = rusqlite::Connection::open_with_flags(rig.data().join(file), flags).unwrap();

@@ -8,7 +8,7 @@ use pd_kit::conformance::moves::{
 use pd_kit::rig::Rig;
 
 #[test]
-fn sqlite_store_is_checked_moved_and_served() {
+fn server_can_run_on_checked_copy_of_sqlite_store() {
     let mut rig = Rig::start();
     assert_eq!(open_incident(&rig, "first"), 1);
     let data = rig.data().to_str().unwrap().to_owned();

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 /// How long a normally instant operation may take on a busy machine.
 pub(crate) const SOON: Duration = Duration::from_secs(40);
-/// The delivery timeout for tests whose receivers respond, long enough never to be reached.
+/// The delivery timeout for tests in which the receivers respond. It is long enough that it never expires.
 pub(crate) const TIMEOUT: &str = "20s";
 
 pub(crate) struct Fixture {
@@ -31,7 +31,8 @@ impl Fixture {
         fixture
     }
 
-    /// Starts a server whose clock can be advanced. `timeout` is how long it waits for a receiver.
+    /// Starts a server whose clock can be advanced. `timeout` is how long the server waits for a receiver to
+    /// respond.
     pub(crate) fn start_with_clock(timeout: &str) -> Self {
         let mut fixture = Self::with_timeout(timeout, "");
         fixture.rig.control_clock();
@@ -55,7 +56,7 @@ impl Fixture {
         Self { rig: Rig::prepare(&config), email, webhook: hook }
     }
 
-    /// Creates a user with these contact methods and returns the id.
+    /// Creates a user with these contact methods and returns the user's ID.
     pub(crate) fn create_user(&self, name: &str, methods: &[ContactMethod]) -> String {
         let user = json!({"user": {"type": "user", "name": name, "email": format!("{name}@example.com")}});
         let created = self.rig.rest("POST", "/users", Some(&user));
@@ -138,6 +139,6 @@ impl Fixture {
             texts.iter().all(|text| log.contains(text))
         });
         let missing: Vec<_> = texts.iter().filter(|text| !log.contains(**text)).collect();
-        assert!(found, "pd log does not say {missing:?}:\n{log}\n{}", self.rig.output());
+        assert!(found, "expected {missing:?} in pd log: {log}; server output:\n{}", self.rig.output());
     }
 }

@@ -8,7 +8,7 @@ const TEAM: &str = "
     pd policy create ops primary bob; pd service create shop --policy ops";
 
 pub(crate) fn office() -> Office {
-    // A Tuesday.
+    // Start on a Tuesday.
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     office.run(TEAM);
     office

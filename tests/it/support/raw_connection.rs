@@ -48,7 +48,7 @@ impl RawConnection {
         String::from_utf8_lossy(&received).into_owned()
     }
 
-    /// Reads until the text ends with `end`.
+    /// Reads until the received text ends with `end`.
     ///
     /// # Panics
     /// Panics if the connection is closed before `end` is received.
@@ -57,7 +57,7 @@ impl RawConnection {
         let mut byte = [0; 1];
         while !received.contains(end) {
             let read = self.0.read(&mut byte).unwrap_or_else(|error| panic!("{error} after {received:?}"));
-            assert_eq!(read, 1, "it ended after {received:?}");
+            assert_eq!(read, 1, "the connection closed after {received:?}");
             received.push(char::from(byte[0]));
         }
         received

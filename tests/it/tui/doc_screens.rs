@@ -11,7 +11,8 @@ const TUI_GUIDE: &str = "docs/guides/tui.md";
 const CLOCK: &str = "02:14:07";
 const AGE: &str = "4s";
 
-/// Replaces times of day and ages in seconds. Each keeps its width, so that columns stay aligned.
+/// Replaces times of day and ages with fixed values. Each replacement has the same width as the original, so that
+/// columns stay aligned.
 fn normalize_line(line: &str) -> String {
     let words: Vec<String> = line.split(' ').map(normalize_word).collect();
     words.join(" ").trim_end().to_owned()
@@ -63,11 +64,9 @@ fn documented_screens_match_actual_output() {
             "payload": { "summary": summary, "source": source, "severity": severity },
         });
         assert_eq!(rig.post_event(&event).status, 202);
-        rig.wait_until(
-            "each is an incident before the next comes",
-            std::time::Duration::from_secs(40),
-            || rig.list("/incidents", "incidents").iter().any(|incident| incident["title"] == summary),
-        );
+        rig.wait_until("the event has opened an incident", std::time::Duration::from_secs(40), || {
+            rig.list("/incidents", "incidents").iter().any(|incident| incident["title"] == summary)
+        });
     }
     let mut screen = Screen::with_size(&rig.command(), 90, 16);
     screen.wait_for_text("●T 4");
@@ -95,7 +94,10 @@ fn documented_screens_match_actual_output() {
             let fresh = text.replacen(&format!("{begin}{old}"), &format!("{begin}{screen}"), 1);
             std::fs::write(page, fresh).unwrap();
         } else {
-            assert_eq!(old, screen, "the screen `{name}` of {page}");
+            assert_eq!(
+                old, screen,
+                "the screen `{name}` in {page} is stale: rerun with PD_UPDATE_README=1 to regenerate it"
+            );
         }
     }
 }

@@ -14,7 +14,7 @@ const SELECT_ALL: &str = "\x01";
 const CLEAR_LINE: &str = "\x15";
 
 #[test]
-fn outage_from_first_page_to_postmortem() {
+fn team_handles_outage_from_first_page_to_postmortem() {
     let office = team();
     office.run("pd user create sue@example.org; pd subscribe --service payments --user sue");
     raise_alerts(&office);
@@ -33,7 +33,7 @@ fn outage_from_first_page_to_postmortem() {
 }
 
 #[test]
-fn users_page_decline_help_and_cover_shifts() {
+fn user_can_page_others_decline_help_requests_and_cover_shifts() {
     let office = team();
     let bob = terminal(&office, "bob");
     choose(&bob, "P", "checkout (service)", "dan\r");
@@ -133,8 +133,8 @@ fn wait_for_words(screen: &Screen, words: &str) {
     screen.wait(words, || screen.text().split_whitespace().collect::<Vec<_>>().join(" ").contains(words));
 }
 
-/// Opens the incidents: #1 is an earlier occurrence, #2 is the P1, #3 is a symptom of it in another service, and
-/// the next 50 are minor.
+/// Opens the scenario's incidents. #1 is an earlier occurrence of the outage, #2 is the P1, #3 is a symptom of the
+/// P1 in another service, and the next 50 are minor.
 fn raise_alerts(office: &Office) {
     alert(office, "checkout", "web-1", "Checkout is returning 500s");
     wait_for_count(office, "opened", 1);
@@ -210,8 +210,8 @@ fn hand_off(office: &Office, bob: &Screen) -> Screen {
     bob.type_keys("NWatch the error rate\r");
     bob.wait_for_text("saved the handoff note for the next shift on primary");
     bob.type_keys("1");
-    // Only incidents that were opened before a shift starts are handed over, and override start times have
-    // one-second resolution.
+    // Advance the clock first. Only incidents that were opened before a shift starts are handed over, and override
+    // start times have one-second resolution.
     office.wait(Duration::from_secs(60));
 
     let cleo = terminal(office, "cleo");

@@ -1,4 +1,4 @@
-//! The terminal UI: the real binary on a pseudo-terminal, with a real server.
+//! Tests of the terminal UI, which run the real binary on a pseudo-terminal against a real server.
 
 mod doc_screens;
 mod major_incident;

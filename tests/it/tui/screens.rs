@@ -1,4 +1,4 @@
-//! Every screen except the incident list, against a server that has data for each of them.
+//! Tests every screen except the incident list, against a server that has data for each screen.
 
 use pd_kit::rig::Rig;
 use pd_kit::rig::screen::Screen;

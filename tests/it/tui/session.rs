@@ -24,7 +24,7 @@ fn statuses(rig: &Rig, word: &str) -> Vec<String> {
 }
 
 #[test]
-fn filter_acknowledge_undo_and_reconnect_after_outage() {
+fn user_can_filter_acknowledge_undo_and_reconnect_in_one_session() {
     let mut rig = server_with_incidents(&["alpha-1", "alpha-2", "beta-1"]);
     rig.keep_address();
     let mut screen = Screen::run_pd(&rig, 100, 24, &["tui"], &[]);
@@ -39,13 +39,15 @@ fn filter_acknowledge_undo_and_reconnect_after_outage() {
     screen.wait_for_text("acknowledge #2, #1?");
     screen.type_keys("a");
     screen.wait_for_text("acknowledged #2, #1 (z to undo)");
-    screen.wait("both are acknowledged", || statuses(&rig, "alpha") == ["acknowledged"; 2]);
+    screen.wait("both incidents are acknowledged", || statuses(&rig, "alpha") == ["acknowledged"; 2]);
     assert_eq!(statuses(&rig, "beta"), ["triggered"]);
     screen.wait_for_text("◐A");
 
     screen.type_keys("z");
     screen.wait_for_text("undid the acknowledgment of #");
-    screen.wait("both are as before", || statuses(&rig, "alpha") == ["triggered"; 2]);
+    screen.wait("both incidents are back in the triggered state", || {
+        statuses(&rig, "alpha") == ["triggered"; 2]
+    });
 
     rig.kill9();
     screen.wait_for_text("offline 0");
@@ -57,18 +59,18 @@ fn filter_acknowledge_undo_and_reconnect_after_outage() {
     rig.up();
     screen.wait_until_gone("offline 0");
     screen.wait_for_text("live");
-    screen.wait("what was queued is done", || statuses(&rig, "alpha-2") == ["acknowledged"]);
+    screen.wait("the queued acknowledgment is applied", || statuses(&rig, "alpha-2") == ["acknowledged"]);
     assert_eq!(statuses(&rig, "alpha-1"), ["triggered"]);
     assert_eq!(rig.trigger("alpha-3").status, 202);
     screen.wait_for_text("disk of alpha-3 is full");
 
     screen.type_keys("q");
     assert_eq!(screen.exit_code(), Some(0));
-    screen.wait("the shell has the screen", || !screen.is_full_screen());
+    screen.wait("the TUI leaves full-screen mode", || !screen.is_full_screen());
 }
 
 #[test]
-fn bare_pd_opens_tui_and_notes_use_the_editor() {
+fn pd_without_arguments_opens_tui_that_writes_notes_in_editor() {
     let rig = server_with_incidents(&["alpha-1"]);
     let editor = ("EDITOR", "sed -i.bak '1s/^/restarted the replica/'");
     let mut screen = Screen::run_pd(&rig, 80, 24, &[], &[editor, ("TMPDIR", "."), ("BROWSER", "echo >seen")]);
@@ -92,15 +94,15 @@ fn bare_pd_opens_tui_and_notes_use_the_editor() {
 }
 
 #[test]
-fn suspend_resume_and_exit_restore_the_terminal() {
+fn terminal_is_restored_on_suspend_resume_and_exit() {
     let rig = server_with_incidents(&["alpha-1"]);
     let mut screen = Screen::run_pd(&rig, 80, 24, &["tui"], &[]);
     screen.wait_for_text("disk of alpha-1 is full");
     screen.type_keys("\x1a");
-    screen.wait("it stops", || screen.is_stopped());
-    screen.wait("the shell has the screen", || !screen.is_full_screen());
+    screen.wait("the TUI process is suspended", || screen.is_stopped());
+    screen.wait("the TUI leaves full-screen mode", || !screen.is_full_screen());
     screen.signal(Signal::CONT);
-    screen.wait("it has the screen again", || screen.is_full_screen());
+    screen.wait("the TUI returns to full-screen mode", || screen.is_full_screen());
     screen.wait_for_text("disk of alpha-1 is full");
     // The UI still reads keys after it resumes.
     screen.type_keys("?");
@@ -109,13 +111,15 @@ fn suspend_resume_and_exit_restore_the_terminal() {
     screen.wait_until_gone("keys: incidents");
 
     screen.signal(Signal::TSTP);
-    screen.wait("it stops when it is told to", || screen.is_stopped() && !screen.is_full_screen());
+    screen.wait("the TUI suspends and leaves full-screen mode on SIGTSTP", || {
+        screen.is_stopped() && !screen.is_full_screen()
+    });
     screen.signal(Signal::CONT);
     screen.wait_for_text("disk of alpha-1 is full");
 
     screen.signal(Signal::TERM);
     assert_eq!(screen.exit_code(), Some(130));
-    screen.wait("the shell has the screen", || !screen.is_full_screen());
+    screen.wait("the TUI leaves full-screen mode", || !screen.is_full_screen());
 }
 
 #[test]
@@ -170,10 +174,15 @@ fn command_palette_switches_context() {
     screen.wait_for_text("disk of gamma-1 is full");
     screen.wait_for_text("lab");
     screen.type_keys("a");
-    screen.wait("it is acknowledged there", || statuses(&other, "gamma") == ["acknowledged"]);
+    screen.wait("the incident is acknowledged on the other server", || {
+        statuses(&other, "gamma") == ["acknowledged"]
+    });
     assert_eq!(statuses(&rig, "alpha"), ["triggered"]);
     screen.type_keys("q");
     assert_eq!(screen.exit_code(), Some(0));
     let current = rig.command().args(["context", "show", "-q"]).output().unwrap();
-    assert_eq!(current.stdout, b"local\n", "what the file says is current stays so");
+    assert_eq!(
+        current.stdout, b"local\n",
+        "switching contexts in the TUI should not change the saved current context"
+    );
 }

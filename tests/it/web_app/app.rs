@@ -13,7 +13,7 @@ fn get(office: &Office, browser: &Browser, path: &str, headers: &str) -> Respons
 }
 
 #[test]
-fn cross_site_form_and_observer_cannot_acknowledge() {
+fn cross_site_requests_and_observers_cannot_change_incident() {
     let office = office();
     office.trigger("shop", "disk full");
     office.run("pd user create 'olga <olga@example.org>' --role observer");
@@ -49,7 +49,7 @@ fn unreached_incident_banner_appears_on_every_screen() {
 }
 
 #[test]
-fn each_screen_fits_one_round_trip_and_denies_framing() {
+fn each_screen_fits_in_one_round_trip_and_has_security_headers() {
     let office = office();
     office.run(
         "for n in $(seq 60); do pd trigger \"host $RANDOM: check $(echo $n | md5sum)\" --service shop; done",
@@ -75,7 +75,7 @@ fn each_screen_fits_one_round_trip_and_denies_framing() {
 }
 
 #[test]
-fn live_page_is_resent_only_after_a_change() {
+fn live_view_is_resent_only_after_a_change() {
     let office = office();
     let bob = signed_in(&office, "bob");
     office.rig.wait_until_idle();
@@ -89,7 +89,7 @@ fn live_page_is_resent_only_after_a_change() {
 }
 
 #[test]
-fn a_form_that_is_sent_twice_pages_once() {
+fn submitting_form_twice_sends_only_one_page() {
     let office = office();
     let mut bob = signed_in(&office, "bob");
     let form = bob.open(&office.url("/app/page"));
@@ -138,7 +138,7 @@ fn every_incident_button_performs_its_action() {
     let carol_id = id("carol");
     let dan_id = id("dan");
     let url = office.url("/app/incidents/1");
-    // The button, the form fields, and the text that the page shows afterward.
+    // Each step is a button, its form fields, and the text that the page shows afterward.
     type Step<'a> = (&'a str, &'a [(&'a str, &'a str)], &'a [&'a str]);
     let steps: [Step<'_>; 15] = [
         ("4 hours", &[], &["◔ Snoozed", "Snoozed #1 until "]),
@@ -175,7 +175,7 @@ fn every_incident_button_performs_its_action() {
 }
 
 #[test]
-fn cover_time_off_and_own_settings_are_managed_in_app() {
+fn user_can_manage_cover_requests_time_off_and_personal_settings() {
     let office = office();
     let mut bob = signed_in(&office, "bob");
     let mut carol = signed_in(&office, "carol");

@@ -1,5 +1,5 @@
-//! What the app, the wallboard and the signed-link pages show during an incident, and what they report after an
-//! action.
+//! How the app, the wallboard and the signed-link pages display incidents, and the confirmations that they show
+//! after an action.
 
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ fn count_primary_actions(page: &Page) -> usize {
 }
 
 #[test]
-fn a_p1_is_first_and_marked_on_every_screen_even_once_acknowledged() {
+fn p1_is_listed_first_even_after_acknowledgment() {
     let office = storm();
     let mut bob = signed_in(&office, "bob");
     let board = office.run("pd feed create --board store --jq .url");
@@ -65,7 +65,7 @@ fn a_p1_is_first_and_marked_on_every_screen_even_once_acknowledged() {
 }
 
 #[test]
-fn a_storm_is_grouped_by_service_and_acknowledge_all_reports_the_p1() {
+fn alert_storm_is_grouped_by_service() {
     let office = storm();
     let mut bob = signed_in(&office, "bob");
     let now = bob.open(&office.url("/app/"));
@@ -81,7 +81,7 @@ fn a_storm_is_grouped_by_service_and_acknowledge_all_reports_the_p1() {
 }
 
 #[test]
-fn the_list_has_headers_filters_by_priority_and_selects_all() {
+fn incident_list_supports_priority_filter_and_select_all() {
     let office = storm();
     let mut bob = signed_in(&office, "bob");
     for query in ["priority=P1", "q=p1"] {
@@ -97,7 +97,7 @@ fn the_list_has_headers_filters_by_priority_and_selects_all() {
 }
 
 #[test]
-fn incidents_that_i_respond_to_lead_or_inherit_are_mine() {
+fn my_incidents_include_those_user_joined_leads_or_took_over() {
     let office = office();
     office.trigger("shop", "disk full");
     office.run(
@@ -126,7 +126,7 @@ fn incidents_that_i_respond_to_lead_or_inherit_are_mine() {
 }
 
 #[test]
-fn manual_page_names_recipient_repeats_and_notifies_requester() {
+fn unacknowledged_manual_page_repeats_then_notifies_requester() {
     let office = office();
     let mut carol = signed_in(&office, "carol");
     let form = carol.open(&office.url("/app/page"));
@@ -146,7 +146,7 @@ fn manual_page_names_recipient_repeats_and_notifies_requester() {
 }
 
 #[test]
-fn a_status_update_names_its_recipients_or_warns_that_there_are_none() {
+fn status_update_form_shows_who_will_be_notified() {
     let office = office();
     office.trigger("shop", "disk full");
     let mut bob = signed_in(&office, "bob");
@@ -167,7 +167,7 @@ fn a_status_update_names_its_recipients_or_warns_that_there_are_none() {
 }
 
 #[test]
-fn a_url_cannot_make_the_app_show_a_message() {
+fn url_parameters_cannot_inject_messages() {
     let office = office();
     office.trigger("shop", "disk full");
     let mut bob = signed_in(&office, "bob");
@@ -183,7 +183,7 @@ fn a_url_cannot_make_the_app_show_a_message() {
 }
 
 #[test]
-fn forty_alerts_are_grouped_below_the_first_and_the_timeline_is_condensed() {
+fn incident_page_condenses_many_alerts_and_timeline_entries() {
     let office = office();
     office.run(
         "pd trigger 'database is down' --service shop --source db-1 -d runbook=https://wiki.example/db
@@ -212,7 +212,7 @@ fn forty_alerts_are_grouped_below_the_first_and_the_timeline_is_condensed() {
 }
 
 #[test]
-fn the_primary_action_depends_on_the_state_and_the_reader() {
+fn primary_action_depends_on_incident_state_and_viewer() {
     let office = office();
     office.trigger("shop", "disk full");
     office.run("as bob pd login $(pd user login bob --jq .url)");
@@ -234,7 +234,7 @@ fn the_primary_action_depends_on_the_state_and_the_reader() {
 }
 
 #[test]
-fn every_page_starts_with_the_briefing_and_links_only_a_safe_bridge() {
+fn every_incident_view_starts_with_sanitized_briefing() {
     let office = office();
     office.trigger("shop", "disk full");
     let reply_url = link(&office.wait_for_email("bob", "disk full"), "/a/");
@@ -279,7 +279,7 @@ fn one_tap_acknowledge_requires_recipients_session() {
 }
 
 #[test]
-fn archived_incident_accepts_additions_and_offers_postmortem() {
+fn archived_incident_accepts_notes_links_and_status_updates() {
     let office = office();
     office.trigger("shop", "disk full");
     office.run("pd subscribe 1 --user dan; pd resolve 1; pd user set bob --zone Asia/Tokyo");
@@ -303,7 +303,7 @@ fn archived_incident_accepts_additions_and_offers_postmortem() {
 }
 
 #[test]
-fn each_sign_in_step_has_one_input_and_primary_action() {
+fn each_sign_in_step_has_one_primary_action() {
     let office = office();
     let mut browser = Browser::default();
     let first = browser.open(&office.url("/login"));
@@ -314,7 +314,7 @@ fn each_sign_in_step_has_one_input_and_primary_action() {
 }
 
 #[test]
-fn service_and_team_pages_show_dependencies_orchestration_tags_and_parent() {
+fn service_and_team_pages_show_related_configuration() {
     let office = office();
     office.run("pd service create database --policy ops; pd team create company");
     let [shop, database] = ["shop", "database"].map(|name| id(&office, "service", name));

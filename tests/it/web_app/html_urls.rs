@@ -41,7 +41,7 @@ fn html_urls(office: &Office) -> BTreeMap<String, Value> {
 }
 
 #[test]
-fn every_html_url_opens_after_sign_in_even_once_the_incident_is_archived() {
+fn every_html_url_opens_for_signed_in_user() {
     let office = office();
     office.trigger("shop", "disk full");
     let shop = json!({"id": office.run("pd service show shop --jq .id").trim()});
@@ -60,7 +60,11 @@ fn every_html_url_opens_after_sign_in_even_once_the_incident_is_archived() {
         "/maintenance_windows/",
         "/heartbeats/",
     ] {
-        assert!(urls.keys().any(|url| url.contains(part)), "no {part} in {:?}", urls.keys());
+        assert!(
+            urls.keys().any(|url| url.contains(part)),
+            "expected a URL containing {part} in {:?}",
+            urls.keys()
+        );
     }
     let signed_link = urls.keys().find(|url| url.contains("/i/1?")).unwrap();
 
@@ -76,7 +80,11 @@ fn every_html_url_opens_after_sign_in_even_once_the_incident_is_archived() {
     for (url, object) in &urls {
         stranger.open(url).shows(200, &["Get a code"]);
         let page = bob.open(url);
-        assert!(page.url.path().starts_with("/app/"), "{url} led to {}", page.url);
+        assert!(
+            page.url.path().starts_with("/app/"),
+            "{url} should stay under /app/, but led to {}",
+            page.url
+        );
         let has_own_page = page.url.path().ends_with(object["id"].as_str().unwrap());
         let name = object["summary"].as_str().filter(|_| has_own_page).unwrap_or_default();
         page.shows(200, &[if url == signed_link { "disk full" } else { name }]);
@@ -85,7 +93,7 @@ fn every_html_url_opens_after_sign_in_even_once_the_incident_is_archived() {
 }
 
 #[test]
-fn signing_in_returns_to_the_object_and_api_clients_still_get_401() {
+fn sign_in_redirect_applies_only_to_browsers() {
     let office = office();
     let url = office.run("pd service show shop --jq .html_url");
     let mut bob = browser(&office, None);
@@ -102,7 +110,7 @@ fn signing_in_returns_to_the_object_and_api_clients_still_get_401() {
 }
 
 #[test]
-fn a_user_page_hides_contact_data_and_escapes_text() {
+fn user_profile_escapes_html_and_hides_contact_methods_from_others() {
     let office = office();
     let dan = format!("/users/{}", office.run("pd user show dan --jq .id").trim());
     office.rig.rest("PUT", &dan, Some(&json!({"user": {"job_title": "<b>boss</b>"}})));
@@ -115,7 +123,7 @@ fn a_user_page_hides_contact_data_and_escapes_text() {
 }
 
 #[test]
-fn an_incident_page_shows_times_in_the_readers_zone() {
+fn incident_page_shows_times_in_viewer_time_zone() {
     let office = office();
     office.trigger("shop", "disk full");
     office.run("pd user set bob --zone Asia/Tokyo");

@@ -1,4 +1,4 @@
-//! The web app, without a browser. `tests/browser` has the tests that need one.
+//! Tests of the web app that do not need a browser. The browser tests are in `tests/browser`.
 
 mod app;
 mod app_incidents;

@@ -18,7 +18,7 @@ pub const KEY: &str = "key-0000000000000000";
 #[derive(Clone)]
 pub struct Template {
     bytes: Vec<u8>,
-    /// The positions of the key's digits, wherever it occurs.
+    /// The byte range of the key's digits, for each occurrence of the key in the request.
     digits: Vec<Range<usize>>,
 }
 

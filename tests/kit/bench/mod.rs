@@ -1,5 +1,5 @@
-//! Shared code for benchmarks: a load generator, measurements of the real server, and states for benchmarking the
-//! rules alone.
+//! Shared code for benchmarks: a load generator, helpers that measure the real server, and states for benchmarking
+//! the rules in isolation.
 
 pub mod load;
 pub mod rules;

@@ -11,8 +11,9 @@ use crate::rig::{self, Rig};
 /// The interval at which metrics are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// How long the stages must be inactive to count as done. They also look inactive while a process is sending as
-/// many messages as it may claim, because no work is pending and no input is decided.
+/// How long the stages must be inactive before they count as done. A short pause is not enough: while a process is
+/// sending the maximum number of messages that it may claim, no work is pending and no input is decided, so the
+/// stages also look inactive.
 const QUIET: Duration = Duration::from_millis(500);
 
 /// Returns a trigger request template for this server.
@@ -20,7 +21,7 @@ pub fn template(rig: &Rig) -> Template {
     Template::trigger(&rig.context().address, &rig.context().routing_key)
 }
 
-/// Returns the value of the metric whose line starts with `line`, or 0 if there is none.
+/// Returns the value of the metric whose line starts with `line`, or 0 if no such metric exists.
 pub fn metric(rig: &Rig, line: &str) -> f64 {
     let text = String::from_utf8(rig.get("/metrics").body).unwrap();
     let found = text.lines().find_map(|l| l.strip_prefix(line)?.trim().parse().ok());
@@ -32,12 +33,12 @@ pub fn opened(rig: &Rig) -> u64 {
     metric(rig, "pd_incidents_opened_total{}") as u64
 }
 
-/// Waits until `count` incidents have been opened. Returns how long that took, or `None` if it exceeds `limit`.
+/// Waits until `count` incidents have been opened. Returns how long the wait took, or `None` if it exceeds `limit`.
 pub fn wait_opened(rig: &Rig, count: u64, limit: Duration) -> Option<Duration> {
     wait(limit, || opened(rig) >= count)
 }
 
-/// Waits until both stages are idle, and returns how long it took until they decided their last input.
+/// Waits until both stages are idle, and returns the time that they took to decide their last input.
 pub fn wait_done(rig: &Rig, limit: Duration) -> Option<Duration> {
     let clock = SystemClock::new();
     let mut last_inputs = f64::NAN;
@@ -56,7 +57,7 @@ pub fn wait_done(rig: &Rig, limit: Duration) -> Option<Duration> {
     Some(busy_at)
 }
 
-/// Waits until all work is done and the pressure is 0.
+/// Waits until all work is done and the `pd_pressure` metric is back to 0.
 pub fn recovered(rig: &Rig, limit: Duration) -> Option<Duration> {
     let is_calm = || metric(rig, "pd_pressure{}") == 0.0 && metric(rig, "pd_events_waiting{}") == 0.0;
     Some(wait(limit, is_calm)? + wait_done(rig, limit)?)
@@ -109,7 +110,7 @@ pub fn resident(pid: u32) -> u64 {
     kilobytes * 1024
 }
 
-/// Returns a process's anonymous resident memory, in bytes. This is the part that is not backed by files.
+/// Returns a process's anonymous resident memory, in bytes. Anonymous memory is not backed by files.
 pub fn resident_anonymous(pid: u32) -> u64 {
     number(&format!("/proc/{pid}/status"), "RssAnon:") * 1024
 }

@@ -115,8 +115,8 @@ fn enter_network_namespace(_path: &Path) {
 }
 
 impl Place {
-    /// Runs the closure on a separate thread in the place's network namespace. Sockets that it opens stay in the
-    /// namespace.
+    /// Runs the closure on a separate thread in the place's network namespace. Sockets that the closure opens stay
+    /// in that namespace.
     pub fn inside<T: Send>(&self, action: impl FnOnce() -> T + Send) -> T {
         let enter = || {
             if let Some(namespace) = &self.namespace {

@@ -1,5 +1,5 @@
-//! A minimal CQL client that sends single statements to one specific node, which a load-balancing driver cannot
-//! guarantee.
+//! A minimal CQL client that sends each statement to one specific node. A regular driver load balances, so it
+//! cannot guarantee which node receives a statement.
 
 use std::io::{Error, ErrorKind, Read as _, Result, Write as _};
 use std::net::{IpAddr, SocketAddr, TcpStream};

@@ -50,7 +50,7 @@ impl Cluster {
         self.for_each_node(nodes, |node| node.start(&self.supervisor));
     }
 
-    /// Whether a node's process exists, frozen or not.
+    /// Returns whether a node's process exists, even if it is frozen.
     pub fn is_running(&self, node: u8) -> bool {
         self.nodes()[usize::from(node - 1)].is_running()
     }
@@ -64,8 +64,8 @@ impl Cluster {
         self.start_nodes(nodes);
     }
 
-    /// Cuts the power to these nodes simultaneously. On the next start, their commit logs contain what was synced,
-    /// and possibly some unsynced data. Data files keep everything that was written.
+    /// Cuts the power to these nodes simultaneously. On the next start, their commit logs contain all synced data
+    /// and possibly some unsynced data. Their data files keep everything that was written.
     pub fn cut_power(&self, nodes: &[u8], unsynced: Unsynced) {
         // Freeze them first, so that they all stop at the same moment.
         self.freeze(nodes);
@@ -132,7 +132,8 @@ impl Cluster {
 }
 
 impl Datacenter {
-    /// Returns the datacenter's nodes and its server place, for partitions between datacenters.
+    /// Returns the datacenter's nodes and the place where its server runs. Tests use these members to partition
+    /// datacenters from each other.
     pub fn members(self) -> Vec<Member> {
         self.nodes().iter().map(|&node| Member::Node(node)).chain([Member::Place(self)]).collect()
     }

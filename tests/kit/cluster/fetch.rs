@@ -16,7 +16,7 @@ const TRIES: usize = 3;
 /// How long one attempt may take, in seconds.
 const TRY_SECONDS: &str = "600";
 
-/// Finds or downloads the tools. The error is a one-line description of what is missing.
+/// Finds or downloads the tools. On failure, returns a one-line description of the missing tool.
 pub fn tools() -> Result<Tools, String> {
     for program in ["bash", "flock", "setpriv"] {
         program_output(Path::new(program), "--version").ok_or_else(|| format!("{program} is missing"))?;
@@ -69,7 +69,7 @@ fn jars_dir() -> Result<PathBuf, String> {
 fn fetch(folder: &Path) -> Result<(), String> {
     let parent = folder.parent().expect("a folder in a cache");
     fs::create_dir_all(parent).map_err(|error| format!("{}: {error}", parent.display()))?;
-    // Hold the lock until we are done, because another test run may also be downloading.
+    // Hold the lock until the download is complete, because another test run may also be downloading.
     let lock = File::create(parent.join("lock")).unwrap();
     lock.lock().unwrap();
     if folder.exists() {

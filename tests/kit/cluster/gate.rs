@@ -17,8 +17,8 @@ pub struct Alone(&'static Cluster);
 struct AccessState {
     sharing: u32,
     alone: bool,
-    /// The number of tests waiting for exclusive access. They have priority, so shared access is only granted when
-    /// this is zero.
+    /// The number of tests waiting for exclusive access. They have priority, so shared access is granted only when
+    /// no test is waiting.
     waiting: u32,
 }
 

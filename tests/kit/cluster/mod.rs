@@ -46,7 +46,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(300);
 const RING_TIMEOUT: Duration = Duration::from_secs(150);
 /// Maximum number of attempts to start the cluster.
 const STARTS_MAX: u32 = 4;
-/// How often to alter the schema while writes keep failing, which prompts nodes to fetch missing tables.
+/// How often to alter the schema while writes keep failing. A schema change prompts nodes to fetch missing tables.
 const SCHEMA_CHANGE_INTERVAL: Duration = Duration::from_secs(10);
 /// How long to wait for connected nodes to agree on the schema.
 const SCHEMA_TIMEOUT: Duration = Duration::from_secs(60);
@@ -65,7 +65,7 @@ pub enum Datacenter {
     Three,
 }
 
-/// What the nodes' JVMs are optimized for.
+/// The optimization goal for the nodes' JVMs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Speed {
     /// Fast startup and low load on the machine, for tests.
@@ -76,7 +76,7 @@ pub enum Speed {
 
 /// A running cluster. It is stopped when dropped, or at the latest when this process exits.
 ///
-/// The methods for using it are on [`Access`], and those for injecting faults are in `failures`.
+/// The methods for using the cluster are on [`Access`], and the fault injection methods are in `failures`.
 pub struct Cluster {
     access: Access,
     pub nodes: Mutex<Vec<Node>>,
@@ -202,7 +202,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Without schema agreement, writes still succeed, but every `CREATE` through a driver times out.
+    /// Waits until all nodes report the same schema version. Without schema agreement, writes still succeed, but
+    /// every `CREATE` through a driver times out.
     fn wait_for_schema_agreement(&self) -> Result<(), String> {
         let mut versions = Vec::new();
         let agree = poll(SCHEMA_TIMEOUT, || {

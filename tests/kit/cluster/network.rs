@@ -12,8 +12,8 @@ use super::supervisor::{Process, Supervisor};
 use super::{DATACENTERS, Datacenter, NODES};
 use crate::rig::poll;
 
-/// Number of subnets to choose from. These are the /24 subnets of 198.18.0.0/15, which is reserved for network
-/// testing.
+/// Number of subnets to choose from. They are the /24 subnets of 198.18.0.0/15, a range that is reserved for
+/// network testing.
 const NETWORKS: u32 = 512;
 const NAMESPACE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The last byte of a MAC address that no member uses.
@@ -24,7 +24,7 @@ const UNUSED_ADDRESS: u8 = 0xff;
 pub enum Member {
     /// A Cassandra node, numbered from 1.
     Node(u8),
-    /// A server next to the nodes of a datacenter.
+    /// The place where a server runs, next to the nodes of a datacenter.
     Place(Datacenter),
     /// The process that runs the tests, and everything else outside the cluster.
     Tests,
@@ -35,7 +35,7 @@ pub enum Network {
     /// Each member has its own namespace. A bridge in a separate namespace connects them, and this process has a
     /// link to that bridge. ARP is never used, because each member starts with a complete neighbor table.
     Namespaces { net: [u8; 3], link: String, holders: Vec<(Member, Process)> },
-    /// Loopback addresses on this machine. The listener reserves the subnet against other test runs.
+    /// Loopback addresses on this machine. The listener reserves the subnet, so that other test runs do not use it.
     Loopback { net: [u8; 3], _claim: TcpListener },
 }
 
@@ -176,9 +176,9 @@ impl Network {
 
     /// Starts or stops silently dropping every packet from `from` to `to`.
     ///
-    /// This works by sending the packets to a MAC address that does not exist.
+    /// Packets are dropped by sending them to a MAC address that does not exist.
     pub fn set_lost(&self, from: Member, to: &[Member], lost: bool) {
-        assert!(self.can_partition(), "packets are only lost in network namespaces");
+        assert!(self.can_partition(), "simulating packet loss requires network namespaces");
         let (holder, device) = self.namespace_and_device(from);
         let others = to.iter().filter(|&&to| to != from);
         let lines: String = others
@@ -213,7 +213,7 @@ fn namespace(supervisor: &Supervisor, name: &str) -> Process {
         let theirs = fs::read_link(namespace_path(process)).ok();
         theirs.is_some() && theirs != ours
     });
-    assert!(appeared, "no network namespace: {}", supervisor.tail(&format!("{name}.out")));
+    assert!(appeared, "the network namespace was not created: {}", supervisor.tail(&format!("{name}.out")));
     process
 }
 
@@ -233,7 +233,8 @@ fn namespace_path(process: Process) -> PathBuf {
     Path::new("/proc").join(process.id().to_string()).join("ns/net")
 }
 
-/// Runs a batch of `ip` commands in the given process's namespace, or in our own if it is `None`.
+/// Runs a batch of `ip` commands in the namespace of the process `inside`, or in the current namespace if `inside`
+/// is `None`.
 fn ip(inside: Option<Process>, lines: &str) -> Result<(), String> {
     let mut command = Command::new(if inside.is_some() { "nsenter" } else { "ip" });
     if let Some(process) = inside {

@@ -151,7 +151,7 @@ impl Node {
         }
     }
 
-    /// Configures the node to require a password from its next start. TLS connections also need a client
+    /// Configures the node to require a password after its next start. TLS connections also need a client
     /// certificate signed by `authority`, but plaintext connections are still accepted. Both arguments are PEM
     /// files.
     pub fn require_login(&mut self, identity: &Path, authority: &Path) {
@@ -169,7 +169,8 @@ impl Node {
             + &settings;
     }
 
-    /// Enables [`nodetool`](Self::nodetool) from the node's next start. JMX listens only on the loopback address.
+    /// Enables [`nodetool`](Self::nodetool), which takes effect on the node's next start. JMX listens only on the
+    /// loopback address.
     pub fn enable_jmx(&self) {
         let path = self.home.join("jvm.options");
         let options =
@@ -177,7 +178,7 @@ impl Node {
         fs::write(path, format!("{options}-Dcassandra.jmx.local.port={}\n", self.jmx_port())).unwrap();
     }
 
-    /// Returns the node's JMX port. Each node needs its own, because without root they all share one loopback
+    /// Returns the node's JMX port. Each node needs its own port, because without root all nodes share one loopback
     /// address.
     fn jmx_port(&self) -> u16 {
         17_190 + u16::from(self.number)
@@ -207,11 +208,12 @@ impl Node {
         self.configuration += &format!("{line}\n");
     }
 
-    /// Puts the commit log on a simulated power supply from the next start. The node must not be running.
+    /// Puts the commit log on a simulated power supply, which takes effect on the next start. The node must not be
+    /// running.
     pub(super) fn add_power_supply(&mut self) {
-        assert!(!self.is_running(), "a power supply is plugged in before the start");
-        // Data files are not tracked. If Cassandra never syncs a file, it either rebuilds that file or reads
-        // another one instead.
+        assert!(!self.is_running(), "the simulated power supply must be added before the node starts");
+        // Only the commit log is tracked. The data files do not need tracking: if Cassandra never syncs a file, it
+        // either rebuilds that file or reads another one instead.
         let commitlog = self.home.join("disk/commitlog");
         fs::create_dir_all(&commitlog).unwrap();
         self.power_supply = Some(SyncTracker::of(&commitlog));
@@ -220,12 +222,13 @@ impl Node {
     /// Reduces the commit log to what would survive a power failure. The node must have a simulated power supply,
     /// and must already have been killed.
     pub(super) fn cut_power(&mut self, unsynced: Unsynced) {
-        assert!(!self.is_running(), "killed before");
+        assert!(!self.is_running(), "the node must be killed before its power is cut");
         let commitlog = self.home.join("disk/commitlog");
         let before = list_files(&commitlog);
         self.power_supply.take().expect("a power supply since the start").cut(unsynced);
-        // Cassandra never syncs that directory, so the image still contains segments that it has deleted. On a real
-        // disk the deletions would soon be persisted, and the segments contain nothing that is still needed.
+        // Cassandra never syncs the commit log directory, so the disk image still contains segments that Cassandra
+        // has deleted. Remove them, because a real disk would have persisted the deletions soon afterward, and the
+        // segments contain nothing that is still needed.
         for segment in list_files(&commitlog).iter().filter(|segment| !before.contains(segment)) {
             fs::remove_file(commitlog.join(segment)).unwrap();
         }

@@ -17,7 +17,7 @@ const PREFIX: &str = "pd-cluster-";
 /// How long to wait for a killed process to exit.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The supervisor process. Dropping this kills all supervised processes and removes the directory.
+/// The supervisor process. Dropping this value kills all supervised processes and removes the cluster's directory.
 pub struct Supervisor {
     folder: PathBuf,
     child: Child,
@@ -35,13 +35,14 @@ impl Supervisor {
     pub fn start() -> Self {
         remove_old_directories();
         let prefix = format!("{PREFIX}{}-", std::process::id());
-        // The supervisor removes the directory, because it outlives this process.
+        // Leave the removal of the directory to the supervisor, because the supervisor outlives this process.
         let folder = tempfile::Builder::new().prefix(&prefix).tempdir().unwrap().keep();
-        // Hold the lock until the supervisor has acquired it.
+        // Hold a shared lock on the directory until the supervisor has acquired its own.
         let lock = File::create(folder.join("lock")).unwrap();
         lock.lock_shared().unwrap();
-        // The supervisor inherits our standard error without using it, so anyone who reads the test run's output to
-        // EOF also waits for the cluster to shut down. A separate process group shields the supervisor from Ctrl-C.
+        // The supervisor inherits this process's standard error but does not write to it. A caller that reads the
+        // test run's output to EOF therefore also waits for the cluster to shut down. A separate process group
+        // shields the supervisor from Ctrl-C.
         let mut child = Command::new("bash")
             .arg(super::template_dir().join("supervisor.sh"))
             .arg(&folder)
@@ -92,7 +93,7 @@ impl Supervisor {
         lines[lines.len().saturating_sub(30)..].join("\n")
     }
 
-    /// Kills all processes and removes the directory, and waits until that is done.
+    /// Kills all supervised processes and removes the directory. Blocks until both are done.
     pub fn stop(&mut self) {
         drop(self.pipes.lock().unwrap().take());
         // This fails only if the supervisor itself was killed.
@@ -129,7 +130,7 @@ impl Process {
     /// Kills the process and waits for it to exit.
     pub fn kill(self) {
         self.signal(Signal::KILL);
-        assert!(poll(EXIT_TIMEOUT, || !self.is_running()), "process {} does not end", self.id());
+        assert!(poll(EXIT_TIMEOUT, || !self.is_running()), "process {} did not exit", self.id());
     }
 }
 
@@ -142,14 +143,14 @@ pub fn remove_old_directories() {
         let Some((process, _)) = name.strip_prefix(PREFIX).and_then(|rest| rest.split_once('-')) else {
             continue;
         };
-        // The directory of a run that is just starting has no lock yet, but its process exists.
+        // A run that is just starting has not locked its directory yet, so also check whether its process exists.
         let is_owner_running = Path::new("/proc").join(process).exists();
         let unused = match File::open(folder.join("lock")) {
             Ok(lock) => lock.try_lock().is_ok(),
             Err(_) => true,
         };
         if unused && !is_owner_running {
-            // Ignore errors, because another run may be removing it at the same time.
+            // Ignore errors, because another run may be removing the directory at the same time.
             let _ = fs::remove_dir_all(folder);
         }
     }

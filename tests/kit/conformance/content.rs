@@ -121,7 +121,7 @@ pub async fn create_installation(data: &Path) {
     archive.put_events(events).await.unwrap();
 }
 
-/// A journal's full contents: its first slot, next slot, whether it is closed, its entries and its snapshots.
+/// A journal's full contents: its first slot, its next slot, whether it is closed, its entries and its snapshots.
 type JournalContent = (u64, u64, bool, Vec<Entry>, Vec<(Snapshot, Vec<Bytes>)>);
 
 /// The full contents of an installation's stores, except for store markers.
@@ -214,7 +214,7 @@ pub async fn on_cluster(url: &StoreUrl) -> Content {
 }
 
 impl Content {
-    /// Returns the contents with every journal closed, which is how a migration leaves its source.
+    /// Returns the contents with every journal closed, which is the state of a source store after a migration.
     pub fn sealed(mut self) -> Self {
         self.logs.values_mut().for_each(|journal_content| journal_content.2 = true);
         self

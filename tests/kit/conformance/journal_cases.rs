@@ -36,7 +36,7 @@ pub async fn empty_journal_reads_as_empty(store: &Store) {
     assert_eq!(store.snapshot_part(&name, Seq(3), 0).await, Ok(None));
     assert_eq!(store.drop_snapshots(&name, Seq(3)).await, Ok(()));
     assert_invalid("dropping", store.drop_closed(&name)).await;
-    assert_eq!(store.journals().await, Ok(vec![]), "reads create no journal");
+    assert_eq!(store.journals().await, Ok(vec![]), "a read should not create a journal");
 }
 
 pub async fn entries_are_read_in_append_order(store: &Store) {
@@ -57,7 +57,11 @@ pub async fn repeated_append_is_idempotent(store: &Store) {
     assert_eq!(store.close(&name).await, Ok(Seq(5)));
     fill(store, &name, 0, 5).await;
     assert_eq!(read_all(store, &name, 0).await.0.len(), 5);
-    assert_eq!(store.extent(&name).await.unwrap().bytes, 100, "counted once");
+    assert_eq!(
+        store.extent(&name).await.unwrap().bytes,
+        100,
+        "repeated appends should count toward the size only once"
+    );
 }
 
 pub async fn append_to_occupied_slot_returns_existing_entry(store: &Store) {
@@ -69,7 +73,7 @@ pub async fn append_to_occupied_slot_returns_existing_entry(store: &Store) {
     }
     assert_eq!(store.close(&name).await, Ok(Seq(3)));
     assert_eq!(store.append(&name, Seq(1), entry(100, 7)).await, Ok(AppendResult::Taken(entry(1, 20))));
-    // Entries are compared by ID, so an entry with the same body is still a different entry.
+    // Entries are compared by ID, so an entry with the same body but another ID counts as a different entry.
     let mut twin = entry(1, 20);
     twin.id = Uuid::from_u64_pair(9, 9);
     assert_eq!(store.append(&name, Seq(1), twin).await, Ok(AppendResult::Taken(entry(1, 20))));
@@ -81,7 +85,7 @@ pub async fn append_that_leaves_a_gap_is_rejected(store: &Store) {
     for at in [1, 2, SEGMENT_SLOTS] {
         assert_invalid("a hole", store.append(&name, Seq(at), entry(1, 20))).await;
     }
-    assert_eq!(store.journals().await, Ok(vec![]), "a refused append creates no journal");
+    assert_eq!(store.journals().await, Ok(vec![]), "a rejected append should not create a journal");
     fill(store, &name, 0, 2).await;
     for at in [3, 4, SEGMENT_SLOTS, SEGMENT_SLOTS + 2, u64::MAX] {
         assert_invalid("a hole", store.append(&name, Seq(at), entry(9, 20))).await;
@@ -115,7 +119,11 @@ pub async fn read_respects_byte_limit(store: &Store) {
         else {
             panic!("{from} {bytes_max}")
         };
-        assert_eq!(entries.len(), expected, "{bytes_max} bytes from {from}");
+        assert_eq!(
+            entries.len(),
+            expected,
+            "wrong entry count when reading up to {bytes_max} bytes from {from}"
+        );
     }
     assert_eq!(store.close(&name).await, Ok(Seq(5)));
     for (bytes_max, at_end) in [(1599, true), (1299, false)] {
@@ -156,7 +164,11 @@ pub async fn closing_a_journal_is_permanent(store: &Store) {
         let extent = Extent { first: Seq(0), next: Seq(tail), bytes: tail * 20, closed: true };
         assert_eq!(store.extent(name).await, Ok(extent));
     }
-    assert_eq!(store.read(&name, Seq(0), 40).await, Ok(run(0..2, 20, false)), "the tail is not reached");
+    assert_eq!(
+        store.read(&name, Seq(0), 40).await,
+        Ok(run(0..2, 20, false)),
+        "a read that stops before the tail should not report the journal as closed"
+    );
     assert_eq!(store.journals().await, Ok(vec![name, empty]));
 }
 
@@ -184,26 +196,34 @@ pub async fn truncation_removes_whole_segments(store: &Store) {
         let left = read_all(store, &name, first).await.0;
         assert_eq!(left, (first..tail).map(|n| entry(n, 20)).collect::<Vec<_>>());
     }
-    assert_eq!(store.snapshots(&name).await.unwrap().len(), 1, "snapshots are no entries");
+    assert_eq!(
+        store.snapshots(&name).await.unwrap().len(),
+        1,
+        "truncating entries should not remove snapshots"
+    );
     assert_eq!(store.snapshot_part(&name, Seq(10), 0).await, Ok(Some(noise(1, 50))));
 }
 
 pub async fn truncated_slots_stay_sealed(store: &Store) {
     let name = journal_name("a");
     fill(store, &name, 0, SEGMENT_SLOTS).await;
-    assert_eq!(store.truncate(&name, Seq(SEGMENT_SLOTS)).await, Ok(Seq(SEGMENT_SLOTS)), "with nothing left");
+    assert_eq!(
+        store.truncate(&name, Seq(SEGMENT_SLOTS)).await,
+        Ok(Seq(SEGMENT_SLOTS)),
+        "truncating every entry should succeed"
+    );
     let extent = Extent { first: Seq(SEGMENT_SLOTS), next: Seq(SEGMENT_SLOTS), bytes: 0, closed: false };
     assert_eq!(store.extent(&name).await, Ok(extent));
     for at in [0, 1, SEGMENT_SLOTS - 1] {
         assert_eq!(
             store.append(&name, Seq(at), entry(at, 20)).await,
             Ok(AppendResult::Sealed),
-            "mine at {at}"
+            "appending the original entry to truncated slot {at} should return Sealed"
         );
         assert_eq!(
             store.append(&name, Seq(at), entry(999, 20)).await,
             Ok(AppendResult::Sealed),
-            "new at {at}"
+            "appending a new entry to truncated slot {at} should return Sealed"
         );
     }
     assert_eq!(store.read(&name, Seq(SEGMENT_SLOTS), 100).await, Ok(run([], 20, false)));
@@ -290,8 +310,12 @@ pub async fn snapshot_is_visible_only_once_sealed(store: &Store) {
     assert_invalid("too large", store.put_snapshot_part(&name, Seq(7), 1, noise(1, ENTRY_BYTES_MAX + 1)))
         .await;
     assert_eq!(store.put_snapshot_part(&name, Seq(7), 1, parts[1].clone()).await, Ok(()));
-    assert_eq!(store.snapshots(&name).await, Ok(vec![]), "not sealed");
-    assert_eq!(store.snapshot_part(&name, Seq(7), 0).await, Ok(None), "not sealed");
+    assert_eq!(store.snapshots(&name).await, Ok(vec![]), "an unsealed snapshot should not be listed");
+    assert_eq!(
+        store.snapshot_part(&name, Seq(7), 0).await,
+        Ok(None),
+        "parts of an unsealed snapshot should not be readable"
+    );
     assert_eq!(store.seal_snapshot(&name, snapshot(7, &parts)).await, Ok(()));
     let found = store.snapshots(&name).await.unwrap();
     assert_eq!(found, [snapshot(7, &parts)]);
@@ -304,7 +328,7 @@ pub async fn snapshot_is_visible_only_once_sealed(store: &Store) {
     assert_eq!(found[0].digest, <[u8; 32]>::from(digest.finalize()));
     assert_eq!(store.snapshot_part(&name, Seq(7), 3).await, Ok(None));
     assert_eq!(store.snapshots(&journal_name("b")).await, Ok(vec![]));
-    assert_eq!(store.journals().await, Ok(vec![]), "a journal exists only with entries");
+    assert_eq!(store.journals().await, Ok(vec![]), "a journal without entries should not be listed");
 }
 
 pub async fn sealed_snapshot_is_immutable(store: &Store) {
@@ -332,7 +356,7 @@ pub async fn snapshots_are_dropped_by_position(store: &Store) {
         let found = store.snapshots(&name).await.unwrap();
         found.into_iter().map(|snapshot| snapshot.at.0).collect::<Vec<_>>()
     };
-    assert_eq!(listed().await, [1000, 300, 20, 0], "newest first");
+    assert_eq!(listed().await, [1000, 300, 20, 0], "snapshots should be listed newest first");
     for (below, left) in [(0, vec![1000, 300, 20, 0]), (20, vec![1000, 300, 20]), (300, vec![1000, 300])] {
         assert_eq!(store.drop_snapshots(&name, Seq(below)).await, Ok(()));
         assert_eq!(listed().await, left, "below {below}");
@@ -423,8 +447,8 @@ pub async fn reads_stay_consistent_during_truncation(store: &Store) {
                 ReadResult::Truncated { first } => {
                     assert!(first > Seq(from) && first.0 % SEGMENT_SLOTS == 0, "{first}")
                 }
-                // A read may return fewer entries than fit, but never none, because that would signal the end of
-                // the journal.
+                // A read may return fewer entries than would fit in its size limit. It must return at least one,
+                // because an empty result signals the end of the journal.
                 ReadResult::Run { entries, .. } => {
                     let upto = from + entries.len() as u64;
                     assert!((from + 1..=tail.min(from + 10)).contains(&upto), "{from}..{upto}");
@@ -463,6 +487,9 @@ pub async fn concurrent_writers_append_each_entry_once_in_order(store: &Store) {
     for writer in 1..=3 {
         let theirs = entries.iter().filter(|found| found.id.as_u64_pair().1 / 1000 == writer);
         let expected = (0..ENTRIES_PER_WRITER).map(|n| entry(writer * 1000 + n, 40));
-        assert!(theirs.cloned().eq(expected), "each once, in the order of its writer");
+        assert!(
+            theirs.cloned().eq(expected),
+            "each writer's entries should appear exactly once and in order"
+        );
     }
 }

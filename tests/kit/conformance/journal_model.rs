@@ -16,7 +16,8 @@ use uuid::Uuid;
 
 use super::stores::{entry, journal_name, noise, retrying};
 
-/// One operation. Slots are relative to the current end of the journal, so that most of them are valid.
+/// One operation on a journal. Slots are relative to the current end of the journal, so that most generated slots
+/// are valid.
 #[derive(Clone, Debug)]
 pub enum Step {
     /// Append this many entries.
@@ -217,8 +218,8 @@ impl TestedStore for Shared {
     }
 }
 
-/// Runs `steps` against both the store and the model. The pause after each step lets delayed writes land, because
-/// real callers wait for the outcome of one operation before starting the next.
+/// Runs `steps` against both the store and the model, and compares the results. Real callers wait for the outcome
+/// of one operation before starting the next, so this pauses after each step to let delayed writes land.
 pub async fn compare(mut subject: impl TestedStore, steps: Vec<(usize, Step)>, pause: Duration) {
     let names = ["a", "b"].map(journal_name);
     let mut models = [Model::default(), Model::default()];
@@ -293,7 +294,11 @@ async fn apply_step(store: &Arc<dyn JournalStore>, name: &JournalName, model: &m
         }
         Step::PutPart { at, part } => {
             let result = store.put_snapshot_part(name, Seq(at), part, part_bytes(at, part)).await;
-            assert_eq!(result.is_ok(), model.put(at, part), "part {part} of {at}: {result:?}");
+            assert_eq!(
+                result.is_ok(),
+                model.put(at, part),
+                "writing part {part} of snapshot {at} should match the model: {result:?}"
+            );
         }
         Step::Seal { at, parts } => {
             let result = store.seal_snapshot(name, snapshot(at, parts)).await;
@@ -321,6 +326,10 @@ async fn compare_content(store: &Arc<dyn JournalStore>, name: &JournalName, mode
     for (at, part) in (0..3).flat_map(|at| (0..3).map(move |part| (at, part))) {
         let visible = model.sealed.contains_key(&at);
         let expected = model.parts.get(&(at, part)).filter(|_| visible).cloned();
-        assert_eq!(store.snapshot_part(name, Seq(at), part).await, Ok(expected), "part {part} of {at}");
+        assert_eq!(
+            store.snapshot_part(name, Seq(at), part).await,
+            Ok(expected),
+            "reading part {part} of snapshot {at} should match the model"
+        );
     }
 }

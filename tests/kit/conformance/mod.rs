@@ -1,4 +1,4 @@
-//! Checks that every store must pass. Each test tier runs them on its own stores.
+//! Conformance tests that every store must pass. Each test tier runs them against its own stores.
 
 pub mod archive_cases;
 pub mod archive_model;
@@ -15,8 +15,8 @@ pub mod stores;
 macro_rules! journal_tests {
     ($run:path) => {
         $crate::journal_tests!(with_faults $run, flavor = "multi_thread", worker_threads = 2);
-        // These cases do not run with fault injection, because a delayed write whose caller has given up could undo
-        // what they check.
+        // These cases run without fault injection. Otherwise a delayed write could land after its caller has given
+        // up, and undo the state that the case checks.
         $crate::case_tests! { journal_cases, $run, (flavor = "multi_thread", worker_threads = 2),
             append_that_leaves_a_gap_is_rejected
 snapshot_part_can_be_replaced_until_sealed

@@ -29,7 +29,7 @@ pub fn failing_output(rig: &Rig, arguments: &[&str], code: i32) -> String {
 pub fn open_incident(rig: &Rig, key: &str) -> u64 {
     assert_eq!(rig.trigger(key).status, 202, "{}", rig.output());
     let mut number = None;
-    rig.wait_until("the incident", INCIDENT_TIMEOUT, || {
+    rig.wait_until("the incident is opened", INCIDENT_TIMEOUT, || {
         number =
             open_incidents(rig).into_iter().find(|(_, title)| title.contains(key)).map(|(number, _)| number);
         number.is_some()

@@ -10,17 +10,17 @@ use super::stores::noise;
 use crate::rig::http::Connection;
 use crate::rig::{Rig, event};
 
-/// The size of each event's details. Compression halves it.
+/// The size of each event's details, which is about halved by compression.
 pub const DETAILS_BYTES: usize = 128 << 10;
 
-/// Generous: the machine may be busy with other tests.
+/// A generous timeout, because the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Number of events prepared for each run of the server. The server is stopped after it has accepted half of them.
 const EVENTS_PER_RUN: usize = 12;
 
-/// How much the store may grow, to allow for snapshots, the stages' current segments, and the free pages in three
-/// SQLite files. For comparison, the events from all runs take up at least 7 MiB.
+/// How much the store may grow during the test. This allows for snapshots, the stages' current segments, and the
+/// free pages in three SQLite files. For comparison, the events from all runs take up at least 7 MiB.
 const GROWTH_BYTES: u64 = 5 << 20;
 
 const OPEN: &str = "/incidents?date_range=all&statuses[]=triggered";
@@ -36,8 +36,8 @@ pub fn only_retained_data_remains(mut rig: Rig, store: &str, stored_bytes: impl 
         format!("{store}\n[retention]\njournal = '1s'\nincidents = '1s'\narchive = '{archive}'\n")
     };
     rig.ignore_topology();
-    // Paced jobs pause in proportion to the store's latency, which would make the test depend on the machine's
-    // load.
+    // Disable overload protection. With it, background jobs pause in proportion to the store's latency, which would
+    // make the test depend on the machine's load.
     rig.add_arguments(&["--without-controls"]);
     rig.configure(&configuration("1d"));
     rig.up();
@@ -102,7 +102,7 @@ fn stop_under_load(rig: &mut Rig, run: usize, use_sigkill: bool) -> Vec<String> 
         } else {
             assert_eq!(rig.term(), Some(0));
         }
-        assert!(is_halfway, "events are not accepted\n{output}");
+        assert!(is_halfway, "too few events were accepted; server output:\n{output}");
     });
     keys.truncate(accepted.into_inner());
     keys
@@ -146,7 +146,8 @@ fn load_incidents(rig: &Rig, path: &str) -> Vec<Value> {
     incidents
 }
 
-/// Tries to resolve the incidents. Requests may be throttled, so the caller must check whether it worked.
+/// Tries to resolve the incidents. Requests may be throttled, so the caller must check that the incidents were
+/// resolved.
 fn resolve(rig: &Rig, incidents: &[Value]) {
     for batch in incidents.chunks(50) {
         let changes: Vec<_> =

@@ -38,7 +38,11 @@ pub async fn check(
     let hole = store.append(&name, Seq(FIRST + 1), entry(1, 20)).await;
     assert!(matches!(hole, Err(Error::Invalid(_))), "{hole:?}");
     fill(&store, &name, FIRST, FIRST + SEGMENT_SLOTS + 4).await;
-    assert_eq!(begin(&name, FIRST).await, Ok(()), "it has begun there");
+    assert_eq!(
+        begin(&name, FIRST).await,
+        Ok(()),
+        "starting the journal at the same slot again should succeed"
+    );
     assert_invalid("it has entries", begin(&name, FIRST + SEGMENT_SLOTS).await);
     assert_eq!(store.truncate(&name, Seq(FIRST + SEGMENT_SLOTS)).await, Ok(Seq(FIRST + SEGMENT_SLOTS)));
 

@@ -42,8 +42,8 @@ pub fn open(path: &std::path::Path, options: Options) -> SqliteStore {
     SqliteStore::open(path, options, Arc::new(SystemClock::new())).unwrap()
 }
 
-/// Wraps a store so that each operation is retried until its outcome is known. A busy machine may exceed the
-/// database server's timeouts.
+/// Wraps a store so that each operation is retried until its outcome is known. Retries are needed because
+/// operations on a busy machine may exceed the database server's timeouts.
 pub fn retrying(journal: Arc<dyn SharedJournals>) -> Arc<dyn JournalStore> {
     Arc::new(Retrying(journal))
 }
@@ -57,7 +57,7 @@ pub fn memory() -> Store {
 pub fn memory_with_faults(seed: u64) -> Store {
     let mut plan = SeededFaults::new(seed, 500, Duration::from_secs(3));
     let without_gaps = move |op: &Op| match plan.next(op) {
-        // A gap is a valid result, so the operation would not be retried.
+        // Do not inject gaps. A read with a gap still succeeds, so the wrapper would not retry it.
         Fault::Gap(_) => Fault::None,
         fault => fault,
     };
@@ -65,8 +65,8 @@ pub fn memory_with_faults(seed: u64) -> Store {
     Store { journal: Arc::new(Retrying(Arc::new(store.handle(0)))), _folder: None }
 }
 
-/// Retries failed operations until they succeed, which is all that a caller needs to do to handle an unknown
-/// outcome.
+/// A store wrapper that retries failed operations until they succeed. Retrying is all that a caller needs to do to
+/// handle an unknown outcome.
 struct Retrying(Arc<dyn JournalStore>);
 
 impl Retrying {

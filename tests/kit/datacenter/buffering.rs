@@ -24,7 +24,8 @@ pub(super) struct Buffering {
 }
 
 impl Buffering {
-    /// `paged_at` maps each dedup key to the time of its first normal page.
+    /// Collects the outage buffer measurements from a run. `paged_at` maps each dedup key to the time of its first
+    /// normal page.
     pub(super) fn collect(
         installation: &Installation,
         sent: &[Sent],
@@ -40,7 +41,7 @@ impl Buffering {
         });
         let ids: BTreeSet<_> =
             outage_pages.iter().map(|request| request.header("x-webhook-id").to_owned()).collect();
-        // Keys that are sent to all servers may be paged through a healthy one.
+        // Ignore keys that were sent to all servers, because a healthy server may have paged for them.
         let own_keys = buffered.iter().filter(|sent| !sent.key.contains("-all-"));
         let normal_pages = own_keys.filter_map(|sent| paged_at.get(&sent.key).copied());
         let first_page = outage_pages.iter().map(|request| request.received_at).chain(normal_pages).min();

@@ -15,9 +15,9 @@ use crate::cluster::{Cluster, DATACENTERS, Datacenter};
 use crate::mocks::{http, smtp};
 use crate::rig::{Context, Host, Rig, poll};
 
-/// A generous limit for every wait: the machine may be busy with other tests.
+/// A generous timeout for every wait, because the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(180);
-/// Number of users who are notified by email. Emails are bundled, so each user gets only a few.
+/// Number of users who are notified by email. Emails are bundled, so each user receives only a few messages.
 const EMAIL_USERS: usize = 4;
 
 /// The servers, and the mock receivers for their notifications.
@@ -102,7 +102,7 @@ impl Installation {
         self
     }
 
-    /// The first server creates the installation; the others get a copy of its key.
+    /// Starts the servers. The first server creates the installation, and the others get a copy of its key.
     fn bootstrap(&mut self) {
         let (first, others) = self.servers.split_first_mut().expect("at least one server");
         first.up();
@@ -193,8 +193,8 @@ impl Installation {
         self.servers.iter().position(does_all_work)
     }
 
-    /// Moves all work to one server by suspending the others. Failing a server that has only part of the work would
-    /// understate the failover time.
+    /// Moves all work to one server by suspending the others. If the server that fails had only part of the work,
+    /// the measurement would understate the failover time.
     pub(super) fn concentrate_work(&self) {
         let worker = self.worker();
         let others =
@@ -278,7 +278,7 @@ fn create_keyspace(url: &str) {
     let access = Access { url, cassandra: Cassandra::default() };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let mut last_error = String::new();
-    // On a busy machine, freshly started nodes may need longer to reach schema agreement than `pd` waits.
+    // On a busy machine, freshly started nodes may not reach schema agreement before `pd` times out, so retry.
     let created = poll(TIMEOUT * 2, || {
         let result = runtime.block_on(async {
             let session = connect(&access).await.map_err(|error| error.to_string())?;
@@ -287,7 +287,7 @@ fn create_keyspace(url: &str) {
         });
         result.map_err(|error| last_error = error).is_ok()
     });
-    assert!(created, "no keyspace: {last_error}");
+    assert!(created, "the keyspace was not created: {last_error}");
 }
 
 fn prepare(

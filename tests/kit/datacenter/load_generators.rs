@@ -16,8 +16,8 @@ use crate::rig::http::{self, Connection};
 /// How long to wait before reopening a broken connection.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
 
-/// How long a client that normally sends without pausing waits after a rejection. Immediate retries would add extra
-/// load.
+/// How long to wait after a rejection, for clients that otherwise send without pausing. Immediate retries would add
+/// extra load.
 const REJECTION_PAUSE: Duration = Duration::from_millis(300);
 
 pub(super) struct Sent {
@@ -59,7 +59,7 @@ impl Sent {
     }
 }
 
-/// Returns the routing key that a client uses. It is the same for every server.
+/// Returns the routing key for a client. The key does not depend on which server the client sends to.
 fn routing_key_for_client(routing_keys: &[String], client: usize) -> &str {
     &routing_keys[client % routing_keys.len()]
 }

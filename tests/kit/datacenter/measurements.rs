@@ -1,4 +1,5 @@
-//! The results of a run: latencies, and the SLOs checked against what the servers stored and the receivers got.
+//! The results of a run: latencies, and SLO checks based on the incidents that the servers stored and the messages
+//! that the receivers got.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -58,16 +59,16 @@ pub struct Figures {
     /// Number of events that a surviving server failed to accept more than `IMPACT_MAX` after the failure.
     rejected_late: usize,
     rejected: usize,
-    /// Number of rejections that lacked `Retry-After` or had a status other than 503.
+    /// Number of rejections that had no `Retry-After` header, or had a status other than 503.
     invalid_rejections: usize,
     accept_p999: Duration,
     accept_max: Duration,
     /// The longest time in which no server accepted an event.
     longest_without_intake: Duration,
-    /// The longest time without any webhook.
+    /// The longest time in which no webhook was received.
     longest_gap: Duration,
     page_max: Duration,
-    /// Time from when quorum was restored until every server had accepted an event.
+    /// How long it took every server to accept an event after quorum was restored.
     recovered: Option<Duration>,
     /// `None` if the servers have no outage buffer.
     buffering: Option<Buffering>,
@@ -268,8 +269,8 @@ pub(super) fn first_accepted(sent: &[Sent]) -> BTreeMap<&str, Timestamp> {
     first
 }
 
-/// Returns the number of incidents for each key, according to a server that received none of the earlier REST
-/// requests.
+/// Returns the number of incidents for each dedup key. The incidents are listed by a server that received none of
+/// the earlier REST requests.
 fn incidents_by_key(installation: &Installation, began: Timestamp) -> BTreeMap<String, usize> {
     let statuses = "statuses[]=triggered&statuses[]=acknowledged&statuses[]=resolved";
     let since = began.minus(Duration::from_secs(5)).to_iso();
@@ -293,7 +294,7 @@ fn recovery_time(sent: &[Sent], servers: usize, times: &Times) -> Duration {
     (0..servers).map(first).max().unwrap_or(Duration::MAX)
 }
 
-/// What the webhook receiver got for a set of dedup keys.
+/// The webhooks that the receiver got for a set of dedup keys.
 #[derive(Default)]
 pub(super) struct WebhookResults {
     pub(super) first: BTreeMap<String, Timestamp>,

@@ -19,8 +19,8 @@ pub fn kill_server(installation: &mut Installation, pace: &Pace) -> Figures {
     })
 }
 
-/// Runs the load through a database outage. `outage` must disrupt the database and return once it accepts commits
-/// again.
+/// Keeps the load running during a database outage. `outage` must disrupt the database, and return once the
+/// database accepts commits again.
 pub fn interrupt_database(
     installation: &mut Installation,
     name: &'static str,
@@ -33,7 +33,8 @@ pub fn interrupt_database(
     })
 }
 
-/// Runs `failure` under load. It must return the index of the server that it affected, if any.
+/// Calls `failure` while the servers are under load. `failure` must return the index of the server that it
+/// affected, if any.
 fn under_load(
     installation: &mut Installation,
     (name, impact): (&'static str, Impact),

@@ -1,4 +1,4 @@
-//! Critical triggers from services that are quiet while others flood the cluster.
+//! Measures critical triggers from low-volume services while other services flood the cluster.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use super::measurements::{WebhookResults, quantile};
 use crate::rig::event;
 use crate::rig::http::Connection;
 
-/// Number of quiet services. They take turns, so that each sends a trigger every few seconds.
+/// Number of quiet services. They are used round-robin, so that each service sends a trigger every few seconds.
 pub(super) const QUIET_SERVICES: usize = 16;
 const TRIGGER_EVERY: Duration = Duration::from_millis(250);
 const PAGE_P99_MAX: Duration = Duration::from_secs(5);
@@ -47,11 +47,11 @@ fn send_trigger(server: usize, address: &str, routing_key: &str, key: String) ->
 pub(super) struct QuietResult {
     sent: usize,
     rejected: usize,
-    /// This list and the next two are sorted.
+    /// The latencies until the trigger is accepted. All three latency lists are sorted.
     until_accepted: Vec<Duration>,
     until_incident: Vec<Duration>,
     until_page: Vec<Duration>,
-    /// How long after the first trigger the slowest one was sent.
+    /// The time between sending the first trigger and sending the trigger whose page was slowest.
     slowest_sent_after: Duration,
 }
 

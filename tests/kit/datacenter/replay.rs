@@ -1,4 +1,5 @@
-//! A replay of the outage of 2014-03-25: a cluster near its capacity, and then more load than it can handle.
+//! A replay of the outage of 2014-03-25, in which a cluster that is near its capacity receives more load than it
+//! can handle.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -34,8 +35,8 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(180);
 const NORMAL_MIN: Duration = Duration::from_secs(3);
 /// A page counts as abnormal if it takes this many times as long as it did before the overload.
 const NORMAL_FACTOR: u32 = 4;
-/// Number of clients per server. There must be enough that slow responses to some of them do not reduce the load,
-/// or the benchmark would only measure how long they wait.
+/// Number of clients per server. There must be enough clients to sustain the load while some of them wait for slow
+/// responses. Otherwise the benchmark would only measure how long the clients wait.
 const CLIENTS_PER_SERVER: usize = 256;
 /// Number of clients that resolve the alerts. They all use the same server.
 const RESOLVERS: usize = 64;
@@ -52,7 +53,7 @@ const SCANS: usize = 2;
 /// The cause of the overload.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum OverloadCause {
-    /// A day's worth of jobs becomes due at the same time.
+    /// A day's worth of background jobs becomes due at the same time.
     Jobs,
     /// Three times as many events as the cluster can handle.
     Overload,
@@ -61,9 +62,9 @@ pub enum OverloadCause {
 }
 
 impl OverloadCause {
-    /// Returns how many real seconds one second of the replay represents, so that a three-hour outage takes three
-    /// minutes. The other causes do not replay a real outage; their factor just makes the bounds five times as
-    /// strict.
+    /// Returns how many seconds of the real outage one second of the replay represents. For `Jobs`, the factor
+    /// compresses a three-hour outage into three minutes. The other causes do not replay a real outage, so their
+    /// factor only makes the bounds five times as strict.
     fn scale(self) -> u32 {
         match self {
             Self::Jobs => 60,
@@ -93,8 +94,8 @@ pub struct ReplayResult {
     /// Throughput, in events paged per second.
     pub capacity: f64,
     during: Intake,
-    /// This field and the following ones cover the whole run, including the normal load before and after the
-    /// overload.
+    /// Number of events sent. This field and the following ones cover the whole run, including the normal load
+    /// before and after the overload.
     sent: usize,
     accepted: usize,
     rejected: usize,
@@ -107,11 +108,11 @@ pub struct ReplayResult {
     due: usize,
     /// Time from the end of the overload until recovery, or `None` if the servers never recovered.
     recovered_after: Option<Duration>,
-    /// Number of takeovers since the overload began, even though no server failed.
+    /// Number of takeovers since the overload began. No server fails in a replay, so these takeovers are spurious.
     takeovers: usize,
     /// The longest time between two batches of the incidents stage, during the overload.
     batch_gap_max: Duration,
-    /// Set only for [`OverloadCause::Overload`].
+    /// The results for the quiet services. Set only for [`OverloadCause::Overload`].
     quiet: Option<QuietResult>,
 }
 
@@ -155,8 +156,8 @@ pub fn replay(cluster: &Cluster, params: ReplayParams) -> ReplayResult {
     Run::of(cluster, &installation, params).execute()
 }
 
-/// Puts load on the nodes until they stop getting faster, and returns the pages per second for each round. Without
-/// this, a benchmark in the first minutes after startup would measure JIT compilation.
+/// Puts load on the nodes until their throughput stops improving, and returns the pages per second for each round.
+/// Without a warm-up, a benchmark in the first minutes after startup would measure JIT compilation.
 pub fn warm_up(cluster: &Cluster, phase_duration: Duration) -> Vec<f64> {
     let params = ReplayParams { cause: OverloadCause::Overload, controls: true, phase_duration };
     let installation = Installation::start_with_options(cluster, &DATACENTERS, 0, (&[], ""));
@@ -178,7 +179,7 @@ pub fn warm_up(cluster: &Cluster, phase_duration: Duration) -> Vec<f64> {
 pub fn capacity(cluster: &Cluster, program: &str, phase_duration: Duration) -> f64 {
     let installation =
         Installation::start_adjusted(cluster, &DATACENTERS, 0, "", &|rig| rig.set_program(program));
-    // The first release has only one format and lacks this command.
+    // Ignore the result, because the first release has only one format and lacks this command.
     installation.servers[0].pd(&["store", "upgrade"]);
     Run::of(
         cluster,
@@ -308,7 +309,10 @@ impl<'a> Run<'a> {
                                 connection.request("POST", "/v2/enqueue", "", Some(body.as_bytes()));
                             response.is_ok_and(|response| response.status == 202)
                         };
-                        assert!(poll(SETTLE_TIMEOUT, try_resolve), "{key} is not resolved");
+                        assert!(
+                            poll(SETTLE_TIMEOUT, try_resolve),
+                            "the resolve event for {key} was not accepted"
+                        );
                     }
                 });
             }
@@ -326,7 +330,7 @@ impl<'a> Run<'a> {
                         status(&self.installation.servers[1]).map(|status| status.incidents.resolved);
                     closed.is_some_and(|closed| closed < due as u64 / 20)
                 };
-                // Overload protection deliberately slows the jobs down.
+                // Wait for up to two phases, because overload protection deliberately slows the jobs down.
                 while self.clock.monotonic() - started < self.params.phase_duration * 2 && !archived() {
                     std::thread::sleep(Duration::from_millis(500));
                 }
@@ -432,7 +436,7 @@ impl ReplayResult {
         self.rejected > 0 || self.late > 0 || self.unnotified > 0 || self.recovered_after.is_none()
     }
 
-    /// Returns the bounds that a run with overload protection exceeded.
+    /// Returns the bounds that were exceeded. The bounds apply to runs with overload protection.
     pub fn violations(&self) -> Vec<String> {
         let mut violations = Vec::new();
         let mut check = |ok: bool, what: String| {

@@ -1,4 +1,4 @@
-//! The failures, how each is injected and repaired, and the phases of a run.
+//! The failure scenarios: how each failure is injected and repaired, and the phases of a run.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::rig::power::Unsynced;
 /// other tests.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(300);
 const SOLE_WORKER_ATTEMPTS: usize = 10;
-/// The nodes to take down to lose quorum, which leaves two of five.
+/// The nodes to take down in order to lose quorum. Only two of the five nodes remain.
 const QUORUM: [u8; 3] = [3, 4, 5];
 
 /// The load, and the duration of each phase.
@@ -31,8 +31,8 @@ pub struct Pace {
     /// How long a server is frozen.
     pub freeze_duration: Duration,
     pub after: Duration,
-    /// Whether one server must be doing all the work before it fails. Arranging that takes time and only matters
-    /// for measurements.
+    /// Whether one server must be doing all the work before it fails. Moving the work to one server takes time, and
+    /// it only matters for measurements.
     pub needs_sole_worker: bool,
 }
 
@@ -65,7 +65,7 @@ pub enum Failure {
 }
 
 impl Failure {
-    /// All failures, the quick ones first.
+    /// All failures, with the quickest scenarios first.
     pub const ALL: [Self; 14] = [
         Self::DatacenterFrozen,
         Self::PreferredFrozen,
@@ -253,8 +253,8 @@ impl Scenario<'_> {
         assert!(poll(RECOVERY_TIMEOUT, || server.pd(&["store", "upgrade"]).status.success()));
     }
 
-    /// Repairs the failure and returns the time of the repair. Restarted nodes take a while to come up, but this
-    /// waits for them only if quorum was lost.
+    /// Repairs the failure and returns the time of the repair. Restarted nodes take a while to come up, and this
+    /// function waits for them only if quorum was lost.
     fn repair(&mut self, load: &LoadGenerator, clock: &SystemClock) -> Timestamp {
         let cluster = self.cluster;
         let all: Vec<u8> = NODES.collect();
@@ -277,7 +277,7 @@ impl Scenario<'_> {
                 let has_quorum = poll(RECOVERY_TIMEOUT, || {
                     cql::execute(cluster.address(1), write, Consistency::Quorum, limit).is_ok()
                 });
-                assert!(has_quorum, "the quorum did not return");
+                assert!(has_quorum, "quorum was not restored");
             }
         }
         clock.now()

@@ -36,8 +36,8 @@ impl MemoryArchive {
         Self::default()
     }
 
-    /// Makes every call fail with this error, or succeed again if it is `None`. A failed write still takes effect
-    /// if the error's outcome is unknown, and has no effect otherwise.
+    /// Makes every call fail with `failure`, or succeed again if `failure` is `None`. A failed write still takes
+    /// effect if the error reports an unknown outcome, and has no effect otherwise.
     pub fn fail_with(&self, failure: Option<Error>) {
         self.contents.lock().failure = failure;
     }

@@ -35,7 +35,8 @@ pub enum Failure {
     ReportsUndelivered,
 }
 
-/// A working mock server for each channel, behind a proxy that forwards to a broken server during an outage.
+/// A working mock server for each channel. Each one is behind a proxy, which forwards to a broken server during an
+/// outage.
 pub struct Providers {
     routes: BTreeMap<Channel, Route>,
     pub twilio: twilio::Server,
@@ -49,7 +50,7 @@ pub struct Providers {
 struct Route {
     front: Front,
     working_url: String,
-    /// `None` if connections are refused.
+    /// The URL of the broken server, or `None` if the outage is simulated by refusing connections.
     broken_url: Option<String>,
 }
 
@@ -112,7 +113,7 @@ impl Providers {
         providers
     }
 
-    /// Starts another outage. Refusing connections works only for the first outage.
+    /// Starts another outage. Only the first outage can refuse connections.
     pub fn fail(&self) {
         for route in self.routes.values() {
             if let Some(url) = &route.broken_url {

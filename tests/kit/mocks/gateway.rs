@@ -180,7 +180,7 @@ impl Provider {
     }
 }
 
-/// Returns the given error response unless the condition is true.
+/// Returns `Ok` if the condition is true, and the given error response otherwise.
 fn require(condition: bool, status: u16, body: Value) -> Result<(), Reply> {
     if condition { Ok(()) } else { Err(Reply::json(status, &body)) }
 }
@@ -286,7 +286,7 @@ fn google_chat(request: &Request) -> HandlerResult {
     require(route, 401, json!({"error": {"code": 401, "status": "UNAUTHENTICATED"}}))?;
     let body = json_of(request)?;
     let message = text(&body, "/text");
-    // The only mention must be the recipient's.
+    // The message must contain exactly one mention, which is the mention of the recipient.
     let valid = has_fields(&body, &["text"]) && message.matches('<').count() == 1 && message.len() <= 32_000;
     require(valid, 400, json!({"error": {"code": 400, "status": "INVALID_ARGUMENT"}}))?;
     Ok((Reply::json(200, &json!({"name": "spaces/AAA/messages/m1", "text": message})), message.to_owned()))
@@ -347,7 +347,8 @@ fn sinch(request: &Request) -> HandlerResult {
         && body["delivery_report"] == "per_recipient_final"
         && Url::parse(text(&body, "/callback_url")).is_ok()
         && text(&body, "/body").chars().count() <= 2000
-        // The real Sinch accepts a placeholder that has no value, and fails the message later.
+        // Reject placeholders here. The real Sinch accepts a placeholder that has no value, but then fails to
+        // deliver the message.
         && !text(&body, "/body").contains("${");
     require(valid, 400, json!({"code": "syntax_constraint_violation", "text": ""}))?;
     Ok((Reply::json(201, &json!({"id": "01FC66621XXXXX119Z8PMV1QPQ"})), text(&body, "/body").to_owned()))

@@ -1,4 +1,4 @@
-//! An HTTP server that counts requests by `X-Webhook-Id` and fails as configured.
+//! A mock HTTP server that counts requests by `X-Webhook-Id` and fails as configured.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::{BTreeMap, VecDeque};
@@ -21,11 +21,11 @@ pub enum Reply {
     Delayed(Duration),
     /// This status with an empty body.
     Status(u16),
-    /// This status if the request body contains the text, otherwise 202.
+    /// This status if the request body contains the given text, and 202 otherwise.
     StatusFor(u16, &'static str),
     /// 429 with this many seconds in `Retry-After`.
     TooMany(u64),
-    /// This status with a `Location`.
+    /// This status, with the given URL in the `Location` header.
     Redirect(u16, String),
     /// Resets the connection without a response.
     Reset,
@@ -44,13 +44,13 @@ pub enum Reply {
 /// A fully received request. It is recorded regardless of the response.
 #[derive(Clone, Debug)]
 pub struct Request {
-    /// When the request had been fully received.
+    /// When the server finished reading the request.
     pub received_at: Timestamp,
     /// The number of the connection that carried the request, starting at 1.
     pub connection: usize,
     pub method: String,
     pub path: String,
-    /// Header names are lowercase.
+    /// The request headers, with lowercase names.
     pub headers: BTreeMap<String, String>,
     pub body: Vec<u8>,
 }
@@ -111,7 +111,7 @@ impl Server {
         self.running.address
     }
 
-    /// A URL such as `http://127.0.0.1:8080/hook`.
+    /// Returns the server's webhook URL, such as `http://127.0.0.1:8080/hook`.
     pub fn url(&self) -> String {
         format!("http://{}/hook", self.address())
     }

@@ -26,8 +26,8 @@ pub mod web_push;
 
 use std::time::Duration;
 
-/// Returns a channel timeout: a short one if the test expects to hit it, and otherwise the longest that Slack's
-/// channel allows.
+/// Returns the timeout for a channel. It is short if the test expects the provider to hang, and otherwise the
+/// longest timeout that the Slack channel allows.
 pub fn channel_timeout(hangs: bool) -> Duration {
     Duration::from_secs(if hangs { 2 } else { 8 })
 }

@@ -1,5 +1,5 @@
-//! A mock ntfy server. It implements the documented JSON publishing API, checks tokens, and can fail in each
-//! documented way.
+//! A mock ntfy server. It implements the documented JSON publishing API, checks tokens, and can simulate each
+//! documented failure.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -68,7 +68,8 @@ impl Server {
         self.record.with(|record| record.failures.push_back(failure));
     }
 
-    /// Returns the messages that an iPhone would have received. ntfy accepts larger messages than Apple delivers.
+    /// Returns the published messages that an iPhone would have received. This excludes messages that ntfy accepts
+    /// but that exceed Apple's size limit.
     pub fn published(&self) -> Vec<Value> {
         self.record.with(|record| record.published.clone())
     }
@@ -77,7 +78,7 @@ impl Server {
         self.record.with(|record| record.requests.clone())
     }
 
-    /// Blocks until there are `count` requests.
+    /// Blocks until `count` requests have been received.
     ///
     /// # Panics
     /// Panics if fewer requests have arrived after `limit`.

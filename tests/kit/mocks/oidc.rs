@@ -51,9 +51,9 @@ struct Record {
     account: Account,
     key: KeyPair,
     key_number: u32,
-    /// Published for encryption only.
+    /// A second key, which is published for encryption only.
     other_key: KeyPair,
-    /// Maps each unused authorization code to the query of the request that it was issued for.
+    /// Maps each unused authorization code to the query parameters of its authorization request.
     codes: BTreeMap<String, BTreeMap<String, String>>,
     is_down: bool,
     scopes_supported: Option<Vec<String>>,

@@ -1,4 +1,5 @@
-//! A TCP proxy with a fixed address in front of other mock servers, so that a provider can go down and come back.
+//! A TCP proxy with a fixed address in front of other mock servers, so that tests can simulate a provider's outage
+//! and recovery.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::net::{Ipv4Addr, SocketAddr};
@@ -15,13 +16,13 @@ pub struct Front {
     /// The address to forward to. Dropping this sender stops the thread.
     upstream: Option<watch::Sender<Option<SocketAddr>>>,
     thread: Option<JoinHandle<()>>,
-    /// Each open connection holds a clone.
+    /// Counts the open connections, each of which holds a clone.
     open: Arc<()>,
 }
 
 impl Front {
     pub fn start() -> Self {
-        // Binding reserves the port against other tests, even while the socket is not listening.
+        // Binding reserves the port, so that other tests cannot take it even while the socket is not listening.
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
         let address = socket.local_addr().unwrap();

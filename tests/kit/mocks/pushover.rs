@@ -1,5 +1,5 @@
-//! A mock of Pushover's message and receipt APIs. It validates each request against the documentation and can fail
-//! in each documented way.
+//! A mock of Pushover's message and receipt APIs. It validates each request against the documentation and can
+//! simulate each documented failure.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::{BTreeMap, VecDeque};
@@ -122,6 +122,8 @@ impl Server {
         })
     }
 
+    /// Blocks until a message is ringing.
+    ///
     /// # Panics
     /// Panics if no message is ringing within `limit`.
     pub fn wait_until_ringing(&self, limit: Duration) {
@@ -129,7 +131,7 @@ impl Server {
             |record: &Record| record.ringing.values().any(|message| !message.confirmed && !message.cancelled);
         assert!(
             self.record.wait(limit, |record| is_ringing(record).then_some(())).is_some(),
-            "nothing rings"
+            "timed out waiting for a ringing Pushover message"
         );
     }
 

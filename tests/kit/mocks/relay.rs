@@ -1,5 +1,5 @@
-//! Rejection replies from Postfix, Exchange Online and Google, each sent in the same SMTP phase as the real relay
-//! sends it.
+//! Rejection replies from Postfix, Exchange Online and Google. Each reply is sent in the same SMTP phase as on the
+//! real relay.
 
 use super::smtp::Phase;
 

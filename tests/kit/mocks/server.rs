@@ -85,8 +85,8 @@ fn listen(ip: IpAddr) -> TcpListener {
     socket.listen(1024).unwrap()
 }
 
-/// Shuts down the listener. Closing it is not enough, because a child process that another test is spawning shares
-/// the socket until it calls exec.
+/// Shuts down the listener. Closing it is not enough: if another test is spawning a child process, the child shares
+/// the socket until it calls `exec`.
 fn stop_listening(listener: TcpListener) {
     let socket = std::net::TcpStream::from(OwnedFd::from(listener.into_std().unwrap()));
     // Not every system can shut down a listening socket.

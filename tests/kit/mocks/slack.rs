@@ -60,7 +60,8 @@ pub(super) struct Record {
     rejected: Vec<String>,
     failures: VecDeque<Failure>,
     update_errors: VecDeque<&'static str>,
-    /// Envelopes waiting to be sent over the socket. `confirmed` has the IDs of those that the app acknowledged.
+    /// Envelopes waiting to be sent over the socket. `confirmed` holds the IDs of the envelopes that the app
+    /// acknowledged.
     pub(super) outgoing: VecDeque<Value>,
     pub(super) confirmed: Vec<String>,
     pub(super) sockets: usize,
@@ -175,8 +176,8 @@ impl Server {
     }
 }
 
-/// Posts a payload to `/answers/slack`, signed with `secret` and timestamped `age` ago. Returns the response
-/// status.
+/// Posts a payload to `/answers/slack`, signed with `secret` and with a timestamp that is `age` in the past.
+/// Returns the response status.
 pub fn call_back(address: &str, payload: &Value, secret: &str, age: Duration) -> u16 {
     let body =
         form_urlencoded::Serializer::new(String::new()).append_pair("payload", &payload.to_string()).finish();

@@ -1,5 +1,5 @@
-//! The server side of Slack's Socket Mode: a WebSocket that delivers user interactions and records the
-//! acknowledgments.
+//! The server side of Slack's Socket Mode: a WebSocket that delivers user interactions to the app and records the
+//! app's acknowledgments.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::time::Duration;
@@ -67,13 +67,14 @@ async fn write(mut stream: impl AsyncWrite + Unpin, record: &Shared<Record>) -> 
     }
 }
 
-/// Reads acknowledgments. It supports only masked frames of under 126 bytes, which is enough for them.
+/// Reads acknowledgments. Only masked frames shorter than 126 bytes are supported, because acknowledgments always
+/// fit in such a frame.
 async fn read(mut stream: impl AsyncRead + Unpin, record: &Shared<Record>) -> std::io::Result<()> {
     loop {
         let mut head = [0; 6];
         stream.read_exact(&mut head).await?;
         let [kind, length, mask @ ..] = head;
-        assert!(length & 0x80 != 0, "clients mask their frames");
+        assert!(length & 0x80 != 0, "WebSocket client frames must be masked");
         let mut text = vec![0; usize::from(length & 0x7f)];
         stream.read_exact(&mut text).await?;
         text.iter_mut().zip(mask.iter().cycle()).for_each(|(byte, mask)| *byte ^= mask);

@@ -52,7 +52,7 @@ pub struct Email {
     pub to: Vec<String>,
     /// The complete message, with SMTP dot-stuffing removed.
     pub raw: String,
-    /// Whether it was sent over TLS.
+    /// Whether the email was sent over TLS.
     pub over_tls: bool,
     /// The argument of AUTH, such as `PLAIN …`.
     pub login: Option<String>,
@@ -115,7 +115,7 @@ pub struct Extensions {
     pub tls: Option<Arc<ServerConfig>>,
     /// Whether TLS starts with the first byte, rather than with STARTTLS.
     pub implicit: bool,
-    /// Whether the server supports AUTH PLAIN. It accepts any password.
+    /// Whether the server supports AUTH PLAIN. Any password is accepted.
     pub auth: bool,
     /// Other extensions, such as `SIZE 1000`.
     pub others: &'static [&'static str],
@@ -127,7 +127,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts a server without extensions that accepts everything.
+    /// Starts a server that supports no extensions and accepts every email.
     pub fn start() -> Self {
         Self::start_with(Extensions::default())
     }
@@ -161,7 +161,7 @@ impl Server {
         self.running.address
     }
 
-    /// A URL such as `smtp://127.0.0.1:2525`.
+    /// Returns the server's URL, such as `smtp://127.0.0.1:2525`.
     pub fn url(&self) -> String {
         format!("smtp://{}", self.address())
     }
@@ -181,7 +181,7 @@ impl Server {
         self.record.with(|record| record.script.insert(phase, (behavior, times)));
     }
 
-    /// Adds a restriction, which is enforced with the replies of the given relay.
+    /// Adds a restriction. The server enforces it with the same replies that the given relay would send.
     pub fn restrict(&self, relay: RelayKind, restriction: Restriction) {
         self.record.with(|record| record.restrictions.push((relay, restriction)));
     }
@@ -239,7 +239,7 @@ impl From<std::io::Error> for Disconnected {
 }
 
 trait Stream: AsyncRead + AsyncWrite + Unpin + Send {
-    /// Makes dropping the stream reset the connection instead of closing it.
+    /// Configures the stream so that dropping it resets the connection instead of closing it gracefully.
     fn reset(&self);
 }
 
@@ -343,7 +343,7 @@ impl<'a, S: Stream> Session<'a, S> {
                 }
                 "DATA" => {
                     if self.reply_or_fail(Phase::Data, "354 go on").await? {
-                        self.receivemail(&from, &to, &parameters).await?;
+                        self.receive_email(&from, &to, &parameters).await?;
                     }
                 }
                 "NOOP" | "RSET" => self.reply("250 ok").await?,
@@ -393,7 +393,12 @@ impl<'a, S: Stream> Session<'a, S> {
         lines.join("\r\n")
     }
 
-    async fn receivemail(&mut self, from: &str, to: &[String], parameters: &str) -> Result<(), Disconnected> {
+    async fn receive_email(
+        &mut self,
+        from: &str,
+        to: &[String],
+        parameters: &str,
+    ) -> Result<(), Disconnected> {
         let mut raw = String::new();
         loop {
             let line = self.read_line().await?;
@@ -429,7 +434,8 @@ impl<'a, S: Stream> Session<'a, S> {
         }
     }
 
-    /// Sends the usual reply or the configured one. Returns whether it was the usual one.
+    /// Sends the usual reply, unless a failure is configured for this phase. Returns whether the usual reply was
+    /// sent.
     async fn reply_or_fail(&mut self, phase: Phase, usual: &str) -> Result<bool, Disconnected> {
         self.reply_about(phase, "", usual).await
     }

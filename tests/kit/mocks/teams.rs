@@ -1,4 +1,5 @@
-//! A mock Microsoft Teams workflow. It accepts Adaptive Cards as documented and can fail in each documented way.
+//! A mock Microsoft Teams workflow. It accepts Adaptive Cards as documented and can simulate each documented
+//! failure.
 
 use std::collections::VecDeque;
 
@@ -106,8 +107,8 @@ async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()
     Ok(())
 }
 
-/// Whether Teams would accept a card of this size. The size is scaled up because Teams has been seen to count a
-/// 24,453-byte card as 28,897 bytes.
+/// Returns whether Teams would accept a card of this size. The size is scaled up, because Teams has been observed
+/// to count a 24,453-byte card as 28,897 bytes.
 fn fits(card: &Value) -> bool {
     card.to_string().len() * 28_897 / 24_453 <= BYTES_MAX
 }

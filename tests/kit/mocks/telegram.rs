@@ -215,7 +215,8 @@ fn moved() -> (u16, Value) {
     (status, body)
 }
 
-/// Long-polls for updates. An offset deletes all earlier updates, unless it is far beyond the latest one.
+/// Long-polls for updates. The request's offset deletes all updates before it, unless the offset is far beyond the
+/// latest update.
 async fn updates(record: &Shared<Record>, body: &Value) -> (u16, Value) {
     if let Some(body) = record.with(|record| record.garbled.clone()) {
         return (200, body);

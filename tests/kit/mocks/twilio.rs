@@ -1,5 +1,5 @@
-//! A mock of Twilio. It accepts messages and calls as documented, sends signed callbacks, and can fail in each
-//! documented way. Tests play the part of the recipients.
+//! A mock of Twilio. It accepts messages and calls as documented, sends signed callbacks, and can simulate each
+//! documented failure. Tests act as the recipients.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::{BTreeMap, VecDeque};
@@ -24,7 +24,7 @@ pub const ACCOUNT: &str = "AC00000000000000000000000000000001";
 pub const TOKEN: &str = "9f2b6c0e1d3a4857";
 /// The account's only number.
 pub const NUMBER: &str = "+15550100100";
-/// A messaging service with that number.
+/// A messaging service that sends from the account's number.
 pub const SERVICE: &str = "MG00000000000000000000000000000001";
 /// A number whose owner has replied STOP, and a number that cannot receive SMS.
 pub const UNSUBSCRIBED: &str = "+15550100610";
@@ -79,7 +79,7 @@ struct Record {
     sent: Vec<Sent>,
     /// The account's message list, oldest first.
     listed: Vec<Value>,
-    /// Number of messages that are visible in the list, or `None` if all are.
+    /// Number of messages that are visible in the list, or `None` if all messages are visible.
     shown: Option<usize>,
     /// The client address of each request for the first page of the list.
     polls: Vec<IpAddr>,
@@ -155,7 +155,8 @@ impl Server {
         self.record.with(|record| record.list("outbound-api", NUMBER, "+15550100199", text));
     }
 
-    /// Hides the messages that `work` adds until it returns, so that they all appear between two polls.
+    /// Runs `work`, and hides the messages that it adds until it returns. The messages then all appear in the same
+    /// poll.
     pub fn between_polls(&self, work: impl FnOnce()) {
         self.record.with(|record| record.shown = Some(record.listed.len()));
         work();
@@ -181,7 +182,8 @@ fn sent_to(record: &Record, to: &str) -> Vec<Sent> {
     record.sent.iter().filter(|sent| sent.get("To") == to).cloned().collect()
 }
 
-/// Simulates an inbound SMS by calling the webhook of the server at `pd`. Returns the response status and TwiML.
+/// Simulates an inbound SMS by calling the Twilio webhook of the server whose URL is `pd`. Returns the response
+/// status and TwiML.
 pub fn post_inbound_sms(pd: &str, sid: &str, from: &str, text: &str, token: &str) -> (u16, String) {
     let form =
         [("MessageSid", sid), ("SmsStatus", "received"), ("From", from), ("To", NUMBER), ("Body", text)];

@@ -21,10 +21,10 @@ use crate::rig::poll;
 
 /// The server port, chosen to be below the ephemeral port range.
 pub const PORT: u16 = 15432;
-/// Generous: the machine may be busy with other tests.
+/// How long to wait for PostgreSQL. The timeout is generous because the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Creates the `pd` role, which has no permissions outside the schemas that it is granted.
+/// Creates the `pd` role and database. The role has permissions only in the schemas that are granted to it.
 const SETUP: [&str; 2] = ["CREATE ROLE pd LOGIN", "CREATE DATABASE pd"];
 
 /// Role defaults that would break the delivery guarantees if `pd` did not override them.
@@ -57,8 +57,8 @@ pub fn new_address() -> Ipv4Addr {
     Ipv4Addr::new(127, 64 + high % 128, low, NEXT.fetch_add(1, Relaxed))
 }
 
-/// A temporary directory and the processes that run in it, which are killed when it is dropped. They run as an
-/// unprivileged user because PostgreSQL does not run as root.
+/// A temporary directory and the processes that run in it. Dropping the machine kills the processes. They run as an
+/// unprivileged user because PostgreSQL refuses to run as root.
 #[derive(Clone)]
 pub struct Machine(Arc<Supervisor>);
 
@@ -155,7 +155,7 @@ pub struct Server {
     process: Mutex<Option<Process>>,
 }
 
-/// Returns a standalone server, shared by all tests that do not disrupt it.
+/// Returns a standalone server that is shared between tests. Tests that inject failures must not use it.
 pub fn shared() -> &'static Server {
     static SERVER: OnceLock<Server> = OnceLock::new();
     SERVER.get_or_init(|| {
@@ -208,8 +208,8 @@ impl Server {
         self.machine.path(self.name)
     }
 
-    /// Returns the socket directory. It is outside the data directory so that a base backup does not copy the
-    /// socket's lock file.
+    /// Returns the directory for the server's Unix socket. It is outside the data directory so that a base backup
+    /// does not copy the socket's lock file.
     pub fn socket_dir(&self) -> PathBuf {
         self.machine.path(&format!("{}-socket", self.name))
     }

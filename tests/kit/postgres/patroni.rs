@@ -97,7 +97,10 @@ impl Patroni {
             "SELECT NOT pg_is_in_recovery() AND bool_or(sync_state = 'sync') FROM pg_stat_replication";
         let accepts_commits =
             |(address, _): &(Ipv4Addr, _)| psql(*address, "postgres", query).as_deref() == Ok("t");
-        assert!(poll(TIMEOUT, || self.nodes.iter().any(accepts_commits)), "no failover");
+        assert!(
+            poll(TIMEOUT, || self.nodes.iter().any(accepts_commits)),
+            "no node accepted commits after the failover"
+        );
     }
 }
 

@@ -68,8 +68,8 @@ fn forward(from: &TcpStream, to: &TcpStream, holds: Arc<Holds>, is_held: fn(&Hol
             while is_held(&holds).load(SeqCst) {
                 std::thread::sleep(Duration::from_millis(10));
             }
-            // If the client has disconnected, the server must not notice until it has executed the requests that it
-            // was sent.
+            // Ignore write errors. If the client has disconnected, the server must not notice until it has executed
+            // the requests that the client already sent.
             let _ = to.write_all(&buffer[..length]);
         }
         let _ = to.shutdown(Shutdown::Write);

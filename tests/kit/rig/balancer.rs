@@ -8,7 +8,7 @@ use std::thread;
 
 type Backends = Mutex<Vec<String>>;
 
-/// Stops listening when dropped.
+/// A running load balancer, which stops listening when dropped.
 pub struct Balancer {
     address: String,
     backends: Arc<Backends>,
@@ -51,7 +51,8 @@ impl Drop for Balancer {
     }
 }
 
-/// Request bodies need a `Content-Length`. Responses are relayed unparsed, so that event streams work.
+/// Forwards each request on a client connection to the next backend. A request with a body must have a
+/// `Content-Length`. Responses are relayed unparsed, so that event streams work.
 fn forward_requests(client: &TcpStream, backends: &Backends) -> io::Result<()> {
     client.set_nodelay(true)?;
     let mut requests = BufReader::new(client);

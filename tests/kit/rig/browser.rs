@@ -75,7 +75,7 @@ impl Browser {
         for (name, text) in typed {
             assert!(
                 fields.insert((*name).to_owned(), (*text).to_owned()).is_some(),
-                "no field {name}: {form}"
+                "the form has no field {name}: {form}"
             );
         }
         let target = page.url.join(&attribute(form, "action").unwrap_or_default()).unwrap();
@@ -83,8 +83,8 @@ impl Browser {
         self.load(target, Some((page.url.origin().ascii_serialization(), body)))
     }
 
-    /// Loads a URL, following redirects. To submit a form, pass the origin of its page and its encoded fields as
-    /// `form`.
+    /// Loads a URL, following redirects. To submit a form, set `form` to the origin of the form's page and the
+    /// encoded fields.
     fn load(&mut self, mut url: Url, mut form: Option<(String, String)>) -> Page {
         for _ in 0..REDIRECTS_MAX {
             let host = &url[Position::BeforeHost..Position::AfterPort];

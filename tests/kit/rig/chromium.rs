@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use super::poll;
 
-/// A generous limit: the machine may be busy with other tests.
+/// How long to wait for Chromium. The timeout is generous because the machine may be busy with other tests.
 const LIMIT: Duration = Duration::from_secs(60);
 
 /// The command that starts Chromium, which reads from file descriptor 3 and writes to 4. Name resolution is
@@ -23,7 +23,7 @@ const START: &str = "exec chromium --headless=new --remote-debugging-pipe --no-s
 pub struct Chromium {
     child: Child,
     messages: Receiver<Value>,
-    /// Protocol messages that were not the response to a call.
+    /// Protocol events, meaning every received message that was not the response to a call.
     pub events: Vec<Value>,
     calls: u64,
     session: Value,
@@ -148,8 +148,8 @@ impl Chromium {
         self.call("Emulation.setDeviceMetricsOverride", size);
     }
 
-    /// Clicks the center of the first visible control whose name starts with `name`, waiting until nothing covers
-    /// it.
+    /// Clicks the center of the first visible control whose name starts with `name`. Waits until no other element
+    /// covers the control.
     #[track_caller]
     pub fn press(&mut self, name: &str) {
         let point = self.wait_for(&format!(

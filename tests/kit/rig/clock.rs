@@ -9,7 +9,7 @@ use super::Rig;
 use super::power::compile;
 use super::system::PRELOAD;
 
-/// A file in the home directory whose length is the number of seconds that the clock is ahead.
+/// The name of a file in the home directory. The file's length in bytes is the clock's offset in seconds.
 const AHEAD_FILE: &str = "clock-ahead";
 
 impl Rig {
@@ -25,7 +25,8 @@ impl Rig {
         self.load_clock_shim("CLOCK_AHEAD", file.to_str().unwrap());
     }
 
-    /// Advances the clock by whole seconds. Timers that become due fire no later than the next input.
+    /// Advances the clock by whole seconds. Timers that become due fire, at the latest, when the server processes
+    /// its next input.
     pub fn advance_clock(&self, duration: Duration) {
         self.change_clock(|ahead| ahead + duration.as_secs());
     }

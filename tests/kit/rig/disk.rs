@@ -55,7 +55,7 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        // Fails only if it was never mounted.
+        // Unmounting fails only if the disk was never mounted.
         let _ = Command::new("umount").arg("--lazy").arg(self.path()).output();
     }
 }

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use super::Rig;
 use super::power::compile;
 
-/// Injects faults into a server's disk. Dropping this removes the control file, so stop the server first.
+/// Injects faults into a server's disk. Dropping this value removes the control file, so stop the server first.
 pub struct DiskFaults {
     folder: tempfile::TempDir,
 }

@@ -8,15 +8,15 @@ use std::time::Duration;
 use super::event;
 use super::http::Connection;
 
-/// Threads that send events. They survive server restarts, and keep trying with new events while the server is
-/// down.
+/// A set of threads that send events. They survive server restarts, and keep trying with new events while the
+/// server is down.
 pub struct Load {
     target: Arc<Target>,
     clients: Vec<JoinHandle<()>>,
 }
 
 struct Target {
-    /// Changes when the server restarts on another port.
+    /// The server's address, which changes when the server restarts on another port.
     address: Mutex<String>,
     routing_key: String,
     name: String,
@@ -66,7 +66,7 @@ impl Load {
         self.target.sent.lock().unwrap().iter().filter(|sent| sent.accepted()).count()
     }
 
-    /// Stops the clients and returns everything that they sent. Each client's events are in order.
+    /// Stops the clients and returns all the events that they sent. Each client's events are in order.
     pub fn finish(self) -> Vec<SentEvent> {
         self.target.stop.store(true, Ordering::Relaxed);
         for client in self.clients {

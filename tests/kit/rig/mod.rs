@@ -36,7 +36,7 @@ use power::{SyncTracker, Unsynced};
 use process::Server;
 pub use process::pseudo_terminal;
 
-/// How long a server may take to start. Generous, since other tests may keep the machine busy.
+/// How long a server may take to start. The timeout is generous because other tests may keep the machine busy.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a graceful shutdown may take.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -105,10 +105,10 @@ impl Rig {
 
     /// Creates the home directory and the configuration without starting the server.
     pub fn prepare(config: &str) -> Self {
-        // The default on macOS is 256 open files, too few for parallel tests.
+        // On macOS, the default limit of 256 open files is too low for parallel tests.
         static RAISED: OnceLock<Option<u64>> = OnceLock::new();
         RAISED.get_or_init(pd_base::platform::raise_open_file_limit);
-        // On macOS the temporary directory is behind a symlink, and tests compare paths.
+        // Resolve symlinks, because tests compare paths and the temporary directory on macOS is behind a symlink.
         let parent = std::env::temp_dir().canonicalize().unwrap();
         let home = tempfile::Builder::new().prefix("pd-rig").tempdir_in(parent).unwrap();
         let data = home.path().join("data");
@@ -143,7 +143,7 @@ impl Rig {
 
     /// Makes the server reuse its current address when it restarts.
     pub fn keep_address(&mut self) {
-        // A load balancer's address never changes.
+        // A pair of servers is reached through a load balancer, whose address never changes.
         if self.pair.is_none() {
             self.address = Some(self.context.address.clone());
         }
@@ -191,8 +191,8 @@ impl Rig {
         self.try_up().unwrap_or_else(|output| panic!("the server did not start: {output}"));
     }
 
-    /// Starts the server without waiting for it to listen. If power cuts are enabled, waits until their shim is
-    /// loaded.
+    /// Starts the server without waiting for it to listen. If power cuts are enabled, waits until the server has
+    /// loaded the shim that simulates them.
     pub fn spawn(&mut self) {
         let mut command = self.serve_command(&self.data);
         if let Some(power) = &self.power {
@@ -204,8 +204,8 @@ impl Rig {
         }
     }
 
-    /// Starts the server and waits until it is listening, even if it is not ready. If it exits first, returns its
-    /// output as the error.
+    /// Starts the server and waits until it is listening, though not necessarily ready. If the server exits first,
+    /// returns its output as the error.
     pub fn listen(&mut self) -> Result<(), String> {
         self.spawn();
         let server = self.server.as_mut().expect("just begun");
@@ -229,7 +229,7 @@ impl Rig {
             let has_context =
                 poll(START_TIMEOUT, || self.read_context().map_err(|error| last_error = error).is_ok());
             assert!(has_context, "{last_error}\n{}", self.output());
-            // The context is written before the store has the token.
+            // The server writes the context before it persists the token, so wait until the token is accepted.
             let is_bootstrapped =
                 poll(START_TIMEOUT, || self.try_get("/users").is_ok_and(|response| response.status == 200));
             assert!(is_bootstrapped, "{}", self.output());
@@ -247,8 +247,8 @@ impl Rig {
 
     /// Reads the token and routing key from the context that the first start created.
     fn read_context(&mut self) -> Result<(), String> {
-        // The context with our address belongs to this start. Any others were left by earlier starts that were
-        // interrupted.
+        // Pick the context that has the server's current address. Any other contexts were left behind by earlier
+        // starts that were interrupted.
         let listed = self.pd(&["context", "list", "-o", "json"]).stdout;
         let listed: Vec<Value> = serde_json::from_slice(&listed).unwrap_or_default();
         let ours = listed
@@ -374,8 +374,8 @@ impl Rig {
         self.rest("POST", "/configuration", Some(&serde_json::json!({ "configuration": configuration })));
     }
 
-    /// Adds an integration to the default service, passing these arguments to `pd integration add`. Returns its
-    /// key.
+    /// Adds an integration to the default service, passing these arguments to `pd integration add`. Returns the
+    /// integration key.
     pub fn add_integration(&self, arguments: &[&str]) -> String {
         self.ok(&[&["integration", "add", "default", "--jq", ".integration_key"], arguments].concat())
             .trim()
@@ -443,11 +443,15 @@ impl Rig {
     /// # Panics
     /// Panics if that takes longer than `limit`. The message includes the server's output.
     pub fn wait_until(&self, what: &str, limit: Duration, condition: impl FnMut() -> bool) {
-        assert!(poll(limit, condition), "not within {limit:?}: {what}\n{}", self.output());
+        assert!(
+            poll(limit, condition),
+            "timed out after {limit:?} waiting until {what}; server output:\n{}",
+            self.output()
+        );
     }
 
-    /// Waits until the server has stopped committing. This matters before injecting a disk fault, for example,
-    /// because a sync that fails midway makes the process exit.
+    /// Waits until the server has stopped committing. Call this before injecting a disk fault, for example, because
+    /// the process exits if a sync that is in progress fails.
     pub fn wait_until_idle(&self) {
         let commits = || {
             if self.pair.is_some() {
@@ -457,7 +461,7 @@ impl Rig {
             let metrics = String::from_utf8(self.get("/metrics").body).unwrap();
             metrics.lines().find(|line| line.starts_with("pd_store_commits")).unwrap().to_owned()
         };
-        self.wait_until("the server rests", START_TIMEOUT, || {
+        self.wait_until("the server stops committing", START_TIMEOUT, || {
             let before = commits();
             std::thread::sleep(Duration::from_millis(700));
             before == commits()
@@ -493,8 +497,8 @@ impl Rig {
         self.up();
     }
 
-    /// Kills and restarts the server while its database is down. It cannot become ready, so this waits only until
-    /// it is listening.
+    /// Kills and restarts the server while its database is down. The server cannot become ready without the
+    /// database, so this method waits only until it is listening.
     pub fn restart_without_database(&mut self) {
         self.kill9();
         self.listen().unwrap_or_else(|error| panic!("the server did not start: {error}"));
@@ -507,7 +511,7 @@ impl Rig {
 
     /// Enables simulated power cuts, which preserve only synced data. Takes effect at the next start.
     pub fn enable_power_cuts(&mut self) {
-        assert!(self.server.is_none(), "the power supply is plugged in before the start");
+        assert!(self.server.is_none(), "power cuts must be enabled before the server starts");
         self.create_data_dir();
         self.power = Some(SyncTracker::of(&self.data));
     }

@@ -36,8 +36,8 @@ pub fn user(rig: &Rig, name: &str, methods: &[(&str, &str, u32)]) -> String {
     user
 }
 
-/// Opens an incident that pages this user immediately, and returns its number. It uses a new service, because a
-/// service's first page is not delayed for bundling.
+/// Opens an incident that pages this user immediately, and returns its number. The incident belongs to a new
+/// service, because a service's first page is never delayed for bundling.
 pub fn open(rig: &Rig, user: &str) -> u64 {
     let number = rig.get("/status").json()["status"]["incidents"]["opened"].as_u64().unwrap() + 1;
     let name = format!("shop {number}");
@@ -48,14 +48,14 @@ pub fn open(rig: &Rig, user: &str) -> u64 {
         "services": [{"name": name, "escalation_policy": name, "integrations": [{"name": "events", "key": key}]}],
     }));
     assert_eq!(rig.post_event(&event(&key, "trigger", &format!("db{number}"))).status, 202);
-    rig.wait_until("it is open", SOON, || !incident(rig, number).is_null());
+    rig.wait_until("the incident is opened", SOON, || !incident(rig, number).is_null());
     number
 }
 
 /// Like `open`, but also waits until the page is recorded as sent.
 pub fn open_and_page(rig: &Rig, user: &str) -> u64 {
     let number = open(rig, user);
-    rig.wait_until("it is sent", SOON, || {
+    rig.wait_until("the page is recorded as sent", SOON, || {
         outcomes(rig, number).first().is_some_and(|outcome| outcome.0 == "success")
     });
     number

@@ -1,5 +1,5 @@
-//! Simulates power cuts. A shim records what was synced, which is used to rewrite a directory as a power cut would
-//! have left it.
+//! Simulates power cuts. A shim records which data was synced, and the directory is then rewritten to the state
+//! that a power cut would have left it in.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -11,10 +11,11 @@ use std::sync::OnceLock;
 
 use super::rng::Rng;
 
-/// A disk writes sector by sector, so an interrupted write is torn between two sectors.
+/// The sector size. A disk writes one sector at a time, so an interrupted write is torn at a sector boundary.
 const SECTOR: usize = 512;
 
-/// A directory whose syncs are recorded. Create a new one before each start of the process that writes into it.
+/// Records which writes to a directory have been synced. Create a new tracker each time before starting the process
+/// that writes to the directory.
 pub struct SyncTracker {
     folder: PathBuf,
     shadow: tempfile::TempDir,
@@ -24,14 +25,15 @@ pub struct SyncTracker {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Unsynced {
     Lost,
-    /// Each sector and each file name survives or not, at random.
+    /// Each sector and each directory entry is randomly either kept or lost.
     Torn {
         seed: u64,
     },
 }
 
 impl SyncTracker {
-    /// `folder` must exist. What it contains when the process starts counts as synced.
+    /// Creates a tracker for `folder`, which must exist. Files that are already there when the process starts count
+    /// as synced.
     pub fn of(folder: &Path) -> Self {
         let shadow = tempfile::Builder::new().prefix("shadow").tempdir_in(folder.parent().unwrap()).unwrap();
         Self { folder: folder.canonicalize().unwrap(), shadow }
@@ -70,8 +72,8 @@ impl SyncTracker {
         for (path, bytes) in after {
             let path = self.folder.join(path);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
-            // The image does not record permissions. Key files must be readable only by their owner, so every file
-            // gets that mode.
+            // The disk image does not record permissions. Key files must be readable only by their owner, so make
+            // every file owner-only.
             let mut file = File::options().write(true).create_new(true).mode(0o600).open(path).unwrap();
             file.write_all(&bytes).unwrap();
         }
@@ -94,7 +96,7 @@ impl SyncTracker {
                 *bytes = mix_sectors(bytes, newest, rng);
             }
         }
-        // The file system's journal guarantees that a name appears or disappears atomically.
+        // The file system's journal guarantees that a directory entry is added or removed atomically.
         let removed: Vec<PathBuf> = after.keys().filter(|path| !real.contains(path)).cloned().collect();
         for path in removed {
             if rng.coin() {
@@ -103,7 +105,8 @@ impl SyncTracker {
         }
         for path in real {
             if !after.contains_key(&path) && rng.coin() {
-                // Data that was synced under the file's previous name is also intact under this one.
+                // If the file was renamed, data that was synced under its old name is still intact under the new
+                // name.
                 let inode = fs::metadata(self.folder.join(&path)).unwrap().ino();
                 let synced = fs::read(data.join(inode.to_string())).unwrap_or_default();
                 let newest = fs::read(self.folder.join(&path)).unwrap();
@@ -113,7 +116,8 @@ impl SyncTracker {
     }
 }
 
-/// Returns `old` with some sectors replaced from `new`, and with a length between theirs.
+/// Returns `old` with a random subset of its sectors taken from `new`. The result's length is between the lengths
+/// of `old` and `new`.
 fn mix_sectors(old: &[u8], new: &[u8], rng: &mut Rng) -> Vec<u8> {
     let low = old.len().min(new.len());
     let high = old.len().max(new.len());

@@ -87,12 +87,20 @@ impl Screen {
 
     /// Waits until the screen shows this text.
     pub fn wait_for_text(&self, text: &str) {
-        assert!(poll(TIMEOUT, || self.text().contains(text)), "no {text:?} on:\n{}", self.text());
+        assert!(
+            poll(TIMEOUT, || self.text().contains(text)),
+            "expected {text:?} on screen:\n{}",
+            self.text()
+        );
     }
 
     /// Waits until the screen does not show this text.
     pub fn wait_until_gone(&self, text: &str) {
-        assert!(poll(TIMEOUT, || !self.text().contains(text)), "still {text:?} on:\n{}", self.text());
+        assert!(
+            poll(TIMEOUT, || !self.text().contains(text)),
+            "{text:?} is still on screen:\n{}",
+            self.text()
+        );
     }
 
     pub fn wait(&self, what: &str, condition: impl FnMut() -> bool) {
@@ -120,7 +128,8 @@ impl Screen {
             status = self.child.try_wait().unwrap();
             status.is_some()
         });
-        // The last output may not be on the screen yet. A background child can keep the terminal open, hence the limit.
+        // Wait for the remaining output to reach the screen. The wait is limited because a background child process
+        // can keep the terminal open.
         poll(Duration::from_secs(5), || self.reader.is_finished());
         status.and_then(|status| status.code())
     }

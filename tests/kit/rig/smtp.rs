@@ -14,7 +14,7 @@ impl Client {
     /// Connects to the rig's SMTP listener. Returns the client and the server's greeting.
     pub fn connect(rig: &Rig) -> (Self, String) {
         let output = rig.output();
-        // Older releases use the second wording.
+        // Older releases log "taking mail on" instead.
         let logged =
             output.split_once("accepting email on ").or_else(|| output.split_once("taking mail on "));
         let stream = TcpStream::connect(logged.unwrap().1.lines().next().unwrap().trim()).unwrap();
@@ -43,7 +43,7 @@ impl<S: Read + Write> Client<S> {
         self.reply()
     }
 
-    /// Sends an email. Returns the first rejection, or the server's reply to the message itself.
+    /// Sends an email. Returns the server's first rejection or, if there is none, its reply to the message body.
     pub fn send(&mut self, to: &str, email: impl AsRef<[u8]>) -> String {
         let recipients = to.split(',').map(|recipient| format!("RCPT TO:<{recipient}>"));
         for line in std::iter::once("MAIL FROM:<ups@example.org>".to_owned())

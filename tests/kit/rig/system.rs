@@ -11,7 +11,8 @@ use super::poll;
 
 pub const IS_LINUX: bool = cfg!(target_os = "linux");
 
-/// A loopback host other than 127.0.0.1, which is the only IPv4 loopback address on macOS.
+/// A second loopback host, distinct from 127.0.0.1. On macOS it is the IPv6 address, because macOS has no other
+/// IPv4 loopback address.
 pub const SECOND_LOOPBACK: &str = if IS_LINUX { "127.0.0.2" } else { "[::1]" };
 
 /// The environment variable that loads a shared library into a process.
@@ -24,7 +25,7 @@ pub(super) fn new_terminal_session() -> Command {
         command.arg("-c");
         return command;
     }
-    // macOS has no setsid(1). The number is TIOCSCTTY.
+    // macOS has no setsid(1), so use Perl. 0x20007461 is the `TIOCSCTTY` ioctl.
     let mut command = Command::new("/usr/bin/perl");
     command.args(["-MPOSIX", "-e", "POSIX::setsid(); ioctl(STDIN, 0x20007461, 0) or die $!; exec @ARGV"]);
     command
@@ -67,9 +68,9 @@ pub fn assert_idle(pid: u32, period: Duration, wakeups_per_second_max: u32) {
     let rate = wakeups as f64 / (clock.monotonic() - start).as_secs_f64();
     assert!(rate <= f64::from(wakeups_per_second_max), "{rate:.0} wakeups per second while idle");
 
-    // A spinning thread never sleeps, so it causes no wakeups.
+    // A spinning thread never sleeps, so the wakeup count would miss it. Check for one separately.
     let is_asleep = || threads(pid).values().all(|thread| !thread.is_runnable);
-    assert!(poll(Duration::from_secs(30), is_asleep), "a thread is always running");
+    assert!(poll(Duration::from_secs(30), is_asleep), "a thread never sleeps while the process is idle");
 }
 
 struct Thread {

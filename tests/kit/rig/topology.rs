@@ -22,11 +22,12 @@ pub(super) struct Pair {
     second: Option<Server>,
     second_address: String,
     balancer: Balancer,
-    /// Declared last so that it is released after the servers have stopped.
+    /// The Cassandra keyspace, if any. It is declared last so that it is dropped after the servers have stopped.
     keyspace: Option<KeyspaceLease>,
 }
 
-/// The test nodes have too little memory for a keyspace per test, so keyspaces are emptied and reused.
+/// Exclusive use of a Cassandra keyspace. Keyspaces are emptied and reused, because the test nodes have too little
+/// memory for one keyspace per test.
 struct KeyspaceLease(String);
 
 static FREE_KEYSPACES: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -100,8 +101,8 @@ impl Rig {
         });
     }
 
-    /// Applies `PD_TEST_TOPOLOGY`. A test that configures its own store or prepares its own data keeps its single
-    /// server.
+    /// Applies the topology that `PD_TEST_TOPOLOGY` selects. A test that configures its own store or prepares its
+    /// own data still runs a single server.
     pub(super) fn apply_topology(&mut self) {
         let Ok(topology) = std::env::var("PD_TEST_TOPOLOGY") else { return };
         let names_store = self.config.as_ref().is_some_and(|config| config.contains("[store"));
@@ -163,7 +164,7 @@ impl Rig {
 
     pub(super) fn take_second_server(&mut self) -> Option<Server> {
         let pair = self.pair.as_mut()?;
-        // Another test's server may get these ports next.
+        // Remove the backends, because another test's server may reuse their ports.
         pair.balancer.set_backends(Vec::new());
         pair.second.take()
     }

@@ -68,8 +68,8 @@ async fn jobs_slow_down_when_store_is_slow() {
     let fast = steps_in_a_minute(Duration::ZERO).await;
     let slow = steps_in_a_minute(Duration::from_millis(50)).await;
     let slower = steps_in_a_minute(Duration::from_millis(500)).await;
-    // On a fast store, each job takes a step every 50 ms. On a slow store, only one job takes a step at a time, and
-    // both then pause for ten times the duration of that step.
+    // On a fast store, each job takes a step every 50 ms. On a slow store, the jobs run one step at a time, and
+    // after each step both jobs pause for ten times as long as the step took.
     assert!((2000..=2400).contains(&fast), "{fast}");
     assert!((100..=110).contains(&slow), "{slow}");
     assert!((10..=11).contains(&slower), "{slower}");
@@ -104,7 +104,7 @@ impl Job for FailingJob {
 }
 
 #[tokio::test(start_paused = true)]
-async fn failed_round_is_reported_and_retried() {
+async fn failed_job_run_is_reported_and_retried() {
     let clock = TestClock::new();
     let shutdown = CancellationToken::new();
     let (pacer, mut statuses) = Pacer::new(

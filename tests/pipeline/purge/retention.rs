@@ -24,14 +24,14 @@ fn take_stage_inputs(bench: &mut Fixture) -> Vec<Input> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn closed_incidents_are_archived_completely_and_only_once() {
+async fn closed_incidents_are_fully_archived_exactly_once() {
     let mut bench = bench().await;
     bench.accept("trigger", &["a", "b"]).await;
     bench.accept("trigger", &["a"]).await;
     bench.accept("resolve", &["a"]).await;
     bench.consume().await;
     bench.run_jobs().await;
-    assert_eq!(take_stage_inputs(&mut bench), [], "it was closed a moment ago");
+    assert_eq!(take_stage_inputs(&mut bench), [], "a just-resolved incident should not be archived yet");
 
     bench.clock.advance(DAY);
     bench.run_jobs().await;
@@ -43,10 +43,14 @@ async fn closed_incidents_are_archived_completely_and_only_once() {
     assert_eq!(closed.incident, *bench.incidents.state.incidents[&number]);
     assert_eq!(&*closed.service_name, &*bench.incidents.state.services.values().next().unwrap().name);
     let names: Vec<_> = closed.users.iter().map(|(_, name)| &**name).collect();
-    assert_eq!(names, ["ann"], "who was paged");
+    assert_eq!(names, ["ann"], "the archive should record the paged users");
     let bodies: Vec<_> = closed.events.iter().map(|event| event.body.to_string()).collect();
     let sent: Vec<_> = bench.bodies.values().cloned().collect();
-    assert_eq!(bodies, [sent[0].clone(), sent[2].clone()], "the first and the latest");
+    assert_eq!(
+        bodies,
+        [sent[0].clone(), sent[2].clone()],
+        "the archive should keep the first and latest events"
+    );
 
     // If the process dies before the stage has removed the incident, archiving it again changes nothing.
     bench.run_jobs().await;
@@ -84,11 +88,15 @@ async fn archiving_waits_for_a_lagging_stage() {
     assert_eq!(waits_for.as_deref(), Some("the incidents stage to remove archived incidents"));
     bench.clock.advance(Duration::from_secs(61));
     job.round(&mut pace).await.unwrap();
-    assert_eq!(take_stage_inputs(&mut bench).len(), 1, "what it was told may have been lost with a batch");
+    assert_eq!(
+        take_stage_inputs(&mut bench).len(),
+        1,
+        "the job should resend its input in case it was lost with a batch"
+    );
 }
 
 #[tokio::test(start_paused = true)]
-async fn idle_intakes_are_closed_and_drained_ones_dropped() {
+async fn idle_intakes_are_closed_then_dropped_once_drained() {
     let mut bench = bench().await;
     let mine = bench.intake;
     let theirs = bench.open_intake(Uuid::from_u128(2)).await;
@@ -104,12 +112,15 @@ async fn idle_intakes_are_closed_and_drained_ones_dropped() {
     bench.consume().await;
     bench.clock.advance(DAY * 3 / 4);
     bench.run_jobs().await;
-    assert!(!closed(&bench, theirs).await, "it was silent for less than a day");
+    assert!(!closed(&bench, theirs).await, "an intake idle for less than a day should stay open");
     bench.clock.advance(DAY / 2);
     bench.run_jobs().await;
     assert!(closed(&bench, theirs).await);
-    assert!(!closed(&bench, mine).await, "never one of this process");
-    assert!(bench.env.intakes.journals().await.unwrap().contains(&log), "the stage still consumes it");
+    assert!(!closed(&bench, mine).await, "a process should never close its own intake");
+    assert!(
+        bench.env.intakes.journals().await.unwrap().contains(&log),
+        "a journal that the stage still consumes should be kept"
+    );
 
     bench.decide(vec![Input::IntakeDrained { intake: theirs }], Vec::new()).await;
     bench.run_jobs().await;
@@ -132,8 +143,9 @@ async fn unread_intake_is_not_dropped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn drained_intake_without_cursors_is_dropped_but_unread_one_is_kept() {
-    // With 300 later registrations, the drained intake's registration is truncated.
+async fn intake_without_cursors_is_dropped_only_if_drained() {
+    // When 300 more intakes are registered, the drained intake's registration is truncated from the list of
+    // intakes.
     for later_intakes in [0, 300] {
         let mut bench = bench().await;
         let drained = bench.intake;
@@ -147,7 +159,10 @@ async fn drained_intake_without_cursors_is_dropped_but_unread_one_is_kept() {
             bench.drain(intake).await;
         }
         bench.run_jobs().await;
-        assert!(bench.env.intakes.journals().await.unwrap().contains(&log), "it is within its retention");
+        assert!(
+            bench.env.intakes.journals().await.unwrap().contains(&log),
+            "a journal within its retention period should be kept"
+        );
 
         bench.intake = bench.register_intake(Uuid::from_u128(2)).await;
         bench.accept("trigger", &["b"]).await;

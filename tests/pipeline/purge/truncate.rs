@@ -19,8 +19,8 @@ async fn bench(store: &MemoryStore) -> Fixture {
     Fixture::new(Arc::clone(&journal), journal, &folder.path().join("key")).await
 }
 
-/// Appends `entries` entries to the intake and decides each one separately. The keys repeat, so there are at most
-/// 40 incidents.
+/// Appends `entries` entries to the intake and decides each one separately. The dedup keys repeat, so there are at
+/// most 40 incidents.
 async fn append_events(bench: &mut Fixture, entries: u64) {
     for n in 0..entries {
         let keys = [format!("a{}", n % 20), format!("b{}", n % 20)];
@@ -42,7 +42,7 @@ async fn snapshot_state_matches_full_replay() {
     let log = JournalName::incidents();
     let snapshots = bench.env.incidents.snapshots(&log).await.unwrap();
     assert_eq!(snapshots.len(), 1);
-    assert!(snapshots[0].parts > 1, "several parts");
+    assert!(snapshots[0].parts > 1, "the snapshot should have several parts");
     let mut replay = Replica::<pd_pipeline::incidents::Incidents>::default();
     while replay.follow(&*bench.env.incidents, &log).await.unwrap() {}
     assert!(bench.incidents.lines().eq(replay.lines()));
@@ -64,7 +64,8 @@ async fn last_two_intact_snapshots_are_kept() {
         assert_eq!(snapshot_positions(&bench).await, taken[..taken.len().min(2)]);
     }
 
-    // A newer snapshot that is damaged does not count, so the two before it are kept and a restart uses them.
+    // A damaged snapshot does not count as one of the last two, so the two older snapshots are kept and a restart
+    // uses them.
     append_events(&mut bench, 5).await;
     let damaged = Snapshot {
         at: bench.incidents.next,
@@ -99,12 +100,12 @@ async fn entries_are_truncated_only_after_retention() {
     assert_eq!(
         (bench.first_slot(&incidents).await, bench.first_slot(&events).await),
         (0, 0),
-        "all entries are recent"
+        "recent entries should not be truncated"
     );
 
     bench.clock.advance(DAY);
     bench.run_jobs().await;
-    // More than 600 entries precede both the older snapshot and every cursor, which makes two full segments.
+    // More than 600 entries precede the older snapshot and all cursors, so two full segments can be truncated.
     assert_eq!((bench.first_slot(&incidents).await, bench.first_slot(&events).await), (512, 512));
     bench.assert_nothing_missing().await;
 }
@@ -118,7 +119,11 @@ async fn oversized_journal_is_truncated_regardless_of_age() {
     bench.run_jobs().await;
     let incidents = JournalName::incidents();
     let events = JournalName::intake_events(bench.intake);
-    assert_eq!(bench.first_slot(&incidents).await, 0, "one snapshot is not enough");
+    assert_eq!(
+        bench.first_slot(&incidents).await,
+        0,
+        "the journal should not be truncated with only one snapshot"
+    );
     assert_eq!(bench.first_slot(&events).await, 256);
     append_events(&mut bench, 1).await;
     bench.run_jobs().await;
@@ -127,7 +132,7 @@ async fn oversized_journal_is_truncated_regardless_of_age() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn notify_cursor_holds_back_truncation() {
+async fn truncation_waits_for_notify_stage_to_catch_up() {
     let store = MemoryStore::new();
     let mut bench = bench(&store).await;
     append_events(&mut bench, 100).await;
@@ -140,7 +145,11 @@ async fn notify_cursor_holds_back_truncation() {
     bench.consume().await;
     bench.clock.advance(DAY);
     bench.run_jobs().await;
-    assert_eq!(bench.first_slot(&JournalName::incidents()).await, 0, "notify has read a hundred entries");
+    assert_eq!(
+        bench.first_slot(&JournalName::incidents()).await,
+        0,
+        "the journal should not be truncated until the notify stage catches up"
+    );
     bench.notify().await;
     bench.run_jobs().await;
     assert_eq!(bench.first_slot(&JournalName::incidents()).await, 512);
@@ -148,7 +157,7 @@ async fn notify_cursor_holds_back_truncation() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_idle_installation_writes_nothing() {
+async fn idle_installation_writes_nothing() {
     let store = MemoryStore::new();
     let mut bench = bench(&store).await;
     append_events(&mut bench, 30).await;
@@ -173,7 +182,7 @@ async fn an_idle_installation_writes_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_crash_at_any_step_loses_nothing_that_is_needed() {
+async fn crash_at_any_job_step_loses_no_needed_data() {
     let store = MemoryStore::new();
     let mut bench = bench(&store).await;
     append_events(&mut bench, 300).await;
@@ -217,12 +226,19 @@ async fn a_crash_at_any_step_loses_nothing_that_is_needed() {
         store.set_faults(|_: &Op| Fault::None);
         while bench.local.try_recv().is_ok() {}
         bench.assert_nothing_missing().await;
-        // The next process finishes the job.
+        // The next process finishes the interrupted work.
         bench.run_jobs().await;
         bench.assert_nothing_missing().await;
-        assert_eq!(bench.first_slot(&JournalName::incidents()).await, 256, "after a crash at step {k}");
+        assert_eq!(
+            bench.first_slot(&JournalName::incidents()).await,
+            256,
+            "the journal should be truncated after a crash at step {k}"
+        );
         let logs = bench.env.intakes.journals().await.unwrap();
-        assert!(!logs.contains(&JournalName::intake_events(old)), "after a crash at step {k}");
+        assert!(
+            !logs.contains(&JournalName::intake_events(old)),
+            "the old intake journal should be deleted after a crash at step {k}"
+        );
         steps = k;
         if completed {
             break;

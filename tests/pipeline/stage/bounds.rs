@@ -13,21 +13,21 @@ use super::fixture::{Fixture, eager_settings, is_own_append};
 #[tokio::test(start_paused = true)]
 async fn batch_exceeding_entry_size_is_split() {
     let fixture = Fixture::new(1, NoFaults);
-    // Ten facts of 300,000 bytes each, of which an entry holds three.
+    // Ten facts of 300,000 bytes each. Only three fit in one entry.
     let lines: Vec<_> = (0..10).map(|n| format!("big {n} 300000")).collect();
     fixture.feed(&lines).await;
     let running = fixture.run(1).await;
-    fixture.wait_until("all are counted", || running.counted() == 10).await;
+    fixture.wait_until("all inputs are counted", || running.counted() == 10).await;
     running.stop().await;
     let sizes: Vec<_> =
         fixture.entries(&JournalName::incidents()).await.iter().map(|entry| entry.body.len()).collect();
     assert!(sizes.iter().all(|size| *size <= ENTRY_BYTES_MAX), "{sizes:?}");
-    assert!((4..10).contains(&sizes.len()), "split, but not more than needed: {sizes:?}");
+    assert!((4..10).contains(&sizes.len()), "the batch should be split into 4 to 9 entries: {sizes:?}");
     fixture.assert_each_once(lines).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn splitting_a_batch_does_not_read_the_backlog_again() {
+async fn splitting_batch_does_not_reread_backlog() {
     let reads = Arc::new(AtomicUsize::new(0));
     let fixture = Fixture::new(1, NoFaults);
     let intake = fixture.intake.clone();
@@ -41,7 +41,7 @@ async fn splitting_a_batch_does_not_read_the_backlog_again() {
     let lines: Vec<_> = (0..10).map(|number| format!("big {number} 300000")).collect();
     fixture.feed(&lines).await;
     let running = fixture.run(1).await;
-    fixture.wait_until("all are counted", || running.counted() == 10).await;
+    fixture.wait_until("all inputs are counted", || running.counted() == 10).await;
     running.stop().await;
     assert_eq!(reads.load(Ordering::Relaxed), 1);
     fixture.assert_each_once(lines).await;
@@ -54,13 +54,13 @@ async fn input_counts_as_pending_while_appends_fail() {
     fixture.feed(&["event 1"]).await;
     let fed_at = fixture.clock.now();
     let oldest = || running.handle.status.borrow().oldest_pending;
-    fixture.wait_until("it is reported", || oldest().is_some()).await;
+    fixture.wait_until("the input is reported as pending", || oldest().is_some()).await;
     fixture.clock.sleep(Duration::from_secs(60)).await;
     let age = oldest().map(|at| fixture.clock.now().since(at));
     assert!(age >= Some(Duration::from_secs(59)), "{age:?} since {fed_at:?}");
     fixture.set_faults(NoFaults);
-    fixture.wait_until("it is counted", || running.counted() == 1).await;
-    fixture.wait_until("nothing is pending", || oldest().is_none()).await;
+    fixture.wait_until("the input is counted", || running.counted() == 1).await;
+    fixture.wait_until("no input is pending", || oldest().is_none()).await;
     running.stop().await;
 }
 
@@ -70,26 +70,26 @@ async fn single_input_exceeding_entry_size_is_quarantined() {
     let large = format!("big {}", ENTRY_BYTES_MAX + 1);
     fixture.feed(&["event 1", &large, "event 2"]).await;
     let running = fixture.run(1).await;
-    fixture.wait_until("all is done", || running.counted() == 2).await;
+    fixture.wait_until("both small inputs are counted", || running.counted() == 2).await;
     assert_eq!(running.state().quarantined.keys().map(AsRef::as_ref).collect::<Vec<&str>>(), [large]);
     assert_eq!(running.handle.status.borrow().blocked, None);
     running.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn overdue_work_that_exceeds_an_entry_is_done_in_steps() {
+async fn overdue_timers_all_fire_even_when_exceeding_entry_size_limit() {
     let fixture = Fixture::new(2, NoFaults);
     let timers: Vec<_> = (0..500).map(|offset| format!("timer {}", 10_000 + offset)).collect();
     fixture.feed(&timers).await;
     let running = fixture.run(1).await;
-    fixture.wait_until("all are armed", || running.state().timers.len() == timers.len()).await;
+    fixture.wait_until("all timers are set", || running.state().timers.len() == timers.len()).await;
     running.stop().await;
 
     fixture.clock.sleep(Duration::from_secs(60)).await;
     fixture.feed(&["event 1"]).await;
     let settings = Settings { entry_bytes_max: 1_000, ..eager_settings() };
     let running = fixture.run_with(1, settings, || Box::new(NoCrashMarker)).await.unwrap();
-    fixture.wait_until("all have fired", || running.state().timers.is_empty()).await;
+    fixture.wait_until("all timers have fired", || running.state().timers.is_empty()).await;
     let status = running.handle.status.borrow().clone();
     assert_eq!((running.counted(), status.poisoned, status.stuck), (1, 0, None));
     running.stop().await;

@@ -38,7 +38,7 @@ async fn run(seed: u64) {
     }
     fixture.set_faults(NoFaults);
     let last = fixture.run(3).await;
-    fixture.wait_until("all are counted", || last.counted() == names.len()).await;
+    fixture.wait_until("all inputs are counted", || last.counted() == names.len()).await;
     last.stop().await;
     fixture.assert_each_once(names).await;
 }

@@ -1,5 +1,5 @@
-//! Cases in which one process must stop while the others continue: an older release reads newer facts, its rules
-//! fail, or its state diverges.
+//! Cases in which one process must stop while the others continue: the process runs an older release that cannot
+//! read newer facts, its rules fail on an entry, or its state diverges.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -92,7 +92,7 @@ impl Stage for OlderStage {
     fn on_appended(&mut self, _: &[OldFact], _: &Arc<State>) {}
 }
 
-/// Returns the error that stops the older release after the newer one has consumed `line`.
+/// Returns the error that stops the older release after the newer release has consumed `line`.
 async fn stopped_by(line: &str) -> Error {
     let fixture = Fixture::new(1, NoFaults);
     let newer = fixture
@@ -100,7 +100,7 @@ async fn stopped_by(line: &str) -> Error {
         .await
         .unwrap();
     fixture.feed(&["event 0"]).await;
-    fixture.wait_until("it is counted", || newer.counted() == 1).await;
+    fixture.wait_until("the newer release counts the first input", || newer.counted() == 1).await;
     let env = fixture.process_env(2).0;
     let stage = || OlderStage(fixture.counting_stage());
     let older = fixture
@@ -111,13 +111,17 @@ async fn stopped_by(line: &str) -> Error {
     let error = older.stopped().await;
     // The newer release keeps running.
     fixture.feed(&["event 1"]).await;
-    fixture.wait_until("it is counted", || newer.state().counts.contains_key("event 1")).await;
+    fixture
+        .wait_until("the newer release counts the next input", || {
+            newer.state().counts.contains_key("event 1")
+        })
+        .await;
     newer.stop().await;
     error
 }
 
 #[tokio::test(start_paused = true)]
-async fn unknown_fact_from_newer_release_parks_older_process() {
+async fn unknown_fact_from_newer_release_stops_older_process() {
     match stopped_by("boom 1").await {
         Error::Unreadable { seq, reason, .. } => {
             assert_eq!(seq, Seq(1));
@@ -128,7 +132,7 @@ async fn unknown_fact_from_newer_release_parks_older_process() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn rule_failure_on_peer_entry_parks_the_process() {
+async fn process_stops_when_it_cannot_apply_peer_entry() {
     match stopped_by("new 1").await {
         Error::RulesFailed { seq, reason, .. } => {
             assert_eq!((seq, reason.as_str()), (Seq(1), "new 1 is unknown"));
@@ -155,8 +159,8 @@ async fn run_snapshot_job(fleet: &Fleet, process: u32) -> Result<(), pacer::Erro
     job.round(&mut pacer.pace(job.name())).await
 }
 
-/// Starts two processes whose replica histories contain the same position. Returns the fleet, the active process,
-/// the other process, and that position.
+/// Starts two processes and runs them until both have recorded the same journal position in their replica
+/// histories. Returns the fleet, the active process, the standby process, and the shared position.
 async fn two_processes() -> (Fleet, u32, u32, Seq) {
     let fleet = Fleet::new(Fixture::new(2, NoFaults), &[1, 2]).await;
     for n in 0..70 {
@@ -175,14 +179,14 @@ async fn two_processes() -> (Fleet, u32, u32, Seq) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn active_process_takes_snapshots_and_others_verify_them() {
+async fn standby_verifies_snapshots_taken_by_active_process() {
     let (fleet, active, other, at) = two_processes().await;
     let snapshots = || async {
         let sealed = fleet.fixture.store.handle(PRODUCER).snapshots(&JournalName::incidents()).await.unwrap();
         sealed.into_iter().map(|snapshot| snapshot.at).collect::<Vec<_>>()
     };
     run_snapshot_job(&fleet, other).await.unwrap();
-    assert_eq!(snapshots().await, [], "only the worker takes snapshots");
+    assert_eq!(snapshots().await, [], "only the active process should take snapshots");
     run_snapshot_job(&fleet, active).await.unwrap();
     assert_eq!(snapshots().await, [at]);
     run_snapshot_job(&fleet, other).await.unwrap();
@@ -211,7 +215,7 @@ async fn diverged_process_stops_its_stages_but_still_accepts_commands() {
     let process = &fleet.processes[&other];
     fleet
         .fixture
-        .wait_until("both its stages stop", || {
+        .wait_until("both stages of the diverged process stop", || {
             stopped(process.incidents.status.borrow().clone())
                 && stopped(process.notify.status.borrow().clone())
         })
@@ -224,6 +228,6 @@ async fn diverged_process_stops_its_stages_but_still_accepts_commands() {
     assert!(matches!(fleet.open(active, "answered").await, Ok(CommandResult::Done(_))));
     let state = fleet.processes[&active].incidents.state.clone();
     let is_open = || state.borrow().incidents.values().any(|incident| &*incident.title == "accepted");
-    fleet.fixture.wait_until("what it accepted is an incident", is_open).await;
+    fleet.fixture.wait_until("the accepted command opens an incident", is_open).await;
     fleet.shutdown().await;
 }

@@ -25,7 +25,7 @@ fn sent_ids(fleet: &Fleet, channel: Channel) -> Vec<NotificationId> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_webhook_is_sent_before_claim_and_keeps_id_after_crash() {
+async fn webhook_is_sent_before_claim_is_durable_but_email_waits() {
     let mut fleet = start().await;
     fleet.fixture.set_faults(|op: &Op| {
         let records_claim = op.kind == OpKind::Append && op.journal == Some(JournalName::notify());

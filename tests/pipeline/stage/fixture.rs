@@ -20,13 +20,13 @@ use uuid::Uuid;
 
 use super::counting_stage::{CountingStage, Fact};
 
-/// The process that writes to the intakes. It is exempt from injected faults, so tests know exactly what the input
-/// is.
+/// The process that writes to the intakes. It is exempt from injected faults, so tests know exactly which inputs
+/// were written.
 pub(super) const PRODUCER: u32 = 100;
 /// Maximum time to wait for a stage, in virtual time.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Returns the default settings without the pause between appends, so that inputs that arrive separately are
+/// Returns the default settings, but with no pause between appends. Inputs that arrive separately are therefore
 /// decided separately.
 pub(super) fn eager_settings() -> Settings {
     Settings { append_interval: Duration::ZERO, ..Settings::default() }
@@ -192,8 +192,8 @@ impl Fixture {
         entries.iter().map(|entry| Body::<Fact>::decode(&log, Seq(0), entry).unwrap().facts).collect()
     }
 
-    /// Replays the counting stage's journal, and checks that each of `names` was counted exactly once, and nothing
-    /// else.
+    /// Replays the counting stage's journal, and asserts that each of `names` was counted exactly once and that
+    /// nothing else was counted.
     pub(super) async fn assert_each_once(&self, names: impl IntoIterator<Item = String>) {
         let expected: BTreeMap<String, u32> = names.into_iter().map(|name| (name, 1)).collect();
         let journal = self.store.handle(PRODUCER);
@@ -240,7 +240,10 @@ impl<S: Stage> Running<S> {
     /// Kills the process at its current await point.
     pub(super) async fn kill(self) {
         self.task.abort();
-        assert!(self.task.await.is_err_and(|error| error.is_cancelled()), "it had ended before");
+        assert!(
+            self.task.await.is_err_and(|error| error.is_cancelled()),
+            "the task had already exited before it was killed"
+        );
     }
 
     /// Stops gracefully.

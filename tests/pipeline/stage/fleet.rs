@@ -145,7 +145,7 @@ impl Fleet {
         fleet
     }
 
-    /// Gives the administrator a contact method that is used immediately.
+    /// Gives the administrator a contact method that is notified without delay.
     pub(super) async fn add_contact_method(&self, process: u32, channel: Channel, address: &str) {
         let actor = self.actor();
         let user = actor.user.unwrap();
@@ -288,7 +288,7 @@ impl Fleet {
         Actor { user: Some(user), token: None }
     }
 
-    /// Returns the state of any process that has seen the account being created.
+    /// Returns the state of any process that has already applied the creation of the account.
     fn state(&self) -> Arc<State> {
         let states = self.processes.values().map(|process| process.incidents.state.borrow().clone());
         states.into_iter().find(|state| state.account.is_some()).unwrap()

@@ -36,13 +36,13 @@ async fn stages_do_not_trigger_each_other_forever() {
         fixture.wake(WakeReason::OtherStage);
         fixture.clock.sleep(Duration::from_millis(1)).await;
     }
-    fixture.wait_until("all are counted", || one.counted() == 700).await;
+    fixture.wait_until("all inputs are counted", || one.counted() == 700).await;
     fixture.clock.sleep(Duration::from_secs(10)).await;
     let appends = (one.appends(), two.appends());
-    assert!(appends.0 >= 600, "most events have an entry of their own: {appends:?}");
-    assert!((1..20).contains(&appends.1), "cursors are recorded only sometimes: {appends:?}");
+    assert!(appends.0 >= 600, "most events should get their own entry: {appends:?}");
+    assert!((1..20).contains(&appends.1), "cursors should be recorded only occasionally: {appends:?}");
     fixture.clock.sleep(Duration::from_secs(3600)).await;
-    assert_eq!((one.appends(), two.appends()), appends, "idle stages write entries");
+    assert_eq!((one.appends(), two.appends()), appends, "idle stages should not write entries");
 
     // Inputs past the recorded cursor are consumed again after a restart, and again produce no facts.
     one.kill().await;
@@ -60,9 +60,9 @@ async fn timer_fires_once_and_on_time() {
     let fixture = Fixture::new(2, NoFaults);
     let running = fixture.run(1).await;
     fixture.feed(&["timer 90000"]).await;
-    fixture.wait_until("it is armed", || !running.state().timers.is_empty()).await;
+    fixture.wait_until("the timer is set", || !running.state().timers.is_empty()).await;
     let at = *running.state().timers.get_min().map(|(at, _)| at).unwrap();
-    fixture.wait_until("it rings", || running.state().timers.is_empty()).await;
+    fixture.wait_until("the timer fires", || running.state().timers.is_empty()).await;
     let late = fixture.clock.now().since(at);
     assert!(late <= Duration::from_millis(10), "{late:?} late");
     assert_eq!(running.appends(), 2);

@@ -99,7 +99,7 @@ async fn run_with_crashes(seed: u64) {
     let routing_key = RoutingKey::from_random([7; 16]);
     let first = run(&fixture, 1).await;
     first.handle.local.send(bootstrap(&fixture, routing_key)).await.unwrap();
-    fixture.wait_until("it is founded", || first.state().account.is_some()).await;
+    fixture.wait_until("the account exists", || first.state().account.is_some()).await;
     first.stop().await;
 
     let mut keys = Vec::new();
@@ -121,8 +121,10 @@ async fn run_with_crashes(seed: u64) {
     }
     fixture.set_faults(NoFaults);
     let last = run(&fixture, 2).await;
-    fixture.wait_until("all are incidents", || last.state().incidents.len() == keys.len()).await;
-    // Inputs that are still unread add alerts to these incidents, but open no others.
+    fixture
+        .wait_until("every dedup key has an incident", || last.state().incidents.len() == keys.len())
+        .await;
+    // Any inputs that are still unread are deduplicated into these incidents and open no new ones.
     fixture.clock.sleep(Duration::from_secs(5)).await;
     let state = last.state();
     let opened: BTreeSet<Arc<str>> =
@@ -130,7 +132,7 @@ async fn run_with_crashes(seed: u64) {
     assert_eq!(opened, keys.iter().map(|key| Arc::from(key.as_str())).collect());
     assert_eq!(state.incidents.len(), keys.len());
     let triggers: u64 = state.incidents.values().map(|incident| incident.alerts[0].events).sum();
-    assert_eq!(triggers, 2 * keys.len() as u64, "each event counts once");
+    assert_eq!(triggers, 2 * keys.len() as u64, "each event should be counted once");
     last.stop().await;
 }
 
@@ -154,7 +156,7 @@ async fn send_command(fixture: &Fixture, running: &Running<Incidents>, operation
     running.handle.local.send(Input::Command(Box::new(command))).await.unwrap();
 }
 
-/// Creates an installation with one routing key for a flood, and one for a quiet alert source.
+/// Creates an installation with two routing keys: one for a noisy alert source and one for a quiet one.
 async fn create_two_keys(fixture: &Fixture, noisy: RoutingKey, quiet: RoutingKey) {
     let running = run(fixture, 1).await;
     running.handle.local.send(bootstrap(fixture, noisy)).await.unwrap();
@@ -173,12 +175,12 @@ async fn create_two_keys(fixture: &Fixture, noisy: RoutingKey, quiet: RoutingKey
         Operation::CreateIntegration { service, integration: Box::new(integration) },
     )
     .await;
-    fixture.wait_until("the key exists", || running.state().routing_keys.contains_key(&quiet)).await;
+    fixture.wait_until("the routing key exists", || running.state().routing_keys.contains_key(&quiet)).await;
     running.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn quiet_trigger_overtakes_flood_and_counts_once_after_crash() {
+async fn trigger_that_bypasses_backlog_is_processed_once_despite_crash() {
     const BATCH: usize = 10;
     const FLOOD: usize = 300;
     let fixture = Fixture::new(1, NoFaults);
@@ -224,7 +226,7 @@ async fn quiet_trigger_overtakes_flood_and_counts_once_after_crash() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn quiet_trigger_overtakes_maximum_backlog() {
+async fn low_volume_routing_key_bypasses_full_backlog() {
     const FLOOD: usize = 64 * 1024;
     let fixture = Fixture::new(1, NoFaults);
     let noisy = RoutingKey::from_random([7; 16]);
@@ -276,7 +278,7 @@ async fn start_heartbeat(fixture: &Fixture, running: &Running<Incidents>, number
 }
 
 #[tokio::test(start_paused = true)]
-async fn heartbeat_check_is_delayed_after_outage_during_append() {
+async fn store_outage_during_append_delays_heartbeat_check() {
     let fixture = Fixture::new(1, NoFaults);
     let stage = || Incidents::new(Wakeup::default());
     let settings = shared_settings(PeerSettings::default());
@@ -286,9 +288,11 @@ async fn heartbeat_check_is_delayed_after_outage_during_append() {
         .unwrap();
     running.handle.local.send(bootstrap(&fixture, RoutingKey::from_random([7; 16]))).await.unwrap();
     fixture.wait_until("the account exists", || running.state().account.is_some()).await;
-    // The first timer makes this server the owner of the later ones.
+    // Firing the first timer makes this server responsible for the later timers.
     start_heartbeat(&fixture, &running, 1).await;
-    fixture.wait_until("the first heartbeat is missing", || running.state().incidents.len() == 1).await;
+    fixture
+        .wait_until("the first heartbeat opens an incident", || running.state().incidents.len() == 1)
+        .await;
     let due_at = start_heartbeat(&fixture, &running, 2).await;
 
     fixture.clock.sleep(due_at.since(fixture.clock.now()) - Duration::from_secs(2)).await;
@@ -299,8 +303,14 @@ async fn heartbeat_check_is_delayed_after_outage_during_append() {
     };
     tokio::join!(start_heartbeat(&fixture, &running, 3), recover);
     fixture.clock.sleep(Duration::from_secs(10)).await;
-    assert_eq!(running.state().incidents.len(), 1, "the servers have time to report rejected pings");
+    assert_eq!(
+        running.state().incidents.len(),
+        1,
+        "a ping rejected during a store outage should not cause a missed-heartbeat incident"
+    );
 
-    fixture.wait_until("no ping was reported, so it pages", || running.state().incidents.len() == 2).await;
+    fixture
+        .wait_until("the missed heartbeat opens an incident", || running.state().incidents.len() == 2)
+        .await;
     running.stop().await;
 }

@@ -1,4 +1,4 @@
-//! Other processes close an intake while its owner is still writing to it.
+//! Tests in which other processes close an intake while its owner is still writing to it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -88,7 +88,7 @@ async fn write_while_closing(fault: Fault, meanwhile: OtherProcesses, consumed: 
         others.drop_closed(&log).await.unwrap();
     }
     fixture.set_faults(NoFaults);
-    // The caller may get an unknown outcome, but the writer still settles the write.
+    // The caller may get an unknown outcome, but the writer still determines whether the write was stored.
     let result = write.await.unwrap();
     assert!(matches!(result, Ok(_) | Err(IngestError::Unknown)), "{result:?}");
     writer.write(None, b"three\n".to_vec(), WRITE_TIMEOUT).await.unwrap();
@@ -118,7 +118,7 @@ async fn write_stored_before_intake_closed_is_not_repeated() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn write_that_missed_closed_intake_moves_to_new_intake() {
+async fn write_arriving_after_intake_closes_is_moved_to_new_intake() {
     let moved = vec![vec!["one\n".to_owned()], vec!["two\n".to_owned(), "three\n".to_owned()]];
     // The write reaches the store only after the intake has been closed.
     let late = Fault::Late { reported: Duration::from_millis(50), applied: Duration::from_secs(5) };

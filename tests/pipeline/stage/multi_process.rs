@@ -1,4 +1,4 @@
-//! Several processes handle commands, pages and failures together.
+//! Tests of how several processes that share a store handle commands, pages and failures.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,13 +12,13 @@ use super::fleet::{Fleet, TransportMode};
 use super::takeover::{FrozenProcesses, TAKEOVER};
 
 async fn wait_until_sent(fleet: &Fleet, channel: Channel, n: usize) {
-    fleet.fixture.wait_until("it is sent", || fleet.senders_on(channel).len() >= n).await;
+    fleet.fixture.wait_until("the messages are sent", || fleet.senders_on(channel).len() >= n).await;
 }
 
 /// Returns the active process, and asserts that it runs both stages.
 fn worker(fleet: &Fleet) -> u32 {
     let (incidents, notify) = fleet.consumers();
-    assert_eq!((incidents.len(), &incidents), (1, &notify), "one process does both");
+    assert_eq!((incidents.len(), &incidents), (1, &notify), "one process should run both stages");
     *incidents.first().unwrap()
 }
 
@@ -29,8 +29,8 @@ async fn racing_processes_decide_each_command_exactly_once() {
     let fleet = Fleet::new(fixture, &[1, 2]).await;
     let mut submissions = Vec::new();
     for round in 0..50_u32 {
-        // The active process is frozen for longer than the stall timeout, then resumes while the other one is
-        // working.
+        // The active process is frozen for longer than the stall timeout, and resumes after the other process has
+        // taken over.
         frozen.freeze(1 + round % 2, Duration::from_millis(8_500 + 31 * u64::from(round)));
         for n in 0..20_u32 {
             let commands = fleet.processes[&(1 + n % 2)].commands.clone();
@@ -49,10 +49,10 @@ async fn racing_processes_decide_each_command_exactly_once() {
             Err(_) => {}
         }
     }
-    assert!(completed > 700, "{completed} were answered in time");
+    assert!(completed > 700, "expected more than 700 commands to complete in time, got {completed}");
     for process in fleet.processes.values() {
         let count = || process.incidents.state.borrow().incidents.len();
-        fleet.fixture.wait_until("all are incidents", || count() == 1000).await;
+        fleet.fixture.wait_until("every command has opened an incident", || count() == 1000).await;
         let state = process.incidents.state.borrow().clone();
         let numbers: Vec<u64> = state.incidents.keys().map(|number| number.get()).collect();
         assert_eq!(numbers, (1..=1000).collect::<Vec<_>>(), "a number is missing or used twice");
@@ -66,7 +66,7 @@ async fn racing_processes_decide_each_command_exactly_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn command_through_standby_completes_well_under_a_second() {
+async fn command_sent_to_standby_completes_within_450_ms() {
     let fleet = Fleet::new(Fixture::new(2, NoFaults), &[1, 2, 3]).await;
     fleet.open(1, "first").await.unwrap();
     fleet.fixture.clock.sleep(TAKEOVER).await;
@@ -83,7 +83,7 @@ async fn command_through_standby_completes_well_under_a_second() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn page_is_sent_in_time_after_active_process_dies() {
+async fn page_is_sent_within_failover_time_after_active_process_dies() {
     for seed in 0..5 {
         let mut fleet = Fleet::new(Fixture::new(seed, NoFaults), &[1, 2, 3]).await;
         fleet.open(1, "first").await.unwrap();
@@ -112,7 +112,8 @@ async fn input_without_facts_does_not_cause_takeover() {
     let working = worker(&fleet);
     let standby = *fleet.processes.keys().find(|process| **process != working).unwrap();
     for round in 0..12 {
-        // The notify stage records nothing for a resolve, so the standbys check for stalled work and find none.
+        // The notify stage records nothing for a resolve, so it looks stalled. The standbys check for pending work
+        // and find none.
         fleet.resolve(standby).await;
         fleet.fixture.clock.sleep(Duration::from_millis(5_000 + 250 * round)).await;
         fleet.open(standby, "another").await.unwrap();
@@ -150,7 +151,7 @@ async fn peer_takes_over_only_the_broken_channel() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn message_goes_to_process_with_its_channel_or_fails() {
+async fn message_is_sent_only_by_process_that_has_matching_provider() {
     let mut fleet = Fleet::new(Fixture::new(4, NoFaults), &[1]).await;
     // None of the following processes has a console provider.
     fleet.kill(1).await;
@@ -160,7 +161,12 @@ async fn message_goes_to_process_with_its_channel_or_fails() {
     let began = fleet.fixture.clock.monotonic();
     let notify = fleet.processes[&2].notify.state.clone();
     let counts = move || notify.borrow().counts;
-    fleet.fixture.wait_until("it is given up", || counts().failed == 1 && counts().sent == 1).await;
+    fleet
+        .fixture
+        .wait_until("the email is sent and the console message fails", || {
+            counts().failed == 1 && counts().sent == 1
+        })
+        .await;
     let took = fleet.fixture.clock.monotonic() - began;
     assert!(took < Duration::from_secs(60), "{took:?}");
     assert_eq!(fleet.senders_on(Channel::Email).len(), 1);
@@ -169,14 +175,14 @@ async fn message_goes_to_process_with_its_channel_or_fails() {
     fleet.open(2, "second").await.unwrap();
     wait_until_sent(&fleet, Channel::Console, 1).await;
     assert_eq!(fleet.senders_on(Channel::Console), [4]);
-    fleet.fixture.wait_until("all messages have ended", || counts().sent == 3).await;
+    fleet.fixture.wait_until("three messages are sent", || counts().sent == 3).await;
     assert_eq!(counts().failed, 1);
     fleet.assert_no_message_repeated();
     fleet.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn dead_process_in_flight_email_is_settled_without_resending() {
+async fn in_flight_email_is_not_resent_after_process_dies() {
     let mut fleet = Fleet::new(Fixture::new(5, NoFaults), &[1, 2]).await;
     fleet.open(1, "first").await.unwrap();
     wait_until_sent(&fleet, Channel::Email, 1).await;
@@ -192,12 +198,15 @@ async fn dead_process_in_flight_email_is_settled_without_resending() {
     let began = fleet.fixture.clock.monotonic();
     let survivor = fleet.processes.values().next().unwrap().notify.clone();
     assert_eq!(survivor.state.borrow().claims.len(), 1);
-    fleet.fixture.wait_until("it is settled", || survivor.state.borrow().counts.unknown == 1).await;
+    fleet
+        .fixture
+        .wait_until("the outcome is recorded as unknown", || survivor.state.borrow().counts.unknown == 1)
+        .await;
     let took = fleet.fixture.clock.monotonic() - began;
     let range = Duration::from_secs(49)..Duration::from_secs(70);
     assert!(
         range.contains(&took),
-        "{took:?}: deadline, the provider's timeout, the clocks' bound, and a takeover"
+        "took {took:?}, expected the sum of the deadline, provider timeout, clock skew bound, and takeover time"
     );
     fleet.assert_no_message_repeated();
     fleet.shutdown().await;
@@ -227,7 +236,7 @@ async fn failover_resends_in_flight_webhook_before_claim_expires() {
         let sent = fleet.sent.lock().unwrap().clone();
         let webhooks = sent.iter().filter(|(_, channel, _)| *channel == Channel::Webhook);
         let ids: BTreeSet<_> = webhooks.map(|(_, _, id)| id).collect();
-        assert_eq!(ids.len(), 3, "seed {seed}: the second page keeps its ID");
+        assert_eq!(ids.len(), 3, "seed {seed}: the second page should keep its ID");
         fleet.shutdown().await;
     }
 }

@@ -11,7 +11,7 @@ use super::counting_stage::{Fact, Line};
 use super::fixture::{Fixture, eager_settings};
 
 #[tokio::test(start_paused = true)]
-async fn poison_input_is_quarantined_and_others_are_processed() {
+async fn poison_input_is_quarantined_without_blocking_others() {
     let fixture = Fixture::new(1, NoFaults);
     let mut lines: Vec<_> = (0..40).map(|n| format!("event {n}")).collect();
     lines.insert(13, "boom 1".to_owned());
@@ -19,7 +19,9 @@ async fn poison_input_is_quarantined_and_others_are_processed() {
     fixture.feed(&lines).await;
     let running = fixture.run(1).await;
     fixture
-        .wait_until("all is done", || running.counted() == 40 && running.state().quarantined.len() == 2)
+        .wait_until("all inputs are counted or quarantined", || {
+            running.counted() == 40 && running.state().quarantined.len() == 2
+        })
         .await;
     assert_eq!(running.handle.status.borrow().poisoned, 2);
     // The inputs on either side of the first poison input are in the entries adjacent to its quarantine entry.
@@ -31,20 +33,20 @@ async fn poison_input_is_quarantined_and_others_are_processed() {
     let before = running.appends();
     let more: Vec<_> = (100..110).map(|n| format!("event {n}")).collect();
     fixture.feed(&more).await;
-    fixture.wait_until("all is done", || running.counted() == 50).await;
+    fixture.wait_until("the later inputs are counted", || running.counted() == 50).await;
     assert!(running.appends() - before <= 3, "{} entries", running.appends() - before);
     running.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn input_that_panics_in_quarantine_is_skipped() {
+async fn input_is_skipped_when_quarantining_it_also_panics() {
     let fixture = Fixture::new(2, NoFaults);
     fixture.feed(&["event 1", "doom 1", "event 2"]).await;
     fixture.feed(&["doom 2"]).await;
     let running = fixture.run(1).await;
-    fixture.wait_until("all is done", || running.counted() == 2).await;
+    fixture.wait_until("both valid inputs are counted", || running.counted() == 2).await;
     fixture.feed(&["event 3"]).await;
-    fixture.wait_until("all is done", || running.counted() == 3).await;
+    fixture.wait_until("the third valid input is counted", || running.counted() == 3).await;
     assert!(running.state().quarantined.is_empty());
     running.stop().await;
     fixture.assert_each_once(["event 1", "event 2", "event 3"].map(str::to_owned)).await;
@@ -65,7 +67,9 @@ async fn local_poison_input_is_dropped_without_losing_other_inputs() {
     ["own 1", "own 2", "boom own", "own 3"].into_iter().for_each(send_local);
     fixture.feed(&["event 1", "boom 1", "event 2"]).await;
     fixture
-        .wait_until("all is done", || running.counted() == 5 && !running.state().quarantined.is_empty())
+        .wait_until("the valid inputs are counted and the poison input is quarantined", || {
+            running.counted() == 5 && !running.state().quarantined.is_empty()
+        })
         .await;
     let names: Vec<_> = running.state().counts.keys().map(ToString::to_string).collect();
     assert_eq!(names, ["event 1", "event 2", "own 1", "own 2", "own 3"]);
@@ -74,8 +78,8 @@ async fn local_poison_input_is_dropped_without_losing_other_inputs() {
     running.stop().await;
 }
 
-/// A crash marker that holds the suspects left by an earlier process, and records what the current process writes
-/// to it.
+/// A crash marker that returns the suspect inputs from an earlier process's crash, and records each write from the
+/// current process.
 #[derive(Clone, Debug)]
 struct RecordingMarker(Suspects, Arc<Mutex<Vec<(usize, bool)>>>);
 
@@ -101,7 +105,11 @@ async fn start_with(
     let written = Arc::default();
     let marker = RecordingMarker(suspects(position), Arc::clone(&written));
     let running = fixture.run_with(1, eager_settings(), || Box::new(marker.clone())).await.unwrap();
-    fixture.wait_until("all is done", || running.counted() + running.state().quarantined.len() == 6).await;
+    fixture
+        .wait_until("all inputs are counted or quarantined", || {
+            running.counted() + running.state().quarantined.len() == 6
+        })
+        .await;
     let quarantined = running.state().quarantined.keys().map(ToString::to_string).collect();
     running.stop().await;
     let marks = written.lock().unwrap().clone();
@@ -109,16 +117,24 @@ async fn start_with(
 }
 
 #[tokio::test(start_paused = true)]
-async fn suspect_inputs_are_decided_individually_after_crash() {
+async fn suspected_inputs_are_processed_one_at_a_time_after_crash() {
     let (facts, quarantined, _) = start_with(|_| Suspects::None).await;
-    assert_eq!((facts.len(), quarantined.len()), (1, 0), "nothing is suspected: {facts:?}");
+    assert_eq!(
+        (facts.len(), quarantined.len()),
+        (1, 0),
+        "without suspects, all inputs should be processed in one batch: {facts:?}"
+    );
 
     let (facts, quarantined, marks) = start_with(|position| Suspects::Batch(vec![position])).await;
     let sizes: Vec<_> = facts.iter().map(Vec::len).collect();
-    assert_eq!(sizes, [1, 1, 1, 3], "up to the suspect one by one, then together");
+    assert_eq!(sizes, [1, 1, 1, 3], "inputs should be processed singly up to the suspect, then as a batch");
     assert_eq!(quarantined, Vec::<String>::new(), "quarantined after a single crash");
     let alone: Vec<_> = marks.iter().map(|(_, alone)| *alone).collect();
-    assert_eq!(alone, [true, true, true, false], "the marker records single inputs");
+    assert_eq!(
+        alone,
+        [true, true, true, false],
+        "the marker should record which inputs were processed alone"
+    );
 
     let (facts, quarantined, _) = start_with(Suspects::Single).await;
     assert_eq!(quarantined, ["event 2"]);
@@ -126,15 +142,16 @@ async fn suspect_inputs_are_decided_individually_after_crash() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn batch_of_one_is_not_blamed_for_first_crash() {
+async fn single_input_batch_is_not_quarantined_after_first_crash() {
     let fixture = Fixture::new(5, NoFaults);
     let written = Arc::default();
     let marker = RecordingMarker(Suspects::None, Arc::clone(&written));
     let running = fixture.run_with(1, eager_settings(), || Box::new(marker.clone())).await.unwrap();
     fixture.feed(&["event 1"]).await;
-    fixture.wait_until("it is counted", || running.counted() == 1).await;
+    fixture.wait_until("the input is counted", || running.counted() == 1).await;
     running.stop().await;
-    // The input was alone only because nothing else was pending, so it would be retried once after a crash.
+    // The batch had one input only because nothing else was pending, so the marker does not flag the input as
+    // isolated. After a crash it would be retried once.
     assert_eq!(*written.lock().unwrap(), [(1, false)]);
 }
 
@@ -143,13 +160,13 @@ async fn panicking_timer_is_reported_without_quarantining_inputs() {
     let fixture = Fixture::new(6, NoFaults);
     let running = fixture.run(1).await;
     fixture.feed(&["mine 50"]).await;
-    fixture.wait_until("it is armed", || running.appends() == 1).await;
+    fixture.wait_until("the timer is set", || running.appends() == 1).await;
     fixture.clock.sleep(Duration::from_secs(1)).await;
     fixture.feed(&["event 1", "event 2"]).await;
     fixture.clock.sleep(Duration::from_secs(60)).await;
     let status = running.handle.status.borrow().clone();
     assert_eq!(status.stuck.as_deref(), Some("processing panicked: stepped on a mine"));
     assert_eq!((status.stopped, status.poisoned), (false, 0));
-    assert_eq!(running.counted(), 2, "inputs are still processed");
+    assert_eq!(running.counted(), 2, "inputs should still be processed");
     running.stop().await;
 }

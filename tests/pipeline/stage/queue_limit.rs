@@ -117,7 +117,7 @@ async fn load_for(duration: Duration) -> QueueResult {
 }
 
 #[tokio::test(start_paused = true)]
-async fn admission_bounds_queue_time_of_accepted_events() {
+async fn admission_control_keeps_queue_time_bounded_under_overload() {
     let result = load_for(Duration::from_secs(120)).await;
     assert!(result.queue_time < Duration::from_secs(23) && result.rejected > 0, "{result:?}");
     // Each entry holds 40 events, and the stages process 4,000 entries in two minutes.

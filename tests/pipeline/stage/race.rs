@@ -21,7 +21,7 @@ async fn feed(fixture: &Fixture, entries: u32, width: u32) -> Vec<String> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn losing_process_applies_winning_entry_and_decides_the_rest() {
+async fn race_loser_applies_winning_entry_before_deciding_again() {
     let mut total_appends = (0, 0);
     for seed in 0..20 {
         let fixture = Fixture::new(seed, SeededFaults::new(seed, 400, Duration::from_millis(20)));
@@ -29,15 +29,20 @@ async fn losing_process_applies_winning_entry_and_decides_the_rest() {
         let two = fixture.run(2).await;
         let names = feed(&fixture, 60, 3).await;
         fixture.set_faults(NoFaults);
-        // A process learns what the other has counted only when it tries to append, so wait until either one has
-        // seen everything.
-        fixture.wait_until("all are counted", || one.counted().max(two.counted()) == names.len()).await;
+        // A process learns what the other process has counted only when it tries to append, so one of them may lag
+        // behind. Wait until either has counted all inputs.
+        fixture
+            .wait_until("all inputs are counted", || one.counted().max(two.counted()) == names.len())
+            .await;
         total_appends = (total_appends.0 + one.appends(), total_appends.1 + two.appends());
         one.stop().await;
         two.stop().await;
         fixture.assert_each_once(names).await;
     }
-    assert!(total_appends.0 > 20 && total_appends.1 > 20, "no race: {total_appends:?} appends");
+    assert!(
+        total_appends.0 > 20 && total_appends.1 > 20,
+        "both processes should have competed for appends, got {total_appends:?}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -51,18 +56,18 @@ async fn entry_is_stored_once_when_append_response_is_lost() {
     let fixture = Fixture::new(3, lossy);
     let running = fixture.run(1).await;
     let names = feed(&fixture, 50, 1).await;
-    fixture.wait_until("all are counted", || running.counted() == names.len()).await;
+    fixture.wait_until("all inputs are counted", || running.counted() == names.len()).await;
     let entries = fixture.entries(&JournalName::incidents()).await;
     let ids: BTreeSet<_> = entries.iter().map(|entry| entry.id).collect();
-    assert_eq!(ids.len(), entries.len(), "an entry is there twice");
-    assert_eq!(running.appends(), entries.len() as u64, "each entry was noticed once");
+    assert_eq!(ids.len(), entries.len(), "the journal contains a duplicate entry");
+    assert_eq!(running.appends(), entries.len() as u64, "each appended entry should be counted once");
     running.stop().await;
     fixture.assert_each_once(names).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn entry_is_stored_once_when_append_lands_after_timeout() {
-    // The caller gives up after 50 ms, and the write happens 40 ms before or after that.
+    // The caller times out after 50 ms, and the write is applied either 40 ms before or 40 ms after the timeout.
     let mut n = 0_u64;
     let late = move |op: &Op| {
         n += u64::from(op.kind == OpKind::Append);
@@ -77,13 +82,13 @@ async fn entry_is_stored_once_when_append_lands_after_timeout() {
     let fixture = Fixture::new(4, late);
     let running = fixture.run(1).await;
     let names = feed(&fixture, 50, 2).await;
-    fixture.wait_until("all are counted", || running.counted() == names.len()).await;
+    fixture.wait_until("all inputs are counted", || running.counted() == names.len()).await;
     running.stop().await;
     fixture.assert_each_once(names).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn short_reads_are_harmless() {
+async fn short_reads_are_not_mistaken_for_data_loss() {
     // Most reads omit their last entries, and many return nothing at all.
     let mut n = 0_usize;
     let gaps = move |op: &Op| {
@@ -93,13 +98,13 @@ async fn short_reads_are_harmless() {
     let fixture = Fixture::new(5, gaps);
     let running = fixture.run(1).await;
     let mut names = feed(&fixture, 50, 2).await;
-    fixture.wait_until("all are counted", || running.counted() == names.len()).await;
+    fixture.wait_until("all inputs are counted", || running.counted() == names.len()).await;
     running.kill().await;
     // On startup, a process reads the entry before each cursor, and must not mistake a short read for data loss.
     let running = fixture.run(1).await;
     fixture.feed(&["event after"]).await;
     names.push("event after".to_owned());
-    fixture.wait_until("all are counted", || running.counted() == names.len()).await;
+    fixture.wait_until("all inputs are counted after the restart", || running.counted() == names.len()).await;
     running.stop().await;
     fixture.assert_each_once(names).await;
 }

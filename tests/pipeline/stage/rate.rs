@@ -32,7 +32,7 @@ async fn count_appends(burst: u32) -> u64 {
     }
     let appends = running.appends();
     let total = usize::try_from(burst * ROUNDS).unwrap();
-    fixture.wait_until("all are counted", || running.counted() == total).await;
+    fixture.wait_until("all inputs are counted", || running.counted() == total).await;
     running.stop().await;
     appends
 }
@@ -45,7 +45,7 @@ async fn stage_append_rate_is_independent_of_event_rate() {
     assert!((150..=205).contains(&baseline), "{baseline}");
     assert!(
         tenfold.abs_diff(baseline) <= baseline / 10,
-        "{baseline} appends for 500 events a second, {tenfold} for 5000"
+        "the append count should not depend on the event rate: {baseline} at 500 events per second, {tenfold} at 5000"
     );
 }
 
@@ -66,8 +66,8 @@ impl LatestState for UnusedState {
     }
 }
 
-/// Returns the number of intake appends and accepted events after two seconds in which each of `senders` alert
-/// sources sends again as soon as it gets a response.
+/// Runs `senders` alert sources for two seconds, each sending its next event as soon as it gets a response. Returns
+/// the number of intake appends and the number of accepted events.
 async fn count_intake_appends(senders: u32) -> (u64, u32) {
     let slow = |op: &Op| if op.kind == OpKind::Append { Fault::Stall(APPEND_LATENCY) } else { Fault::None };
     let fixture = Fixture::new(2, slow);
@@ -112,12 +112,18 @@ async fn intake_append_rate_is_independent_of_source_count() {
     let (few, few_accepted) = count_intake_appends(10).await;
     let (many, many_accepted) = count_intake_appends(100).await;
     assert!((150..=205).contains(&few), "{few}");
-    assert!(many.abs_diff(few) <= few / 10, "{few} appends for 10 senders, {many} for 100");
-    assert!(many_accepted >= few_accepted * 9, "{few_accepted} accepted, then {many_accepted}");
+    assert!(
+        many.abs_diff(few) <= few / 10,
+        "the append count should not depend on the source count: {few} for 10 sources, {many} for 100"
+    );
+    assert!(
+        many_accepted >= few_accepted * 9,
+        "throughput should scale with sources: {few_accepted} accepted from 10, {many_accepted} from 100"
+    );
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_busy_stage_pauses_between_appends() {
+async fn stage_pauses_between_appends_only_when_busy() {
     let fixture = Fixture::new(1, NoFaults);
     let running = fixture.run_with(1, Settings::default(), || Box::new(NoCrashMarker)).await.unwrap();
     let names: Vec<String> = (0..40).map(|n| format!("event {n}")).collect();
@@ -129,7 +135,7 @@ async fn only_busy_stage_pauses_between_appends() {
     fixture.clock.sleep(Duration::from_millis(20)).await;
     fixture.assert_each_once(names).await;
     let appends = running.handle.status.borrow().appends;
-    assert!((2..=20).contains(&appends), "{appends} entries for 40 events a millisecond apart");
+    assert!((2..=20).contains(&appends), "expected 2 to 20 entries for 40 events 1 ms apart, got {appends}");
 
     fixture.clock.sleep(Duration::from_secs(10)).await;
     fixture.feed(&["alone"]).await;

@@ -1,4 +1,5 @@
-//! During an alert storm, the pages share a single read of each intake entry.
+//! During an alert storm, notifications that need events from the same intake entry share a single read of that
+//! entry.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -15,7 +16,7 @@ use pd_pipeline::notify::recent_events::RecentEvents;
 use super::fixture::Fixture;
 
 #[tokio::test(start_paused = true)]
-async fn entry_is_read_once_and_errors_are_not_cached() {
+async fn successful_entry_read_is_cached_but_error_is_not() {
     let reads = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&reads);
     let fixture = Fixture::new(1, move |_: &Op| match counted.fetch_add(1, Relaxed) {

@@ -21,7 +21,7 @@ async fn feed_and_count(fixture: &Fixture, running: &Running<CountingStage>, nam
         fixture.feed(&[format!("event {name}")]).await;
         fixture.clock.sleep(Duration::from_millis(1)).await;
     }
-    fixture.wait_until("all are counted", || running.counted() == end).await;
+    fixture.wait_until("all inputs are counted", || running.counted() == end).await;
 }
 
 async fn start_error(fixture: &Fixture) -> Error {
@@ -32,7 +32,7 @@ async fn start_error(fixture: &Fixture) -> Error {
 }
 
 #[tokio::test(start_paused = true)]
-async fn restored_intake_journal_prevents_startup() {
+async fn startup_fails_when_only_intake_journal_was_restored() {
     let fixture = Fixture::new(1, NoFaults);
     let running = fixture.run(1).await;
     feed_and_count(&fixture, &running, 0..3).await;
@@ -102,7 +102,7 @@ async fn diverged_intake_journal_prevents_startup() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn restoring_store_stops_running_stage() {
+async fn running_stage_stops_when_store_is_restored_from_backup() {
     let fixture = Fixture::new(3, NoFaults);
     let running = fixture.run(1).await;
     feed_and_count(&fixture, &running, 0..3).await;
@@ -117,7 +117,7 @@ async fn restoring_store_stops_running_stage() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stage_stops_when_its_own_journal_is_rolled_back() {
+async fn stage_stops_when_own_journal_is_rolled_back() {
     let fixture = Fixture::new(4, NoFaults);
     let (process, _) = fixture.process_env(1);
     let own = pd_kit::memory::journal::MemoryStore::new();
@@ -140,7 +140,7 @@ async fn stage_stops_when_its_own_journal_is_rolled_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn truncating_unconsumed_entries_stops_stage() {
+async fn startup_fails_when_unconsumed_entries_were_truncated() {
     let fixture = Fixture::new(5, NoFaults);
     for name in 0..SEGMENT_SLOTS + 1 {
         fixture.feed(&[format!("event {name}")]).await;
@@ -168,9 +168,9 @@ async fn entry_from_newer_release_stops_stage() {
     );
 }
 
-/// Starts a process, then makes its stage journal diverge, as if that had happened while the process was frozen.
-/// The journal is restored from an older backup, and other processes append to it until it is `more` entries past
-/// the position that this process knows.
+/// Starts a process, then makes its stage journal diverge without the process noticing, as could happen while it is
+/// frozen. The journal is restored from an older backup, and other processes then append to it until it is `more`
+/// entries past the last position that the first process has seen.
 async fn run_with_diverged_journal(
     fixture: &Fixture,
     more: u64,
@@ -211,13 +211,15 @@ async fn entries_from_diverged_journal_are_not_applied() {
         Error::CursorMismatch { log, next, .. } => assert_eq!((log, next), (JournalName::incidents(), known)),
         other => panic!("{other}"),
     }
-    assert_eq!(replica.borrow().next, known, "nothing of it was applied");
+    assert_eq!(replica.borrow().next, known, "no diverged entry should be applied");
 
     mutants::set(Some(Mutant::CursorCheckSkipped));
     let fixture = Fixture::new(11, NoFaults);
     let (unchecked, _, known) = run_with_diverged_journal(&fixture, 1).await;
     fixture
-        .wait_until("it is applied without the check", || unchecked.handle.replica.borrow().next > known)
+        .wait_until("the diverged entry is applied when the check is disabled", || {
+            unchecked.handle.replica.borrow().next > known
+        })
         .await;
     mutants::set(None);
 }
@@ -252,7 +254,7 @@ pub(super) async fn snapshot(fixture: &Fixture) -> Seq {
     replica.next
 }
 
-/// Seals a snapshot at this position whose content does not match its digest.
+/// Seals a corrupt snapshot at this position. The snapshot's content does not match its digest.
 async fn damaged_snapshot(fixture: &Fixture, at: Seq) {
     let journal = fixture.store.handle(PRODUCER);
     let log = JournalName::incidents();
@@ -269,7 +271,7 @@ async fn damaged_snapshot(fixture: &Fixture, at: Seq) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn corrupt_snapshot_falls_back_to_older_one() {
+async fn startup_uses_older_snapshot_when_newest_is_corrupt() {
     let fixture = Fixture::new(7, NoFaults);
     let journal = fixture.store.handle(PRODUCER);
     let log = JournalName::incidents();
@@ -277,7 +279,7 @@ async fn corrupt_snapshot_falls_back_to_older_one() {
     let first = usize::try_from(SEGMENT_SLOTS).unwrap() + 10;
     feed_and_count(&fixture, &running, 0..first).await;
     let at = snapshot(&fixture).await;
-    assert!(at > Seq(SEGMENT_SLOTS), "one entry for each event, at {at}");
+    assert!(at > Seq(SEGMENT_SLOTS), "the snapshot should be past the first segment, but is at {at}");
     feed_and_count(&fixture, &running, first..first + 5).await;
     running.stop().await;
     damaged_snapshot(&fixture, at.next()).await;

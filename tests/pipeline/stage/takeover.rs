@@ -23,7 +23,7 @@ pub(super) fn shared_settings(peers: PeerSettings) -> Settings {
     Settings { sharing: Sharing::Shared(peers), ..eager_settings() }
 }
 
-/// Starts the counting stage in this process, which shares the journal with others.
+/// Starts the counting stage in the given process, which shares the journal with other processes.
 async fn run(fixture: &Fixture, process: u32) -> Running<CountingStage> {
     fixture
         .run_with(process, shared_settings(PeerSettings::default()), || Box::new(NoCrashMarker))
@@ -55,7 +55,7 @@ async fn feed_for(fixture: &Fixture, names: &mut Vec<String>, span: Duration, pa
 }
 
 async fn wait_until_counted(fixture: &Fixture, running: &Running<CountingStage>, names: &[String]) {
-    fixture.wait_until("all are counted", || running.counted() == names.len()).await;
+    fixture.wait_until("all inputs are counted", || running.counted() == names.len()).await;
 }
 
 /// Returns the active process, and asserts that there is exactly one.
@@ -70,7 +70,7 @@ fn worker(all: &BTreeMap<u32, Running<CountingStage>>) -> u32 {
     workers[0]
 }
 
-/// Processes whose store operations hang for a while.
+/// Simulates frozen processes by making their store operations hang for a while.
 #[derive(Clone)]
 pub(super) struct FrozenProcesses {
     clock: SharedClock,
@@ -99,7 +99,7 @@ impl FrozenProcesses {
 }
 
 #[tokio::test(start_paused = true)]
-async fn idle_processes_read_at_a_constant_rate_and_write_nothing() {
+async fn idle_processes_read_at_constant_rate_without_writing() {
     let fixture = Fixture::new(1, NoFaults);
     let reads = Arc::new(AtomicU64::new(0));
     let writes = Arc::new(AtomicU64::new(0));
@@ -119,27 +119,31 @@ async fn idle_processes_read_at_a_constant_rate_and_write_nothing() {
     fixture.clock.sleep(Duration::from_secs(600)).await;
     let after = count();
     assert_eq!(after.1, 0, "appends: {:?}", appends(&all));
-    // Each process reads its journal five times a second, and each source once.
+    // Each process reads its own journal five times per second, and each source once per second.
     let per_second = (after.0 - before.0) / 600;
-    assert!((15..=19).contains(&per_second), "{per_second} reads a second");
+    assert!((15..=19).contains(&per_second), "expected 15 to 19 reads per second, got {per_second}");
 
-    // Once a process is active, the only difference is that it reads its sources more often.
+    // Once a process becomes active, it reads its sources more often, but nothing else changes.
     fixture.feed(&["event 0"]).await;
-    fixture.wait_until("it is counted", || all.values().all(|running| running.counted() == 1)).await;
+    fixture
+        .wait_until("every process has counted the input", || {
+            all.values().all(|running| running.counted() == 1)
+        })
+        .await;
     let written = count().1;
     let before = count();
     fixture.clock.sleep(Duration::from_secs(600)).await;
     let after = count();
     assert_eq!((after.1, appends(&all).iter().sum::<u64>()), (written, 1));
     let per_second = (after.0 - before.0) / 600;
-    assert!((19..=23).contains(&per_second), "{per_second} reads a second");
+    assert!((19..=23).contains(&per_second), "expected 19 to 23 reads per second, got {per_second}");
     for (_, running) in all {
         running.stop().await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_standby_reports_the_backlog_of_the_active_process() {
+async fn standby_reports_backlog_of_active_process() {
     let slow =
         |op: &Op| if is_own_append(op) { Fault::Stall(Duration::from_millis(100)) } else { Fault::None };
     let fixture = Fixture::new(12, slow);
@@ -153,7 +157,11 @@ async fn a_standby_reports_the_backlog_of_the_active_process() {
 
     let oldest_pending = || standby.handle.status.borrow().oldest_pending;
     while active.counted() < names.len() {
-        assert!(oldest_pending().is_some(), "after {} events", active.counted());
+        assert!(
+            oldest_pending().is_some(),
+            "the standby should still report pending inputs after {} events",
+            active.counted()
+        );
         fixture.clock.sleep(Duration::from_millis(70)).await;
     }
     fixture.clock.sleep(Duration::from_secs(2)).await;
@@ -163,12 +171,12 @@ async fn a_standby_reports_the_backlog_of_the_active_process() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn standbys_follow_without_taking_over_from_healthy_process() {
+async fn standbys_do_not_take_over_from_healthy_process() {
     let fixture = Fixture::new(2, NoFaults);
     let all = run_three(&fixture).await;
     let mut names = Vec::new();
     feed_for(&fixture, &mut names, TAKEOVER, Duration::from_millis(50)).await;
-    fixture.wait_until("somebody works", || appends(&all).iter().sum::<u64>() > 0).await;
+    fixture.wait_until("a process becomes active", || appends(&all).iter().sum::<u64>() > 0).await;
     feed_for(&fixture, &mut names, Duration::from_secs(10), Duration::from_millis(50)).await;
     let working = worker(&all);
     let before = appends(&all);
@@ -180,12 +188,14 @@ async fn standbys_follow_without_taking_over_from_healthy_process() {
     for (at, process) in PROCESSES.into_iter().enumerate() {
         assert_eq!(process == working, after[at] > before[at], "{working} works: {before:?} {after:?}");
     }
-    // All processes see what the worker appended well within a second.
+    // Every process sees the active process's appends in well under a second.
     for round in 0..20 {
         feed_for(&fixture, &mut names, Duration::from_millis(1), Duration::from_millis(1)).await;
         let began = fixture.clock.monotonic();
         fixture
-            .wait_until("all see it", || all.values().all(|running| running.counted() == names.len()))
+            .wait_until("every process has counted the input", || {
+                all.values().all(|running| running.counted() == names.len())
+            })
             .await;
         let took = fixture.clock.monotonic() - began;
         assert!(took < Duration::from_millis(450), "round {round}: {took:?}");
@@ -217,7 +227,8 @@ async fn standby_takes_over_from_dead_or_hung_process() {
         let seen =
             all.iter().filter(|(process, _)| **process != first).map(|(_, running)| running.counted()).min();
         assert!(seen > Some(fed_before_failure), "seed {seed}: no process took over from {first}");
-        // A frozen process resumes with the batch that it had decided, and finds that the work is already done.
+        // A frozen process resumes with the batch that it decided before the freeze, and finds that another process
+        // has already committed those inputs.
         feed_for(&fixture, &mut names, Duration::from_secs(40), Duration::from_millis(500)).await;
         let second = worker(&all);
         assert_ne!(first, second, "seed {seed}");
@@ -239,8 +250,8 @@ async fn racing_processes_neither_lose_nor_duplicate_inputs() {
         let one = run(&fixture, 1).await;
         let two = run(&fixture, 2).await;
         let mut names = Vec::new();
-        // The active process repeatedly hangs for longer than the stall timeout, then resumes while the other one
-        // is working.
+        // The active process repeatedly hangs for longer than the stall timeout, and resumes after the other
+        // process has taken over.
         for round in 0..50 {
             let process = 1 + u32::from(round % 2 == 1);
             frozen.freeze(process, Duration::from_millis(9_000 + 37 * round));
@@ -265,12 +276,14 @@ async fn timer_set_by_dead_process_fires_once() {
     let mut all = run_three(&fixture).await;
     fixture.feed(&["timer 60000"]).await;
     fixture
-        .wait_until("it is armed", || all.values().all(|running| !running.state().timers.is_empty()))
+        .wait_until("the timer is set", || all.values().all(|running| !running.state().timers.is_empty()))
         .await;
     let at = *all[&1].state().timers.get_min().map(|(at, _)| at).unwrap();
     let first = worker(&all);
     all.remove(&first).unwrap().kill().await;
-    fixture.wait_until("it rings", || all.values().all(|running| running.state().timers.is_empty())).await;
+    fixture
+        .wait_until("the timer fires", || all.values().all(|running| running.state().timers.is_empty()))
+        .await;
     let late = fixture.clock.now().since(at);
     assert!(late > Duration::from_millis(1500) && late < TAKEOVER, "{late:?} late");
     assert_eq!(appends(&all).iter().sum::<u64>(), 1);
@@ -280,15 +293,15 @@ async fn timer_set_by_dead_process_fires_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn next_timer_is_on_time_after_one_fires_with_input() {
+async fn timer_batched_with_input_does_not_delay_next_timer() {
     let fixture = Fixture::new(4, NoFaults);
     let running = run(&fixture, 1).await;
     fixture.feed(&["timer 10000", "timer 30000"]).await;
-    fixture.wait_until("both are armed", || running.state().timers.len() == 2).await;
+    fixture.wait_until("both timers are set", || running.state().timers.len() == 2).await;
     let due: Vec<_> = running.state().timers.keys().copied().collect();
-    fixture.wait_until("the first is due", || fixture.clock.now() > due[0]).await;
+    fixture.wait_until("the first timer is due", || fixture.clock.now() > due[0]).await;
     fixture.feed(&["event 0"]).await;
-    fixture.wait_until("both have fired", || running.state().timers.is_empty()).await;
+    fixture.wait_until("both timers have fired", || running.state().timers.is_empty()).await;
     let late = fixture.clock.now().since(due[1]);
     assert!(late < Duration::from_millis(100), "{late:?} late");
     running.stop().await;
@@ -303,13 +316,13 @@ async fn process_with_clock_skew_takes_over_last() {
             fixture.run_with(1, shared_settings(skewed_settings), || Box::new(NoCrashMarker)).await.unwrap();
         let accurate = run(&fixture, 2).await;
         fixture.feed(&["event 0"]).await;
-        fixture.wait_until("it is counted", || skewed.counted() == 1).await;
+        fixture.wait_until("the first input is counted", || skewed.counted() == 1).await;
         assert_eq!((skewed.appends(), accurate.appends()), (0, 1), "seed {seed}");
         // The process with the skewed clock still takes over eventually.
         accurate.kill().await;
         fixture.feed(&["event 1"]).await;
         let began = fixture.clock.monotonic();
-        fixture.wait_until("it is counted", || skewed.counted() == 2).await;
+        fixture.wait_until("the skewed process counts the second input", || skewed.counted() == 2).await;
         let took = fixture.clock.monotonic() - began;
         assert!(took >= Duration::from_secs(4) && took < TAKEOVER, "seed {seed}: {took:?}");
         skewed.stop().await;
@@ -324,13 +337,13 @@ async fn slow_appends_extend_stall_timeout() {
     let running = fixture.run_with(1, shared_settings(slow), || Box::new(NoCrashMarker)).await.unwrap();
     fixture.feed(&["event 0"]).await;
     let began = fixture.clock.monotonic();
-    fixture.wait_until("it is counted", || running.counted() == 1).await;
+    fixture.wait_until("the input is counted", || running.counted() == 1).await;
     assert!(fixture.clock.monotonic() - began >= max_timeout);
     running.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn inputs_without_facts_make_no_process_active() {
+async fn inputs_without_facts_leave_all_processes_on_standby() {
     let fixture = Fixture::new(7, NoFaults);
     let stage = || CountingStage { log: JournalName::notify(), sources: vec![JournalName::incidents()] };
     let mut all = Vec::new();
@@ -357,7 +370,7 @@ async fn inputs_without_facts_make_no_process_active() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn long_frozen_process_catches_up_from_snapshot() {
+async fn process_catches_up_from_snapshot_after_long_freeze() {
     let fixture = Fixture::new(8, NoFaults);
     let frozen = FrozenProcesses::new(&fixture);
     let one = run(&fixture, 1).await;
@@ -376,7 +389,7 @@ async fn long_frozen_process_catches_up_from_snapshot() {
     journal.truncate(&log, Seq(replica.next.0 - 1)).await.unwrap();
     journal.truncate(&fixture.intake, Seq(replica.cursors[&fixture.intake].next.0 - 1)).await.unwrap();
     assert!(journal.extent(&log).await.unwrap().first > Seq(SEGMENT_SLOTS), "{replica:?}");
-    fixture.wait_until("it has thawed and caught up", || one.counted() == names.len()).await;
+    fixture.wait_until("the frozen process has resumed and caught up", || one.counted() == names.len()).await;
     feed_for(&fixture, &mut names, TAKEOVER, Duration::from_millis(500)).await;
     for running in [&one, &two] {
         wait_until_counted(&fixture, running, &names).await;
@@ -385,29 +398,29 @@ async fn long_frozen_process_catches_up_from_snapshot() {
     two.stop().await;
 }
 
-/// Appends fail for a while, and then the process finds another process's entry in the slot, which shows that the
-/// store is working again.
+/// A process's appends fail for a while. It then finds another process's entry in the slot that it was trying to
+/// fill, which shows that the store is working again.
 #[tokio::test(start_paused = true)]
-async fn process_is_unblocked_when_peer_fills_the_slot() {
+async fn blocked_process_recovers_after_peer_appends_the_entry() {
     let fixture = Fixture::new(11, NoFaults);
     let fails = |op: &Op| op.process == 1 && op.kind == OpKind::Append;
     fixture.set_faults(move |op: &Op| if fails(op) { Fault::Unavailable } else { Fault::None });
     let one = fixture.run(1).await;
     let two = fixture.run(2).await;
     fixture.feed(&["event 0"]).await;
-    fixture.wait_until("one is blocked", || one.handle.status.borrow().blocked.is_some()).await;
-    fixture.wait_until("two has counted it", || two.counted() == 1).await;
+    fixture.wait_until("the first process is blocked", || one.handle.status.borrow().blocked.is_some()).await;
+    fixture.wait_until("the second process has counted the input", || two.counted() == 1).await;
     fixture.set_faults(NoFaults);
-    fixture.wait_until("one has seen it", || one.counted() == 1).await;
+    fixture.wait_until("the first process has caught up", || one.counted() == 1).await;
     assert_eq!((one.appends(), one.handle.status.borrow().blocked.clone()), (0, None));
     one.stop().await;
     two.stop().await;
 }
 
-/// While one process is slowly reading a snapshot, others replace the snapshot and truncate the journal up to the
-/// new one.
+/// While one process is slowly reading a snapshot, other processes replace it with a newer snapshot and truncate
+/// the journal up to that point.
 #[tokio::test(start_paused = true)]
-async fn slow_loading_process_switches_to_newer_snapshot() {
+async fn process_switches_to_newer_snapshot_during_slow_load() {
     let fixture = Fixture::new(12, NoFaults);
     let mut names = Vec::new();
     let two = run(&fixture, 2).await;
@@ -445,7 +458,7 @@ async fn slow_loading_process_switches_to_newer_snapshot() {
 }
 
 /// Other processes have consumed and truncated the intake journal. A standby that cannot read the stage's journal
-/// does not know that yet, and must not mistake the truncation for a restored store.
+/// cannot see that the inputs were consumed, and must not mistake the truncation for a restored store.
 #[tokio::test(start_paused = true)]
 async fn standby_waits_while_stage_journal_is_unreadable() {
     let fixture = Fixture::new(10, NoFaults);
@@ -524,7 +537,9 @@ async fn hung_read_does_not_delay_takeover_from_dead_process() {
         feed_for(&fixture, &mut names, Duration::from_millis(200), Duration::from_millis(100)).await;
 
         fixture
-            .wait_until("it is counted", || all.values().any(|running| running.counted() == names.len()))
+            .wait_until("a standby has counted all inputs", || {
+                all.values().any(|running| running.counted() == names.len())
+            })
             .await;
         let took = fixture.clock.monotonic() - failed_at;
         assert!(took < HANG + Duration::from_secs(1), "seed {seed}: {took:?}");

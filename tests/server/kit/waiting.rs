@@ -5,7 +5,7 @@ use std::time::Duration;
 use pd_kit::rig::poll;
 
 #[test]
-fn poll_waits_for_condition_until_timeout() {
+fn poll_retries_until_condition_holds_or_timeout_expires() {
     let mut attempts = 0;
     assert!(poll(Duration::from_secs(60), || {
         attempts += 1;

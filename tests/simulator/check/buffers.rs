@@ -25,8 +25,8 @@ use crate::trace::Trace;
 const PAUSE_MIN: Duration = Duration::from_secs(28);
 /// Maximum pause between two messages to one contact method.
 const PAUSE_MAX: Duration = Duration::from_secs(300);
-/// The window in which a canary must not be paged twice. Its escalation policy pages the same contact method again
-/// in the second round, after 105 s.
+/// The window in which a canary alert must not cause two pages to one contact method. It ends before the second
+/// round of the escalation policy, which pages that contact method again after 105 s.
 const FIRST_ROUND: Duration = Duration::from_secs(100);
 
 #[derive(Clone)]
@@ -84,7 +84,7 @@ impl BufferChecks {
         names.iter().filter(|name| name.as_str().starts_with("buffer/")).map(read).collect()
     }
 
-    /// Checks that the event is on the disk, and that no routing key has more than half of the buffer.
+    /// Checks that a buffered event is on the disk, and that no routing key uses more than half of the buffer.
     pub(super) fn check_buffered(&mut self, machine: usize, marker: &str, sent_at: Duration) -> Vec<String> {
         self.buffered.insert(marker.to_owned(), sent_at);
         let mut violations = Vec::new();
@@ -170,7 +170,7 @@ impl Checker {
             format!("sends {:?} to {} by {channel:?}", message.kind, message.to.name)
         });
         let MessageKind::OutagePage(text) = &message.kind else { return };
-        // A message that the provider rejected is sent again, and has already been checked.
+        // Skip a retry of a message that the provider rejected, because the first attempt was already checked.
         if self.buffers.pages.iter().any(|page| page.id == id) {
             return;
         }

@@ -12,9 +12,10 @@ use pd_pipeline::notify::transport::Message;
 
 use crate::provider_outages::SERVICES;
 
-/// Maximum time to a delivery once all providers are working.
+/// Maximum time until a message is delivered, once all providers are working.
 const AFTER_RECOVERY_MAX: Duration = Duration::from_secs(90);
-/// Maximum time to a delivery when only one level's provider is working. Every earlier level has to fail first.
+/// Maximum time until a message is delivered when only one level's provider is working. It is longer because every
+/// earlier level has to fail first.
 const PAST_FAILING_LEVELS_MAX: Duration = Duration::from_secs(180);
 
 #[derive(Clone, Default)]

@@ -33,13 +33,14 @@ impl Checker {
             violations.extend(self.unreached_incidents());
             violations.extend(self.lost_in_transit());
             violations.extend(super::formats::check_upgraded(self.incidents.state(), self.notify.state()));
-            // A process that is still frozen never recovers.
+            // Skip processes that are still frozen, because they never recover.
             let running: Vec<_> =
                 processes.iter().filter(|(_, process)| !process.gate.is_frozen()).cloned().collect();
             violations.extend(unready_processes(&running));
             violations.extend(self.lagging_processes(&running));
         }
-        // When alert sources deliver events late, the order in which they send is not the order that they intended.
+        // Skip these checks when alert sources deliver events late, because the send order then differs from the
+        // intended order.
         if self.clocks_in_bounds && self.mode != Mode::Sources {
             violations.extend(self.keys.unexpected_results(self.incidents.state()));
             violations.extend(self.restamped_events());
@@ -59,8 +60,8 @@ impl Checker {
         let behind = extents.into_iter().filter_map(|(journal, extent)| {
             let known = self.incidents.cursors().any(|(known, _)| *known == journal);
             let consumed = self.incidents.cursor(&journal).next;
-            // A journal that is no longer consumed was closed and fully read, which was checked when it was
-            // dropped.
+            // A closed journal with no cursor was dropped by the stage. At that point, the checker verified that it
+            // had been fully read.
             let is_dropped = !known && extent.closed;
             // A recent entry may still be waiting for the next poll.
             let is_new = self
@@ -104,7 +105,7 @@ impl Checker {
         violations
     }
 
-    /// Reports replicas that lag behind the journals. All must keep up, regardless of which process does the work.
+    /// Reports replicas that lag behind the journals. Every replica must keep up, whichever process is active.
     fn lagging_processes(&self, processes: &[(usize, Process)]) -> Vec<String> {
         let late = |at: Option<Timestamp>| at.is_some_and(|at| at.plus(DELAY_MAX) < self.true_now());
         let behind = |(machine, process): &(usize, Process)| {

@@ -36,13 +36,13 @@ struct Expected {
 
 impl ForwardChecks {
     /// Records the event that the destination should receive because of a fact. `state` is the state before the
-    /// fact.
+    /// fact is applied.
     pub(super) fn record_fact(&mut self, state: &State, fact: &Fact) -> Option<()> {
         let service = state.forwards.values().next()?.service;
         let incident = |number: &IncidentNumber| {
             state.incidents.get(number).filter(|incident| incident.service == service)
         };
-        // No service groups alerts, so an incident has at most one.
+        // None of the simulated services groups alerts, so an incident has at most one alert.
         let alert = |number: &IncidentNumber| incident(number)?.alerts.iter().find(|alert| alert.is_open());
         let without_alert = |number: &IncidentNumber| (DedupKey::new(format!("pd/incident/{number}")), None);
         let subject = |number: &IncidentNumber| {

@@ -8,7 +8,7 @@ use pd_domain::fact::Fact;
 use pd_domain::service::heartbeat::Heartbeat;
 use pd_domain::state::State;
 
-/// `state` is the state before the fact.
+/// Checks a fact about a heartbeat against the state before the fact is applied.
 pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
     match fact {
         Fact::HeartbeatPostponed { id, .. } => Some(format!("heartbeat {id} is postponed without an outage")),

@@ -20,8 +20,8 @@ pub(super) struct IncidentChecks {
     decided_commands: BTreeSet<Uuid>,
     paged: BTreeSet<PageId>,
     chosen_last_resort: Option<UserId>,
-    /// The state after the previous command. Only commands change schedules, so the state after the next command is
-    /// compared with this one.
+    /// The state after the previous command, for comparison with the state after the next command. Only commands
+    /// change schedules, so other inputs need no comparison.
     after_last_command: Option<State>,
     /// How many times each note was written.
     pub(super) notes: BTreeMap<String, u32>,
@@ -32,7 +32,7 @@ impl IncidentChecks {
     /// Checks a fact against the state before it is applied.
     pub(super) fn check_fact(&mut self, state: &State, fact: &Fact) -> Option<String> {
         match fact {
-            // The heartbeat checks cover these.
+            // Incidents about heartbeats are covered by the heartbeat checks.
             Fact::IncidentOpened(opened) if is_about_heartbeat(&opened.cause) => None,
             Fact::IncidentOpened(opened) if matches!(&opened.cause, Cause::Request { title, .. } if &**title == MANUAL_PAGE_TITLE) => {
                 None

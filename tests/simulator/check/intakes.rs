@@ -42,7 +42,8 @@ pub(super) struct IntakeChecks {
     journals: BTreeMap<JournalName, IntakeJournal>,
     /// The markers of all events in the intake journals, with their arrival times.
     written: BTreeMap<String, Timestamp>,
-    /// Number of triggers that the current entry's cursors have passed, for comparison with `decided`.
+    /// For each key, the number of triggers that the current entry's cursors have advanced past. It is compared
+    /// with `decided`.
     passed: BTreeMap<(RoutingKey, DedupKey), u64>,
     decided: BTreeMap<(IntegrationId, DedupKey), u64>,
     /// Events that the stage has consumed.
@@ -107,7 +108,8 @@ impl IntakeChecks {
         violations
     }
 
-    /// Checks that a cursor only moves forward, to an existing entry, and collects the events that it passes.
+    /// Checks that a cursor only moves forward and points to an existing entry, and collects the events that it
+    /// advances past.
     pub(super) fn check_cursor(&mut self, journal: &JournalName, from: &Cursor, to: &Cursor) -> Vec<String> {
         let mut violations: Vec<String> = self.read(journal).into_iter().collect();
         if (to.next, to.skip) < (from.next, from.skip) {
@@ -179,7 +181,7 @@ impl IntakeChecks {
         }
     }
 
-    /// Checks that an entry decides exactly the events that its cursors pass.
+    /// Checks that an entry decides exactly the events that its cursors advance past.
     pub(super) fn check_triggers(&mut self, state: &State) -> Vec<String> {
         let passed = std::mem::take(&mut self.passed);
         let mut decided = std::mem::take(&mut self.decided);

@@ -22,7 +22,7 @@ pub(super) struct JournalObserver<S: Stage> {
     name: JournalName,
     store: MemoryStoreHandle,
     replica: Replica<S>,
-    /// The replica at each position: index `n` holds it after `n` entries.
+    /// The replica at each position. Index `n` holds the replica after `n` entries.
     history: Vec<Replica<S>>,
     written: Vec<Timestamp>,
     unread: std::collections::VecDeque<Entry>,

@@ -1,5 +1,6 @@
-//! Checks the final state of each dedup key against what its alert source intended. If the last event was certainly
-//! a trigger, the key must have an open alert. If it was certainly a resolve, the key must have none.
+//! Checks the final state of each dedup key against what its alert source intended. If the last event was
+//! unambiguously a trigger, the key must have an open alert. If it was unambiguously a resolve, the key must have
+//! no open alert.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,12 +17,12 @@ use pd_store::journal::Seq;
 
 use crate::monitoring::Attempt;
 
-/// Events that two intakes accept within this interval have no defined order. It covers the maximum clock skew,
-/// plus the same again for the responses.
+/// Events that two intakes accept within this interval have no defined order. The interval is twice the maximum
+/// clock skew, to allow for both the skew and the response latency.
 const UNORDERED_WITHIN: Duration = Duration::from_secs(4);
 
-/// A conservative lower bound on how long a resolve that arrives before its trigger is remembered, which is several
-/// minutes.
+/// A conservative lower bound on how long the server remembers a resolve that arrives before its trigger. The
+/// actual time is several minutes.
 const REMEMBERED_FOR: Duration = Duration::from_secs(200);
 
 /// An alert that an event has resolved.
@@ -30,7 +31,7 @@ struct ResolvedAlert {
     at: Seq,
     /// The first and the latest trigger of the alert.
     closed: [EventAddress; 2],
-    /// Whether the resolve was read before those triggers and was remembered.
+    /// Whether the stage read the resolve before those triggers, and remembered it until they arrived.
     remembered: bool,
     /// Whether the key had an open alert again at the end of the entry.
     open_after: bool,
@@ -43,7 +44,7 @@ struct ResolvedAlert {
 #[derive(Clone, Default)]
 pub(super) struct KeyChecks {
     attempts: BTreeMap<(RoutingKey, String), Vec<Attempt>>,
-    /// Where each attempt was decided, by marker.
+    /// The address of each attempt's event and the slot in which it was decided, keyed by marker.
     decided: BTreeMap<String, (EventAddress, Seq)>,
     /// The alerts of each key that events have resolved.
     resolved: BTreeMap<(IntegrationId, DedupKey), Vec<ResolvedAlert>>,
@@ -102,7 +103,7 @@ impl KeyChecks {
         }
     }
 
-    /// Records whether each key that was resolved in this entry has an open alert at the end of it.
+    /// For each key that was resolved in this entry, records whether it has an open alert at the end of the entry.
     pub(super) fn record_open_alerts(&mut self, state: &State, seq: Seq) {
         for (key, resolved) in &mut self.resolved {
             for resolved in resolved.iter_mut().rev().take_while(|resolved| resolved.at == seq) {
@@ -133,7 +134,8 @@ impl KeyChecks {
             .collect()
     }
 
-    /// Reports if the last accepted trigger was resolved by an event that was certainly sent before it.
+    /// Reports a violation if the last accepted trigger was resolved by an event that was definitely sent before
+    /// the trigger.
     fn resolved_trigger(&self, key: &(IntegrationId, DedupKey), attempts: &[Attempt]) -> Option<String> {
         let last = attempts
             .iter()
@@ -143,10 +145,10 @@ impl KeyChecks {
         // An event that got no response may arrive at any time.
         let unsure = resolves().any(|attempt| !attempt.accepted || attempt.ended_at > last.started_at);
         let (address, decided) = self.decided.get(&last.marker).filter(|_| !unsure)?;
-        // Events that two intakes accepted within the maximum clock skew have no defined order. In that case a
-        // remembered resolve must not apply, but a resolve that is read after its trigger does, unless the
-        // timestamps show that it is older. Older triggers that are read after this one open and resolve a
-        // different alert.
+        // Events that two intakes accepted within the maximum clock skew have no defined order. In that case, a
+        // resolve that was read before the trigger and remembered must not apply. A resolve that is read after the
+        // trigger does apply, unless the timestamps show that the resolve is older. Older triggers that are read
+        // after the last trigger open a different alert, which is resolved separately.
         let is_within_skew = resolves().any(|attempt| attempt.ended_at + CLOCK_SKEW_MAX > last.started_at);
         let is_after =
             |alert: &&ResolvedAlert| alert.at > *decided || (alert.at == *decided && !alert.open_after);
@@ -160,8 +162,8 @@ impl KeyChecks {
         ))
     }
 
-    /// Reports if an alert was resolved by an event that another intake certainly accepted before the latest
-    /// trigger.
+    /// Reports a violation if an alert was resolved by an event that another intake definitely accepted before the
+    /// alert's latest trigger.
     fn stale_resolve(&self, key: &(IntegrationId, DedupKey), attempts: &[Attempt]) -> Option<String> {
         let decided = |attempt: &Attempt| self.decided.get(&attempt.marker).copied();
         let with_action = |action| attempts.iter().filter(move |attempt| attempt.action == action);
@@ -193,8 +195,8 @@ impl KeyChecks {
         })
     }
 
-    /// Reports if a replayed resolve closed an alert that was triggered after the resolve was accepted, however
-    /// small the gap.
+    /// Reports a violation if a resolve that was replayed from an outage buffer closed an alert that was triggered
+    /// after the resolve was accepted, however small the gap.
     fn early_replayed_resolve(
         &self,
         key: &(IntegrationId, DedupKey),
@@ -217,7 +219,7 @@ impl KeyChecks {
         })
     }
 
-    /// Reports if the last event sent was certainly a resolve, but the key still has an open alert.
+    /// Reports a violation if the last event sent was definitely a resolve, but the key still has an open alert.
     fn ignored_resolve(
         &self,
         state: &State,

@@ -131,8 +131,8 @@ impl MessageChecks {
         }
     }
 
-    /// Checks a message that is being handed to a provider. `now` and `known` are the sending process's own clock
-    /// and incident state.
+    /// Checks a message that is being handed to a provider. `now` is the time on the sending process's clock, and
+    /// `known` is that process's view of the incidents state.
     pub(super) fn check_send(
         &self,
         process: Uuid,
@@ -179,8 +179,8 @@ impl MessageChecks {
         message: &Message,
     ) -> Vec<String> {
         let Some(claim) = self.claims.get(&(id_of(message), process)) else { return Vec::new() };
-        // A message that was in flight during a restore is counted but not reported, because the process that sent
-        // it could not have known.
+        // A message that was in flight during a restore is counted but not reported as a violation, because the
+        // sending process could not have known about the restore.
         let ended = self.ended.contains(&process);
         let ids = if ended { claim.ids.clone() } else { self.contained_notifications(claim, message) };
         let mut violations = Vec::new();

@@ -66,7 +66,7 @@ use crate::providers::id_of;
 
 pub(super) use self::journal_observer::ready_result;
 
-/// Number of checks between the expensive ones: comparing replicas in full and loading snapshots.
+/// The expensive checks, which compare replicas in full and load snapshots, run once in this many check intervals.
 const FULL_EVERY: u64 = 64;
 
 /// Maximum time to finish all outstanding work after the last fault has ended.
@@ -215,7 +215,8 @@ impl Checker {
             let before = self.incidents.cursor(journal);
             let written = self.intakes.written_at(journal, before.next);
             violations.extend(self.intakes.check_cursor(journal, &before, cursor));
-            // An overtaking event changes the cursor even though the oldest event is still waiting.
+            // When an event overtakes the backlog, the cursor changes even though the oldest event is still
+            // waiting.
             let has_advanced = (cursor.next, cursor.skip) > (before.next, before.skip);
             if let Some(written) = written.filter(|_| has_advanced && journal.as_str().ends_with("/events")) {
                 violations.extend(self.check_event_wait(journal, written, cursor));
@@ -236,7 +237,7 @@ impl Checker {
             violations.extend(self.rules.check_fact(state, fact));
             violations.extend(shifts::check_fact(state, fact));
             violations.extend(heartbeats::check_fact(state, fact));
-            // The first entry is the fixture.
+            // Skip the first entry, which is the initial installation that the checker wrote.
             if seq > Seq::FIRST {
                 violations.extend(formats::check_incidents_fact(state, fact));
             }
@@ -313,8 +314,8 @@ impl Checker {
     /// Reports a stopped stage as a failure, unless the stores were restored underneath running processes.
     ///
     /// After such a restore, a stage may find that its position no longer exists, that other processes have written
-    /// different entries, or that they have truncated entries it needs. It can only stop, and the stores are then
-    /// restored again.
+    /// different entries, or that they have truncated entries it needs. Stopping is then the correct behavior, and
+    /// the operator restores the stores again.
     pub(super) fn stage_stopped(&mut self, trace: &Trace, machine: usize, error: &stage::Error) {
         if self.live_restore.is_some() {
             return trace.log(machine_name(machine), "stopped", || format!("has a stage stopped: {error}"));
@@ -329,7 +330,8 @@ impl Checker {
 
     /// Checks an alert source's completed attempt to send an event.
     pub(super) fn check_attempt(&mut self, trace: &Trace, mut attempt: Attempt) {
-        // An event may be lost if it was accepted by a process that a restore has stopped, or should have stopped.
+        // An event is allowed to be lost if it was accepted by a process that was stopped for a restore, or that
+        // kept running during one.
         attempt.accepted &= self.live_restore.is_none() && attempt.started_at >= self.lost_until;
         if attempt.accepted {
             self.tally.events += 1;
@@ -380,7 +382,7 @@ impl Checker {
         self.overload.record_round_end(process, job, interval, self.now);
     }
 
-    /// Checks that the process that consumed a stage's sources was allowed to do the work.
+    /// Checks that `process`, which has just consumed a stage's sources, did not take over without cause.
     fn check_stage_work(&mut self, stage: &'static str, process: Uuid) -> Option<String> {
         // In other modes, processes crash or lose access to a store, so the checker cannot tell which one should be
         // active.

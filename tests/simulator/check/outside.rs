@@ -24,7 +24,8 @@ const TRANSIT_MAX: Duration = Duration::from_secs(90);
 pub(super) struct Outside {
     /// The replies that people wrote, keyed by stored ID.
     written: BTreeMap<Arc<str>, WrittenReply>,
-    /// The IDs of the replies that each polled provider lists, with the time each was first listed.
+    /// The IDs of the replies that each polled provider returns, with the time at which each reply became
+    /// available.
     listed: BTreeMap<&'static str, Vec<(String, Timestamp)>>,
     /// The receipts of undelivered messages, with the time the provider first reported each failure.
     undelivered: Vec<(Arc<str>, Timestamp)>,
@@ -91,7 +92,7 @@ impl Checker {
         self.fail_all(trace, violations);
     }
 
-    /// Reports anything, inbound or outbound, that has still not arrived after a long period without faults.
+    /// Reports replies, delivery reports and events that have still not arrived after a long period without faults.
     pub(super) fn lost_in_transit(&self) -> Vec<String> {
         let before = self.true_now().minus(TRANSIT_MAX);
         let listed = self.outside.listed.values().flatten();

@@ -24,11 +24,12 @@ const TOKENS_NEEDED: f64 = 3.0;
 const PER_SUCCESS: f64 = 0.1;
 const REFILL_EVERY: Duration = Duration::from_secs(10);
 
-/// Minimum stall before a takeover while the store is slow, which is the only time a process freezes. One check
-/// interval is subtracted because the checker may see an entry that long after it was written.
+/// How long a stage must stall before another process may take over while the store is slow. In this mode,
+/// processes freeze only during that slow period. One check interval is subtracted because the checker may see an
+/// entry up to that long after it was written.
 const STALL_TIMEOUT_MIN: Duration = Duration::from_secs(3).saturating_sub(CHECK_INTERVAL);
-/// Maximum time that an event may wait for a stage that has not stalled. It covers the backlog that intakes allow,
-/// plus the backlog that they do not know about yet.
+/// Maximum time that an event may wait for a stage that has not stalled. It covers the backlog that the intakes
+/// allow, plus any backlog that they have not detected yet.
 const EVENT_WAIT_MAX: Duration = Duration::from_secs(90);
 /// After a stall this long, an intake may assume that no process is running the stage.
 const STALLED_AFTER: Duration = Duration::from_secs(9);
@@ -38,8 +39,8 @@ const SETTLE_TIME: Duration = Duration::from_secs(30);
 #[derive(Clone, Default)]
 pub(super) struct OverloadChecks {
     handed: BTreeSet<NotificationId>,
-    /// When each message was last claimed. The dispatcher consults the retry budget at that point, and the message
-    /// may then queue behind others.
+    /// When each message was last claimed. The dispatcher consults the retry budget when it claims a message, but
+    /// may send the message later because it is queued behind others.
     claimed_at: BTreeMap<NotificationId, Duration>,
     buckets: BTreeMap<(Uuid, Channel), RetryBudget>,
     /// For each process and job, when the last round ended and the interval until the next one.
@@ -135,8 +136,8 @@ impl OverloadChecks {
         self.rounds.insert((process, job), (now, interval));
     }
 
-    /// Records that a process consumed a stage's sources, and checks that it did not take over from one that was
-    /// making progress.
+    /// Records that a process consumed a stage's sources, and checks that it did not take over from another process
+    /// that was making progress.
     pub(super) fn check_stage_work(
         &mut self,
         stage: &'static str,
@@ -159,7 +160,7 @@ impl OverloadChecks {
     }
 
     /// Checks the queue delay after the incidents stage has consumed events from an intake journal. `waited` is how
-    /// long the oldest one waited, and `drained` is whether the journal has no more events waiting.
+    /// long the oldest event waited, and `drained` is whether the journal has no more events waiting.
     pub(super) fn check_event_wait(
         &mut self,
         journal: &JournalName,

@@ -1,8 +1,8 @@
 //! Checks that a reply changes only incidents that its author was notified about, only with permission, and only
 //! once.
 //!
-//! The checks derive what was sent from pages and claims, and what was intended from the simulated author. They do
-//! not use the conversations in the state.
+//! The checks use pages and claims to determine which messages were sent, and the simulated author to determine
+//! what each reply meant. They do not use the conversations in the state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -123,8 +123,8 @@ impl ReplyChecks {
                 return is_reply.then(|| format!("an answer changes #{number}, but is not recorded"));
             }
             Fact::EpochStarted { epoch, .. } => {
-                // The incidents stage never sees the notify entries from the previous epoch that it has not read
-                // yet.
+                // The incidents stage will never see any notify entries from the previous epoch that it has not
+                // read yet, so treat the outcomes in those entries as unknown.
                 self.epoch = *epoch;
                 for claim in self.claims.values_mut().flatten() {
                     if matches!(claim.outcome, ClaimOutcome::NotSent(seq) if seq >= position.notify_read) {
@@ -143,7 +143,7 @@ impl ReplyChecks {
                 for (id, page) in ids.iter().filter_map(|id| Some((*id, *self.pages.get(&id.page())?))) {
                     self.claims.entry(page).or_default().push(Claim {
                         id,
-                        // The clock of the process that claimed it may be ahead.
+                        // The clock of the process that made the claim may be ahead.
                         at: true_now.min(*at),
                         outcome: ClaimOutcome::Unknown,
                     });
@@ -213,9 +213,9 @@ impl ReplyChecks {
         }
     }
 
-    /// Whether the author may have received a message about the incident. The message must have been claimed no
-    /// later than the second in which the reply was written, and the deciding stage must not have been able to know
-    /// that it was undelivered.
+    /// Whether the reply's author may have received a message about the incident. That requires a message that was
+    /// claimed no later than the second in which the reply was written. The message does not count if the incidents
+    /// stage already knew that it was undelivered when it decided the reply.
     fn may_have_received(&self, reply: &WrittenReply, number: IncidentNumber, position: Position) -> bool {
         let claims = self.claims.get(&(reply.user.into(), number)).into_iter().flatten();
         claims.filter(|claim| claim.at.whole_second() <= reply.at).any(|claim| match &claim.outcome {

@@ -90,8 +90,8 @@ impl ReportChecks {
         }
     }
 
-    /// Reports incidents whose current level can no longer reach anyone, even though each stage has read all of the
-    /// other's entries about them.
+    /// Reports incidents that are stuck at a level that can no longer reach anyone. An incident counts only once
+    /// each stage has read all of the other stage's entries about it.
     pub(super) fn dead_ends(
         &self,
         notify: &notify::state::State,
@@ -108,8 +108,8 @@ impl ReportChecks {
                 })
         };
         let is_dead_end = |level: &Level| {
-            // A report about a message from an earlier level says nothing about this level's pages, which may not
-            // be due yet.
+            // Ignore delivery reports about messages from an earlier level. They say nothing about this level's
+            // pages, which may not be due yet.
             let mut receipts = level.pages.iter().flat_map(|id| &self.pages[id].receipts);
             level.has_report
                 && receipts.any(|receipt| self.reported.contains(receipt))

@@ -54,7 +54,7 @@ impl Checker {
         self.live_restore = Some(LiveRestore { ends, ahead });
     }
 
-    /// Checks that no process that was ahead writes to the restored journals.
+    /// Checks that the restored journals get no writes from processes that were ahead of them.
     pub(super) fn check_live_restore(&mut self, trace: &Trace) {
         let Some(mut restore) = self.live_restore.take() else { return };
         let mut violations = Vec::new();

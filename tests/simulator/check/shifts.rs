@@ -17,7 +17,7 @@ use pd_domain::on_call::schedule::OnCallSource;
 use pd_domain::span::Span;
 use pd_domain::state::State;
 
-/// `state` is the state before the fact.
+/// Checks a fact against the on-call rules. `state` is the state before the fact is applied.
 pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
     match fact {
         Fact::LevelEntered { number, users, on_call, at, .. } => {
@@ -84,7 +84,8 @@ pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
     }
 }
 
-/// Compares the states before and after a command that was decided at `at`.
+/// Checks that a command that was decided at `at` did not change past shifts, by comparing the states before and
+/// after it.
 pub(super) fn check_past(before: &State, after: &State, at: Timestamp) -> Option<String> {
     let past = Span { start: at.minus(Duration::from_hours(1)), end: at.whole_second() };
     let shifts = |state: &State, id| state.resolve_schedule_by_id(id).map(|schedule| schedule.shifts(past));

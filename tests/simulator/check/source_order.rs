@@ -17,13 +17,13 @@ pub(super) struct OrderChecks {
     pub(super) sent: BTreeMap<String, StateChange>,
     /// The latest decided change for each key.
     latest: BTreeMap<DedupKey, StateChange>,
-    /// Keys that have opened an incident and that their source has not resolved. A user or a timer may have
-    /// resolved them.
+    /// Keys that have opened an incident and have not been resolved by their alert source. The incident may still
+    /// have been resolved by a user or a timer.
     opened: BTreeSet<DedupKey>,
     /// The triggers in the current entry that start a period, with their sequence numbers.
     period_starts: Vec<(DedupKey, u64)>,
-    /// For each key, the sequence number of a resolve whose trigger was decided in the same entry or later. The
-    /// problem may have recurred, so the alert may stay open.
+    /// For each key, the sequence number of a resolve whose trigger was decided in the same entry or later. Such a
+    /// trigger could also mean that the problem recurred, so the alert is allowed to stay open.
     ambiguous_resolves: BTreeMap<DedupKey, u64>,
 }
 

@@ -45,8 +45,8 @@ impl Checker {
         violations
     }
 
-    /// Checks that a stage's journal still contains the entry before the other stage's cursor, and everything
-    /// needed to load from the older of its two snapshots.
+    /// Checks that a stage's journal still contains the entry before the other stage's cursor, and all entries that
+    /// are needed to load the state from the older of the two snapshots.
     fn check_stage_journal(&self, journal: &JournalName, consumed: Seq) -> Vec<String> {
         let store = self.stages_store.handle(CHECKER);
         let (Ok(extent), Ok(snapshots)) =

@@ -29,7 +29,8 @@ struct History {
 }
 
 impl SubscriptionChecks {
-    /// Records the events that the receiver should get because of a fact. `state` is the state before the fact.
+    /// Records the events that the receiver should get because of a fact. `state` is the state before the fact is
+    /// applied.
     pub(super) fn record_fact(&mut self, state: &State, fact: &Fact) {
         let (number, event_type, at) = match fact {
             Fact::EpochStarted { epoch, .. } => return *self = Self { epoch: *epoch, ..Self::default() },
@@ -54,8 +55,8 @@ impl SubscriptionChecks {
         }
     }
 
-    /// Stops expecting an incident's events once they are canceled because it was archived, which takes only a
-    /// minute in the simulation.
+    /// Stops expecting an incident's events when their notifications are canceled because the incident was
+    /// archived. In the simulation, a closed incident is archived after only a minute.
     pub(super) fn record_notify_fact(&mut self, incidents: &State, fact: &notify::Fact) {
         if let notify::Fact::NotificationsCancelled { number: Some(number), recipient, .. } = fact
             && incidents.webhooks.contains_key(&recipient.object_id())

@@ -15,7 +15,7 @@ use pd_store::sqlite::archive::{OpenError, SqliteArchive, copy_file};
 use super::open;
 
 #[tokio::test]
-async fn reopening_keeps_everything() {
+async fn data_survives_reopening() {
     let folder = tempfile::tempdir().unwrap();
     let closed = Closed { dedup_key: Some("disk".into()), ..Closed::new(1, 0) }.build();
     let kept = event(1, 2, 3, 4);
@@ -31,7 +31,7 @@ async fn reopening_keeps_everything() {
 }
 
 #[tokio::test]
-async fn second_open_is_rejected() {
+async fn archive_cannot_be_opened_while_in_use() {
     let folder = tempfile::tempdir().unwrap();
     let archive = open(folder.path());
     let second = SqliteArchive::open(&folder.path().join("archive.db"), Arc::new(SystemClock::new()));
@@ -41,7 +41,7 @@ async fn second_open_is_rejected() {
 }
 
 #[tokio::test]
-async fn foreign_or_newer_file_is_rejected() {
+async fn non_database_file_or_newer_schema_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("archive.db");
     let try_open = || SqliteArchive::open(&path, Arc::new(SystemClock::new()));
@@ -59,7 +59,7 @@ async fn foreign_or_newer_file_is_rejected() {
 }
 
 #[tokio::test]
-async fn backup_is_complete_and_independent_archive() {
+async fn backup_is_complete_and_unaffected_by_later_writes() {
     let folder = tempfile::tempdir().unwrap();
     let archive = open(folder.path());
     archive.put((1..200).map(|n| Closed::new(n, 0).build()).collect()).await.unwrap();
@@ -113,7 +113,7 @@ async fn memory_archive_returns_injected_failures() {
 }
 
 #[tokio::test]
-async fn the_file_shrinks_after_expiry() {
+async fn archive_file_shrinks_after_expiry() {
     for is_from_earlier_release in [false, true] {
         let folder = tempfile::tempdir().unwrap();
         let length = |name: &str| folder.path().join(name).metadata().map_or(0, |file| file.len());

@@ -1,5 +1,5 @@
 //! The faults that the in-memory store can inject, and how the `JournalStore` contract requires callers to handle
-//! each.
+//! each one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,7 +54,7 @@ async fn append_to_truncated_slot() -> Result<AppendResult, Error> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn truncation_seals_slots_against_appends() {
+async fn append_to_truncated_slot_is_rejected_as_sealed() {
     assert_eq!(append_to_truncated_slot().await, Ok(AppendResult::Sealed));
     mutants::set(Some(Mutant::NoSealOnTruncation));
     let unsealed = append_to_truncated_slot().await;
@@ -103,17 +103,25 @@ async fn delayed_append_loses_slot_to_another_writer() {
     tokio::time::sleep(seconds(10)).await;
     assert_eq!(one.append(&name, Seq(0), entry(0, 20)).await, Ok(AppendResult::Taken(entry(9, 20))));
     let theirs = ReadResult::Run { entries: vec![entry(9, 20)], closed: false };
-    assert_eq!(one.read(&name, Seq(0), 1000).await, Ok(theirs), "written once");
+    assert_eq!(
+        one.read(&name, Seq(0), 1000).await,
+        Ok(theirs),
+        "a delayed write should not overwrite the slot"
+    );
 }
 
 /// If a retried append finds the journal sealed, the first attempt may still have been written.
 #[tokio::test(start_paused = true)]
-async fn sealed_retry_does_not_mean_first_attempt_failed() {
+async fn retried_append_reports_sealed_once_journal_is_dropped() {
     let store = store_with(OpKind::Append, Fault::LostReply).handle(1);
     let name = journal_name("a");
     assert!(store.append(&name, Seq(0), entry(0, 20)).await.is_err());
     assert_eq!(store.close(&name).await, Ok(Seq(1)));
-    assert_eq!(store.append(&name, Seq(0), entry(0, 20)).await, Ok(AppendResult::Appended), "still there");
+    assert_eq!(
+        store.append(&name, Seq(0), entry(0, 20)).await,
+        Ok(AppendResult::Appended),
+        "a retried append should succeed while its entry still exists"
+    );
     assert_eq!(store.drop_closed(&name).await, Ok(()));
     assert_eq!(store.append(&name, Seq(0), entry(0, 20)).await, Ok(AppendResult::Sealed));
 }
@@ -134,7 +142,7 @@ async fn entries_missing_from_short_read_appear_later() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn partitioned_process_fails_until_reconnected() {
+async fn operations_fail_while_process_is_partitioned_from_store() {
     let stalls = |op: &Op| if op.process == 3 { Fault::Stall(seconds(9)) } else { Fault::None };
     let store = MemoryStore::with_faults(stalls, paused_clock());
     let name = journal_name("a");
@@ -160,7 +168,7 @@ async fn partitioned_process_fails_until_reconnected() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn restore_discards_later_and_delayed_writes() {
+async fn restore_discards_newer_and_in_flight_writes() {
     let late = Fault::Late { reported: seconds(1), applied: seconds(1000) };
     let plan = move |op: &Op| if op.at == Seq(4) { late.clone() } else { Fault::None };
     let store = MemoryStore::with_faults(plan, paused_clock());
@@ -176,10 +184,9 @@ async fn restore_discards_later_and_delayed_writes() {
         assert_eq!(journal.append(&name, Seq(n), entry(n + 50, 20)).await, Ok(AppendResult::Appended));
     }
     tokio::time::sleep(seconds(2000)).await;
-    assert_eq!(journal.extent(&name).await.unwrap().next, Seq(4), "delayed writes are lost");
+    assert_eq!(journal.extent(&name).await.unwrap().next, Seq(4), "a restore should discard delayed writes");
 }
 
-/// The same seed and the same operations give the same run.
 #[tokio::test(start_paused = true)]
 async fn same_seed_gives_same_results() {
     async fn one_run(seed: u64) -> Vec<String> {
@@ -214,5 +221,8 @@ fn same_seed_gives_same_faults() {
     assert_eq!(run(1), run(1));
     assert_ne!(run(1), run(2));
     let faults = run(1).into_iter().filter(|fault| *fault != Fault::None).count();
-    assert!((100..200).contains(&faults), "half of them: {faults}");
+    assert!(
+        (100..200).contains(&faults),
+        "about half of the 300 operations should have faults, got {faults}"
+    );
 }

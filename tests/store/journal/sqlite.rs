@@ -93,7 +93,7 @@ async fn store_recovers_from_unclean_shutdown() {
 }
 
 #[tokio::test]
-async fn backup_during_appends_is_point_in_time() {
+async fn backup_during_appends_is_point_in_time_snapshot() {
     let folder = tempfile::tempdir().unwrap();
     let from = folder.path().join("pd.db");
     let to = folder.path().join("backup.db");
@@ -146,12 +146,12 @@ async fn closed_store_can_be_copied() {
         .map(|file| file.unwrap().file_name().into_string().unwrap());
     assert!(
         names.all(|name| !name.contains(".part") && !name.contains("other")),
-        "no unfinished copy remains"
+        "no partial copy should remain"
     );
 }
 
 #[tokio::test]
-async fn second_open_is_rejected() {
+async fn store_cannot_be_opened_while_in_use() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pd.db");
     let store = try_open(&path).unwrap();
@@ -166,7 +166,7 @@ async fn second_open_is_rejected() {
 }
 
 #[tokio::test]
-async fn foreign_or_newer_file_is_rejected() {
+async fn unrelated_file_or_newer_schema_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let path_of = |name: &str| folder.path().join(name);
     let foreign = Connection::open(path_of("foreign.db")).unwrap();
@@ -177,7 +177,7 @@ async fn foreign_or_newer_file_is_rejected() {
         let before = std::fs::read(path_of(name)).unwrap();
         let rejected = try_open(&path_of(name));
         assert!(matches!(rejected, Err(OpenError::Foreign { .. })), "{name}: {rejected:?}");
-        assert!(std::fs::read(path_of(name)).unwrap() == before, "{name} is untouched");
+        assert!(std::fs::read(path_of(name)).unwrap() == before, "{name} should be unchanged");
     }
     drop(try_open(&path_of("newer.db")).unwrap());
     Connection::open(path_of("newer.db")).unwrap().pragma_update(None, "user_version", 99).unwrap();
@@ -197,12 +197,12 @@ async fn missing_entry_is_detected_on_open() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn many_appends_share_a_commit() {
+async fn concurrent_appends_use_group_commit() {
     let folder = tempfile::tempdir().unwrap();
     let store = Arc::new(open(&folder.path().join("pd.db"), Options::default()));
     let names = ["a", "b", "c", "d"].map(journal_name);
     let before = store.commits();
-    // Each slot has its own task, in order, so all of them wait for the writer at the same time.
+    // Create one future per slot, in slot order, so that all appends are queued for the writer at the same time.
     let mut tasks = Vec::new();
     for n in 0..50 {
         for name in &names {
@@ -216,7 +216,7 @@ async fn many_appends_share_a_commit() {
         assert_eq!(result, Ok(AppendResult::Appended));
     }
     let commits = store.commits() - before;
-    assert!((1..=20).contains(&commits), "200 appends took {commits} commits");
+    assert!((1..=20).contains(&commits), "200 appends should take at most 20 commits, got {commits}");
 }
 
 /// A rejected operation does not affect the other operations in its transaction.
@@ -242,7 +242,7 @@ async fn batched_appends_succeed_or_fail_independently() {
     assert!(matches!(results.3, Err(Error::Invalid(_))));
     assert!(matches!(results.4, Err(Error::Invalid(_))));
     assert_eq!(results.5, Ok(AppendResult::Appended));
-    assert!(store.commits() - before <= 2, "at most the first has a commit of its own");
+    assert!(store.commits() - before <= 2, "all appends after the first should share one commit");
 }
 
 #[tokio::test]
@@ -278,7 +278,7 @@ async fn full_store_rejects_appends_until_truncated() {
 }
 
 #[tokio::test]
-async fn the_file_and_its_backup_shrink_after_truncation() {
+async fn database_file_and_backup_shrink_after_truncation() {
     for is_from_earlier_release in [false, true] {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("pd.db");
@@ -356,7 +356,7 @@ async fn idle_store_does_not_modify_files() {
     };
     let before = modified_times();
     for _ in 0..100 {
-        // Followers keep reading.
+        // Simulate followers, which keep reading while the store is idle.
         read_all(&store, &journal_name("a"), 50).await;
         store.journals().await.unwrap();
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -380,7 +380,10 @@ async fn compressed_entries_use_less_space_but_report_original_size() {
     let sizes = "SELECT max(length(body)), sum(length(body)) FROM entry";
     let stored =
         rusqlite::Connection::open(&path).unwrap().query_row(sizes, [], |row| <(i64, i64)>::try_from(row));
-    assert!(matches!(stored, Ok((16_000, ..16_300))), "only the first is as it came: {stored:?}");
+    assert!(
+        matches!(stored, Ok((16_000, ..16_300))),
+        "only the first entry should be stored uncompressed: {stored:?}"
+    );
 
     let store = open(&path, Options::default());
     assert_eq!(store.extent(&log).await.unwrap().bytes, 64_000);

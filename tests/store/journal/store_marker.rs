@@ -6,7 +6,7 @@ use pd_store::journal::{JournalName, JournalStore as _, StoreMarker, StoreUnusab
 use uuid::Uuid;
 
 #[tokio::test]
-async fn markers_are_written_once_and_make_store_unusable() {
+async fn store_is_unusable_while_marked_as_copying_or_moved() {
     let store = MemoryStore::new().handle(0);
     assert_eq!(find_unusable(&store).await, Ok(None));
     let marker =

@@ -99,12 +99,12 @@ impl Request<'_> {
         let (mut event, event_options) =
             opsgenie::create(self.directory(&state), &self.integration, &self.body);
         if event.key.is_empty() {
-            // Use the request ID as the key, so that it still identifies the alert after the request's result has
-            // expired.
+            // Use the request ID as the alert's key, so that clients can still look up the alert by request ID
+            // after the request's result has expired.
             event.key = self.id.to_string();
         }
         let body = event.encode();
-        // Free these before waiting for the intake.
+        // Release the state and the event before waiting for the intake.
         drop((state, event));
         self.store("Create", body, event_options).await
     }
@@ -172,7 +172,7 @@ impl Request<'_> {
     ) -> OpsgenieResult {
         let user = self.field("user");
         let note_text = self.field("note");
-        // Free the parsed body, which takes many times the memory that the intake accounts for.
+        // Free the parsed body, because it uses many times more memory than the intake accounts for.
         self.body = Value::Null;
         if !note_text.is_empty() {
             event_options.notes.push(note(&if user.is_empty() {

@@ -21,8 +21,8 @@ use super::names::tiny_id;
 use super::search::{self, Term};
 use super::{OpsgenieResult, Request, data, invalid_field, not_found};
 
-/// Maximum number of alerts in a tag search. Tags are stored in events, so the search has to read an event for each
-/// alert.
+/// Maximum number of alerts that a tag search examines. Tags are stored in events, so the search has to read an
+/// event for each alert.
 const TAG_SEARCH_MAX: usize = 1_000;
 
 #[derive(Clone, Copy)]
@@ -277,7 +277,8 @@ fn details(custom: &Value) -> Map<String, Value> {
     .collect()
 }
 
-/// Describes status changes only. An alert source should not be able to read who was notified or how.
+/// Returns the text of a log entry, or `None` unless the entry is a status change. An alert source should not be
+/// able to read who was notified or how.
 fn log_text(what: &LogEntryKind) -> Option<&str> {
     Some(match what {
         LogEntryKind::Triggered { .. } => "Alert created",

@@ -31,8 +31,8 @@ impl Request<'_> {
                             "the heartbeat is outside the scope of this key: use a key of its service";
                         return Err(RejectReason::invalid(StatusCode::FORBIDDEN, error));
                     }
-                    // Opsgenie does not report an unknown heartbeat either, and the calling job must not fail
-                    // because of it.
+                    // Accept a ping for an unknown heartbeat, as Opsgenie does, so that the calling job does not
+                    // fail.
                     None => {
                         let key = self.integration.routing_key;
                         let about = format!("ping: {name}");

@@ -1,6 +1,8 @@
-//! Opsgenie's Alert and Heartbeat APIs. A request that changes an alert becomes an event with options, so it stays
-//! in order with the alert's other events, and its response is sent once it is durable. Reads wait until those
-//! events have been decided.
+//! Opsgenie's Alert and Heartbeat APIs.
+//!
+//! A request that changes an alert is stored as an event with options, which keeps it in order with the alert's
+//! other events. The response is sent once the event is durable. Reads wait until the stored events have been
+//! decided.
 
 mod actions;
 mod alerts;
@@ -106,7 +108,7 @@ async fn serve(
     let origin = Origin { via: VIA, key: key(&head.headers, &query) };
     let result = async {
         let integration = inbound.integration(origin.key, StatusCode::UNAUTHORIZED).await?;
-        // Keys of other integration types may only send events.
+        // A key of any other integration type may only send events, so it cannot be used with this API.
         if integration.source_kind() != IntegrationKind::Opsgenie {
             let error =
                 "this is not an Opsgenie API key: create one with `pd integration add SERVICE opsgenie`";

@@ -41,14 +41,15 @@ impl Request<'_> {
         })
     }
 
-    /// Like `position`, but also accepts the ID of the request that created the alert, which is how Apprise refers
-    /// to it.
+    /// Like `position`, but also accepts the ID of the request that created the alert, because Apprise refers to
+    /// alerts by request ID.
     pub(super) async fn position_or_requested(&self) -> Result<Option<AlertPosition>, RejectReason> {
         let is_id = text(&self.query["identifierType"]).eq_ignore_ascii_case("id");
         let Some(request) = self.path.id.parse::<Uuid>().ok().filter(|_| is_id) else {
             return self.position();
         };
-        // A busy server still accepts the request, and treats the ID as an alias.
+        // If the server is too busy to provide the decided state, accept the request anyway and treat the ID as an
+        // alias.
         let state = self.inbound.intake().decided_state().await;
         Ok(state.and_then(|state| state.request_results.get(&request)?.alert.as_ref().ok().copied()))
     }

@@ -1,4 +1,4 @@
-//! Parses the `query` parameter for listing alerts into terms, all of which must match.
+//! Parses the `query` parameter of the alert list into search terms, all of which must match.
 
 use std::sync::LazyLock;
 
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn supported_queries_parse_and_others_are_rejected() {
+    fn only_supported_query_syntax_is_accepted() {
         let expected = vec![
             Term::Open(true),
             Term::Tag("a or b".into()),
@@ -79,7 +79,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn fuzz_queries(query in r#"(status|tag|AND|[:=" ]|\PC){0,60}"#) {
+        fn fuzz_query_never_exceeds_term_limit(query in r#"(status|tag|AND|[:=" ]|\PC){0,60}"#) {
             assert!(parse(&query).unwrap_or_default().len() <= TERMS_MAX);
         }
     }

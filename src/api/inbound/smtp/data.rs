@@ -74,7 +74,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn fuzz_end_of_data(text in "(\r\n|[\r\n.a]){0,30}", piece in 1usize..9) {
+        fn fuzz_end_of_data_is_detected_regardless_of_chunk_size(text in "(\r\n|[\r\n.a]){0,30}", piece in 1usize..9) {
             let whole = read(&text, 100);
             assert_eq!(read(&text, piece), whole);
             let end = format!("\r\n{text}").find("\r\n.\r\n").map(|at| at + 3);

@@ -1,5 +1,5 @@
-//! Tracks how far a client got, so that a session that ends without an email can be reported. It stores nothing
-//! that the client sent, because that could be a password.
+//! Tracks how far a client got, so that a session that ends without an email can be reported. No client input is
+//! stored, because it could contain a password.
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Step {
@@ -13,7 +13,8 @@ pub(super) enum Step {
 }
 
 pub(super) struct Progress {
-    /// `None` if an email or a rejection was reported and no further email has been started.
+    /// The last step that the client reached, or `None` if an email or a rejection was reported and no further
+    /// email has been started.
     step: Option<Step>,
     /// The latest error reply that has not been reported.
     error: Option<String>,
@@ -41,7 +42,8 @@ impl Progress {
         self.error = None;
     }
 
-    /// Describes what happened, or returns `None` if that was already reported. `end` is how the session ended.
+    /// Describes how far the session got, or returns `None` if its outcome was already reported. `end` describes
+    /// how the session ended.
     pub(super) fn unreported(&self, end: &str, has_certificate: bool) -> Option<String> {
         let step = self.step?;
         let name = match step {

@@ -155,8 +155,8 @@ impl Session<'_> {
         self.reset(&format!("250-{name}\r\n250-SIZE {email_bytes_max}\r\n{tls}{always}"))
     }
 
-    /// Accepts every login but grants nothing, because the recipient address is the secret. The username and
-    /// password are not even decoded.
+    /// Handles `AUTH`. Every login succeeds but grants no access, because the recipient address is the only
+    /// credential. The username and password are not even decoded.
     async fn log_in(&mut self, mechanism: u64, has_initial_response: bool) -> io::Result<&'static str> {
         let prompts: &[&str] = match mechanism {
             AUTH_PLAIN => &["334 "],
@@ -191,7 +191,7 @@ impl Session<'_> {
         if !line.ends_with(b"\n") {
             return Err(io::Error::other("the line is too long or unterminated"));
         }
-        // Otherwise a web page could make a browser POST SMTP commands to this port.
+        // Reject HTTP requests. Otherwise, a web page could make a browser POST SMTP commands to this port.
         if line.trim_ascii_end().ends_with(b" HTTP/1.1") {
             return Err(io::Error::other("this port speaks SMTP, not HTTP"));
         }
@@ -282,7 +282,7 @@ impl Session<'_> {
         }
         let recipients = &self.recipients;
         let stored = async {
-            let email = server.inbound.parsemail(collector, from).await?;
+            let email = server.inbound.parse_email(collector, from).await?;
             server.inbound.deliver_email(email, recipients, &*server.replies).await
         };
         if let Err(reason) = stored.await {

@@ -67,8 +67,8 @@ pub(super) async fn metrics(
     respond(rows.into_iter().map(|(key, row)| show(&cx.state, key, row)).collect(), request)
 }
 
-/// Returns the keys of the rows that an incident counts toward. There are several if its policy belongs to several
-/// teams.
+/// Returns the keys of the rows that an incident counts toward. An incident counts toward several rows if its
+/// policy belongs to several teams.
 fn keys(state: &State, selection: &Selection, found: &LoadedIncident, grouping: Grouping) -> Vec<RowKey> {
     let incident = found.incident();
     match grouping {
@@ -77,7 +77,8 @@ fn keys(state: &State, selection: &Selection, found: &LoadedIncident, grouping: 
             selection.teams_of(state, incident.policy).into_iter().map(|team| team_key(state, team)).collect()
         }
         Grouping::Service => {
-            // The service's team, not the incident's: a reassigned incident must stay in its service's row.
+            // Use the service's team rather than the incident's, so that a reassigned incident stays in its
+            // service's row.
             let service = state.services.get(&incident.service);
             let team = service.and_then(|service| state.teams.referrers(service.escalation_policy).next());
             vec![RowKey {

@@ -19,7 +19,7 @@ use self::incidents::Grouping;
 use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 
-/// The fields of [`RowKey`]. A row omits the ones that it is not grouped by.
+/// The fields of [`RowKey`]. A row includes only the fields that it is grouped by.
 const KEY_FIELDS: [&str; 7] =
     ["range_start", "service_name", "service_id", "responder_name", "responder_id", "team_name", "team_id"];
 
@@ -65,7 +65,7 @@ fn mean_seconds(times: &[Duration]) -> Option<u64> {
     mean(times.iter().map(Duration::as_secs).sum(), times.len() as u64)
 }
 
-/// Builds the response with the rows in the requested order. By default, they stay sorted by key.
+/// Builds the response with the rows in the requested order. By default, rows are sorted by key.
 fn respond<Row: Serialize + Default>(
     mut data: Vec<Row>,
     request: AnalyticsRequest,

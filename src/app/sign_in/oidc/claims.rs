@@ -38,7 +38,7 @@ pub(super) struct Claims {
     preferred_username: Option<String>,
     pub(super) name: Option<String>,
     pub(super) zoneinfo: Option<String>,
-    /// Claims that did not fit into the token.
+    /// Claims that the provider left out because they did not fit in the token.
     #[serde(rename = "_claim_names", default)]
     elsewhere: BTreeMap<String, Value>,
     /// All other claims, including the groups claim, whose name is configurable.
@@ -62,7 +62,8 @@ impl OneOrMany {
     }
 }
 
-/// Converts a time claim to a timestamp. It is clamped, so that arithmetic and formatting work on any value.
+/// Converts a time claim to a timestamp. The value is clamped so that arithmetic and formatting cannot fail on
+/// extreme values.
 fn time(seconds: f64) -> Timestamp {
     const YEAR_9999: f64 = 253_370_764_800.0;
     Timestamp::from_millis((seconds.clamp(0.0, YEAR_9999) * 1000.0) as i64)
@@ -87,7 +88,7 @@ pub(super) fn header(token: &str) -> Result<Header, String> {
 }
 
 impl Claims {
-    /// Verifies that one of these keys signed the token, and returns its claims.
+    /// Verifies that the token was signed with one of `keys`, and returns its claims.
     pub(super) fn verified(token: &str, header: &Header, keys: &[Jwk]) -> Result<Self, String> {
         // Leave claim validation to `check`. The library would use the system clock, and its errors omit the
         // offending values.
@@ -150,8 +151,8 @@ impl Claims {
         }
     }
 
-    /// When the user last entered their credentials. Google, GitLab and Dex do not report this, even with
-    /// `max_age`.
+    /// Returns when the user last entered their credentials. Google, GitLab and Dex do not report this time, even
+    /// if the request includes `max_age`.
     pub(super) fn authenticated_at(&self) -> Option<Timestamp> {
         self.auth_time.map(time)
     }
@@ -167,7 +168,8 @@ impl Claims {
         }
     }
 
-    /// Okta has `email` in the token, but `email_verified` only in userinfo.
+    /// Whether `email_verified` is needed but missing. Okta includes `email` in the ID token, but `email_verified`
+    /// only in the userinfo response.
     pub(super) fn lacks_email_verified(&self, settings: &Settings) -> bool {
         self.email_verified.is_none() && !settings.trust_email
     }

@@ -1,7 +1,7 @@
 //! Single sign-on with OpenID Connect, using the authorization code flow with PKCE.
 //!
-//! The server stores nothing between the two requests. The state, nonce and verifier are derived from a secret in
-//! the browser's cookie.
+//! The server stores nothing between the request that starts a sign-in and the provider's callback. The state,
+//! nonce and PKCE verifier are derived from a secret in the browser's cookie.
 
 mod claims;
 mod provider;
@@ -40,8 +40,8 @@ const COOKIE_PREFIX: &str = "pd_oidc_";
 const COOKIES_MAX: usize = 5;
 /// How long a user has to complete the sign-in at the identity provider.
 const LIFETIME: Duration = Duration::from_secs(15 * 60);
-/// Sent as `max_age` on re-authentication. It leaves the user half of `RECENT_SIGN_IN` to finish the action that
-/// required it.
+/// The `max_age` to send when a user must authenticate again. It is half of `RECENT_SIGN_IN`, which leaves the user
+/// the other half to finish the action that required a recent sign-in.
 const MAX_AGE: Duration = Duration::from_mins(5);
 const NAME_CHARS_MAX: usize = 100;
 
@@ -78,8 +78,8 @@ fn cookie_name(state: &str) -> String {
     COOKIE_PREFIX.chars().chain(state.chars().filter(char::is_ascii_alphanumeric).take(8)).collect()
 }
 
-/// Treats the browser as using HTTPS if `public_url` does. The provider redirects to `public_url`, regardless of
-/// what a proxy reports about this request.
+/// Marks the browser as using HTTPS if `public_url` is an HTTPS URL. The provider redirects the browser to
+/// `public_url`, so that scheme applies regardless of what a proxy reports about this request.
 fn at_public_url(mut browser: Browser) -> Browser {
     browser.is_https |= browser.links.external_url("").starts_with("https:");
     browser
@@ -122,7 +122,7 @@ pub(super) async fn start(browser: Browser, Query(start): Query<StartParams>) ->
         Err(error) => return failure_page(&browser, &error),
     };
     let mut response = (StatusCode::SEE_OTHER, [(header::LOCATION, url)]).into_response();
-    // Browsers send the oldest cookie first.
+    // Remove the oldest unfinished sign-ins to stay within `COOKIES_MAX`. Browsers send the oldest cookie first.
     let unfinished: Vec<_> = browser.cookie_names().filter(|name| name.starts_with(COOKIE_PREFIX)).collect();
     for name in unfinished.iter().rev().skip(COOKIES_MAX - 1).take(COOKIES_MAX) {
         response = browser.remove_cookie(response, name);
@@ -206,7 +206,8 @@ async fn sign_in(
     Ok(browser.finish_sign_in(&session_secret, if attempt.connect { PROFILE_PAGE } else { &attempt.next }))
 }
 
-/// A user who has lost all groups must not keep their role through older sessions, tokens or sign-in codes.
+/// Demotes a user who is no longer in any mapped SSO group to observer. Otherwise the user would keep their role
+/// through existing sessions, tokens or sign-in codes.
 async fn demote(deps: &Deps, identity: &Identity) {
     let Some(id) = identity.user_to_demote(&deps.incidents.borrow()) else { return };
     let change = Box::new(UserChange { role: Some(Role::Observer), ..UserChange::default() });
@@ -246,7 +247,8 @@ async fn verified_claims(
     let user_info = if claims.needs_user_info(settings) {
         provider.user_info(&tokens).await?
     } else if claims.lacks_email_verified(settings) {
-        // Only a first sign-in needs it, so a failure must not lock out linked users.
+        // Only a first sign-in needs `email_verified`, so ignore a failed request instead of locking out users
+        // whose accounts are already linked.
         provider.user_info(&tokens).await.unwrap_or_default()
     } else {
         None

@@ -23,8 +23,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const REQUESTS_MAX: usize = 16;
 const RELOAD_EVERY: Duration = Duration::from_hours(1);
-/// Providers rotate keys without notice. A token with an unknown key triggers a reload, but at most once per this
-/// interval.
+/// Minimum interval between early reloads of the signing keys. Providers rotate keys without notice, so a token
+/// signed with an unknown key triggers a reload before the cache expires.
 const RELOAD_EARLY_EVERY: Duration = Duration::from_secs(5 * 60);
 
 pub struct Provider {
@@ -66,7 +66,8 @@ impl Metadata {
     pub(super) fn scopes_for<'a>(&self, settings: &'a Settings) -> Vec<&'a str> {
         let mut scopes = vec!["openid"];
         scopes.extend(settings.scopes.iter().map(String::as_str).filter(|scope| *scope != "openid"));
-        // Dex and Okta send groups only with this scope, while others reject a scope that they do not know.
+        // Request the `groups` scope only if the provider advertises it. Dex and Okta send no groups without it,
+        // but other providers reject unknown scopes.
         let is_supported = self.scopes_supported.iter().flatten().any(|scope| scope == "groups");
         if is_supported && !settings.roles.is_empty() && !scopes.contains(&"groups") {
             scopes.push("groups");
@@ -82,7 +83,7 @@ pub(super) struct Tokens {
 }
 
 impl Provider {
-    /// Does not contact the provider, so that the server can start while the provider is down.
+    /// Creates the client without contacting the provider, so that the server can start while the provider is down.
     ///
     /// # Errors
     /// Returns an error if the client secret or the system's certificates cannot be read.
@@ -116,7 +117,7 @@ impl Provider {
         }
     }
 
-    /// Like `published`, but reloads if no cached key has this ID.
+    /// Like `published`, but reloads the keys if no cached key has the ID `key_id`.
     pub(super) async fn published_with(&self, key_id: Option<&str>) -> Result<Arc<Published>, SignInError> {
         let cached = self.published().await?;
         let now = self.clock.monotonic();
@@ -131,7 +132,7 @@ impl Provider {
     async fn load(&self) -> Result<Arc<Published>, SignInError> {
         #[derive(Deserialize)]
         struct KeySet {
-            /// Parsed one by one, so that a key of an unknown type does not invalidate the others.
+            /// The keys are parsed individually, so that a key of an unknown type does not invalidate the others.
             keys: Vec<serde_json::Value>,
         }
         let issuer = &self.settings.issuer;

@@ -7,7 +7,7 @@ use pd_domain::user::Role;
 use url::{Host, Url};
 
 pub(super) const GOOGLE: &str = "https://accounts.google.com";
-/// Ordered from most to least privileged.
+/// The roles that groups can be mapped to, from most to least privileged.
 const ROLES: [(&str, Role); 4] = [
     ("admin", Role::Admin),
     ("user", Role::User),
@@ -20,7 +20,7 @@ pub struct Settings {
     /// The issuer URL, exactly as configured. A trailing slash is significant.
     pub issuer: String,
     pub client_id: String,
-    /// `None` for a public client.
+    /// The file that contains the client secret, or `None` for a public client.
     pub client_secret_file: Option<PathBuf>,
     /// The provider's name on the sign-in button.
     pub name: String,
@@ -35,7 +35,8 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Returns `None` if the section is absent or invalid. Errors are reported through `section`.
+    /// Reads the settings, or returns `None` if the section is absent or invalid. Errors are reported through
+    /// `section`.
     pub fn read(section: &mut Section<'_, '_>, public_url: Option<&Url>) -> Option<Self> {
         let issuer = section.text("issuer", issuer);
         let client_id = section.text("client_id", non_empty);

@@ -1,9 +1,9 @@
 //! Parses a user-entered point in time. The parser is pure, so table-driven tests can document what each input
 //! means.
 //!
-//! Each word supplies one part, such as a day, a time of day or a zone. Missing parts are filled in from the next
-//! matching time, or from the most recent one for searches. Ambiguous input is rejected with an error that names
-//! both interpretations.
+//! Each word supplies one part, such as a day, a time of day or a zone. If parts are missing, the input resolves to
+//! the next matching time, or to the most recent one for searches. Ambiguous input is rejected with an error that
+//! names both interpretations.
 
 use jiff::ToSpan as _;
 use jiff::civil::{Date, DateTime, Time, Weekday};
@@ -14,7 +14,7 @@ use super::words::{self, Day, TimeOfDay};
 use crate::time::Timestamp;
 use crate::zone::Zone;
 
-/// Which occurrence to choose when the input matches several times.
+/// Which occurrence to choose when the input matches more than one point in time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Direction {
     /// The first occurrence after this instant, for start and end times. A duration such as `3h` counts forward
@@ -22,8 +22,8 @@ pub enum Direction {
     Ahead(Timestamp),
     /// The most recent occurrence, for searches. A duration such as `3h` counts backward.
     Back,
-    /// Like `Back`, but a date without a year resolves to the nearest occurrence. For searches that may include the
-    /// future.
+    /// Like `Back`, but a date without a year resolves to the nearest occurrence. Used for searches that may
+    /// include the future.
     Near,
 }
 
@@ -278,7 +278,7 @@ impl TimeParts {
             let hint = "use 0:00 for the start of the day, or 24:00 for the end";
             return Err(time_error(format!("`{typed}` could mean the start or the end of that day"), hint));
         }
-        // In `tomorrow 9:00 Asia/Tokyo`, `tomorrow` is relative to the user's own zone.
+        // In `tomorrow 9:00 Asia/Tokyo`, `tomorrow` is relative to the date in the user's time zone, not in Tokyo.
         let today = Zone::from(own.clone()).civil(now).date();
         let wall = LocalClock { zone: self.zone.take().unwrap_or_else(|| own.clone()), now, typed };
         match self.day {
@@ -361,8 +361,8 @@ impl TimeParts {
             let civil = self.civil(date);
             let moments = wall.moments(civil).into_iter().filter(is_toward);
             let Some(at) = (if step > 0 { moments.min() } else { moments.max() }) else { continue };
-            // If the day is in the current week, `next` is ambiguous: some people mean that day, and others the
-            // week after.
+            // If the weekday falls in the current week, `next` is ambiguous: some people mean this week's
+            // occurrence, and others mean next week's.
             if self.weekday_choice == Some(WeekdayChoice::Next)
                 && date.iso_week_date().week() == today.iso_week_date().week()
             {

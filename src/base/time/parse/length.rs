@@ -31,7 +31,7 @@ pub fn length(typed: &str) -> Result<Duration, String> {
         .ok_or_else(|| EXPECTED.to_owned())
 }
 
-/// Parses a span. Text that contains a colon is excluded, because users mean it as a time of day.
+/// Parses a span. Text that contains a colon is rejected, because users intend it as a time of day.
 pub(super) fn span(text: &str) -> Option<Span> {
     (!text.contains(':')).then(|| text.parse().ok()).flatten()
 }

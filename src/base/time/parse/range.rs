@@ -10,10 +10,10 @@ use crate::time::Timestamp;
 
 const SEPARATORS: [&str; 7] = ["...", "..", "…", "–", " - ", " to ", " until "];
 const DAY: Duration = Duration::from_hours(24);
-/// If a start date without a year would be further ahead than this, it is taken to mean a day in the last few
-/// weeks.
+/// If the next occurrence of a start date without a year is further ahead than this, the date is taken to mean its
+/// occurrence in the last few weeks.
 const AHEAD_MAX: Duration = Duration::from_hours(330 * 24);
-/// A range longer than this whose end has no year was most likely typed backward.
+/// If a range is longer than this and its end has no year, its start and end were most likely swapped.
 const LENGTH_MAX: Duration = Duration::from_hours(300 * 24);
 
 type Range = (Timestamp, Timestamp);
@@ -22,7 +22,7 @@ impl TimeParser {
     /// Parses a range or a single day. If the end has no time of day, the whole last day is included.
     ///
     /// # Errors
-    /// Returns an error if either time is invalid or the range runs backward.
+    /// Returns an error if either time is invalid, or if the end is not after the start.
     pub fn range(&self, typed: &str) -> Result<Range, TimeError> {
         if let Some(week) = self.week(typed) {
             return Ok(week);
@@ -104,7 +104,7 @@ fn split(typed: &str) -> Option<(&str, &str)> {
 
 fn split_at_hyphen(typed: &str) -> Option<(&str, &str)> {
     let (first, last) = typed.split_once('-')?;
-    // In `2-6pm`, the start would be read as 02:00.
+    // Reject ranges like `2-6pm`, whose start would be misread as 02:00.
     let lacks_am_pm = last.to_lowercase().ends_with("pm") && !first.to_lowercase().ends_with('m');
     (!first.is_empty() && !last.contains('-') && !lacks_am_pm).then_some((first, last))
 }

@@ -177,7 +177,7 @@ fn ambiguous_or_invalid_time_is_rejected_with_hint() {
 }
 
 #[test]
-fn daylight_saving_transitions_are_handled() {
+fn parser_accounts_for_skipped_and_repeated_dst_hours() {
     // The clocks go from 02:00 to 03:00 on 28 March, and from 03:00 back to 02:00 on 31 October.
     for typed in ["2027-03-28 02:30", "tomorrow 2:30", "2:30", "sunday 2:30"] {
         let error = parse_and_format(typed, "2027-03-27T11:00:00Z", true).expect_err(typed);
@@ -213,7 +213,7 @@ fn formatted_time_can_be_parsed_back() {
 }
 
 #[test]
-fn end_time_resolves_after_start() {
+fn end_time_is_interpreted_relative_to_start_time() {
     let zone = Zone::from(berlin());
     let parser = TimeParser::new(zone.clone(), at(FRIDAY));
     for (start, end, span) in [
@@ -257,7 +257,7 @@ fn parses_common_duration_formats() {
 }
 
 #[test]
-fn time_of_day_accepts_only_plain_times() {
+fn time_of_day_parser_rejects_dates_and_time_zones() {
     for (typed, expected) in [("22:00", "22:00"), ("10pm", "22:00"), ("10 PM", "22:00"), ("7", "07:00")] {
         assert_eq!(time_of_day(typed).unwrap().strftime("%H:%M").to_string(), expected);
     }
@@ -267,7 +267,7 @@ fn time_of_day_accepts_only_plain_times() {
 }
 
 #[test]
-fn range_includes_whole_last_day_unless_time_is_given() {
+fn date_range_includes_entire_last_day_unless_time_is_given() {
     let zone = Zone::from(berlin());
     let parser = TimeParser::new(zone.clone(), at(FRIDAY));
     for (typed, expected) in [
@@ -302,7 +302,7 @@ fn range_includes_whole_last_day_unless_time_is_given() {
 }
 
 #[test]
-fn backwards_range_suggests_the_reverse() {
+fn reversed_range_swaps_start_and_end() {
     let parser = TimeParser::new(Zone::from(berlin()), at(FRIDAY));
     for typed in ["jan 8..jan 4", "Jan 8-4", "2027-01-08 to 2027-01-04"] {
         assert_eq!(parser.reversed_range(typed), parser.range("jan 4..jan 8").ok(), "{typed}");

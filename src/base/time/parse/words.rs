@@ -60,7 +60,7 @@ pub(super) enum Day {
     Yearly(i8, i8),
 }
 
-/// Splits text into words. `9 pm` becomes a single word, and the `T` in an ISO 8601 timestamp starts a new one.
+/// Splits text into words. `9 pm` becomes a single word, and the `T` in an ISO 8601 timestamp starts a new word.
 pub(super) fn split(text: &str) -> Vec<String> {
     let text = text.replace('[', " [").replace(',', " ");
     let mut words: Vec<String> = Vec::new();
@@ -123,7 +123,7 @@ pub(super) fn clock(word: &str) -> Option<TimeOfDay> {
     Some(TimeOfDay { time, is_next_day, has_am_pm: am_pm.is_some(), offset })
 }
 
-/// Parses a bare number as an hour. Use this only when the context shows that it is one.
+/// Parses a bare number as an hour. Use this only when the context shows that the number is an hour.
 pub(super) fn hour(word: &str) -> Option<TimeOfDay> {
     number(word).and_then(|_| clock(&format!("{word}:00")))
 }

@@ -32,8 +32,8 @@ const LIFETIME_DEFAULT: Duration = Duration::from_secs(3600);
 const LIFETIME_MAX: Duration = Duration::from_secs(24 * 3600);
 /// Backoff between failed token requests.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(30));
-/// Minimum time between discarding tokens, so that a relay that rejects every token causes at most one request per
-/// interval.
+/// Minimum interval between discarding one token and the next. If a relay rejects every token, this limits token
+/// requests to one per interval.
 const DISCARD_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Why an access token could not be obtained.
@@ -51,7 +51,7 @@ pub struct TokenSource {
     user: String,
     client: ProviderClient,
     clock: SharedClock,
-    /// Locked during a request, so that concurrent emails share its result.
+    /// Stays locked during a token request, so that concurrent sends share the result of one request.
     cache: Mutex<Cache>,
 }
 
@@ -73,7 +73,8 @@ struct Token {
 
 /// A new refresh token that could not be written to its file.
 struct UnsavedRefreshToken {
-    /// The token that is stored in the file. If the file changes, an administrator has supplied a new token.
+    /// The old refresh token, which is still in the file. If the file no longer contains this value, an
+    /// administrator has supplied a new token.
     replaces: String,
     value: String,
 }
@@ -118,7 +119,7 @@ impl TokenSource {
         })
     }
 
-    /// Forgets a token that a relay has rejected. Returns whether another token is worth trying.
+    /// Discards a token that a relay has rejected. Returns whether the caller should retry with a new token.
     pub(super) async fn discard(&self, rejected: &str) -> bool {
         let mut cache = self.cache.lock().await;
         if cache.token.as_ref().is_none_or(|token| *token.value != *rejected) {
@@ -214,8 +215,11 @@ impl TokenSource {
 
 type Form = Vec<(&'static str, String)>;
 
-/// Saves a newly issued refresh token to its file. Microsoft issues a new one with each access token, and the one
-/// in the file expires after 90 days. Returns the new token if it could not be saved and must be kept in memory.
+/// Saves a newly issued refresh token to its file. Returns the new token if it could not be saved and must be kept
+/// in memory.
+///
+/// Microsoft issues a new refresh token with each access token, and the old refresh token in the file expires after
+/// 90 days.
 fn save_refresh_token(
     file: &Path,
     stored: String,

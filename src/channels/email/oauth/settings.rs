@@ -148,7 +148,8 @@ fn provider(text: &str) -> Result<Provider, String> {
     }
 }
 
-/// Validates a tenant. The allowed characters are restricted because it becomes a URL path segment.
+/// Validates a tenant ID or domain. Only a few characters are allowed, because the value is used as a URL path
+/// segment.
 fn tenant(text: &str) -> Result<String, String> {
     let is_allowed = |character: char| character.is_ascii_alphanumeric() || matches!(character, '-' | '.');
     if text.starts_with(|first: char| first.is_ascii_alphanumeric()) && text.chars().all(is_allowed) {
@@ -184,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn provider_defaults_apply_and_invalid_settings_are_reported() {
+    fn provider_defaults_are_applied_and_invalid_settings_are_rejected() {
         let microsoft = "provider = 'microsoft', tenant = 'example.com', client_id = 'id'";
         for (keys, expected) in [
             (

@@ -45,7 +45,7 @@ fn rejections_are_classified_by_cause() {
         (Phase::Auth, "535", Configuration(Login)),
         (Phase::Email, "530 5.7.0 Must issue a STARTTLS command first", Configuration(Tls)),
         (Phase::Rcpt, "421 4.7.0 TLS required for RCPT domain, closing connection.", Configuration(Tls)),
-        // Relaying.
+        // The relay denies relaying.
         (Phase::Rcpt, "554 5.7.1 <ann@example.com>: Relay access denied", Configuration(Relaying)),
         (Phase::Rcpt, "454 4.7.1 <ann@example.com>: Relay access denied", Configuration(Relaying)),
         (

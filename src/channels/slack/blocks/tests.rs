@@ -27,7 +27,7 @@ fn button(action: &str, label: &str) -> Value {
 }
 
 #[test]
-fn a_page_has_facts_details_links_and_buttons() {
+fn incident_message_includes_summary_details_links_and_buttons() {
     let event = json!({
         "links": [{"href": "https://wiki.example.com/disk?a=1&b=2", "text": "Runbook <!here>"}],
         "images": [
@@ -119,7 +119,7 @@ fn message_never_exceeds_slack_limits() {
 }
 
 #[test]
-fn the_longest_template_leaves_room_for_buttons() {
+fn oversized_template_text_still_leaves_room_for_buttons() {
     let about = (1..=200).map(|n| fixture::about(n, "disk full")).collect();
     let page = Message { text: Some("💥\"".repeat(10_000).into()), ..fixture::message_about(about) };
     let blocks = message(&page, true)["blocks"].to_string();

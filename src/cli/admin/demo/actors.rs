@@ -47,7 +47,7 @@ pub(super) struct Actors {
     primary_schedule_id: String,
 }
 
-/// Sets up the team, its tokens and an override.
+/// Creates the team, a token for each user, and an override.
 pub(super) async fn prepare(session: &Session, contexts: &Path, pace: Pace) -> anyhow::Result<Actors> {
     let contexts = Contexts::load(contexts)?;
     let name = contexts.current().unwrap_or("local").to_owned();
@@ -247,8 +247,8 @@ impl Actors {
         }
     }
 
-    /// Returns the incident's ID, or `None` if it does not exist yet. An event is accepted before its incident is
-    /// opened.
+    /// Returns the incident's ID, or `None` if the incident does not exist yet. That can happen because the server
+    /// accepts an event before it opens the incident.
     async fn incident_id(&self, key: String) -> anyhow::Result<Option<String>> {
         match self.owner.find_incident(&key).await {
             Ok(incident) => Ok(Some(incident.into_inner().head.id)),

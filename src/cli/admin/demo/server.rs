@@ -18,7 +18,8 @@ use tokio::sync::oneshot;
 
 /// How long to wait for the server to start listening.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long to wait for a server that failed to start listening to exit, before assuming that it is hung.
+/// How long to wait for the server to exit after it has failed to start listening. After this time, it is assumed
+/// to be hung.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long to wait for a graceful shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -70,7 +71,7 @@ impl Server {
         fs::write(&config, "# The demo uses the default settings.\n")
             .context("cannot write the demo configuration")?;
         let log = File::create(folder.0.join("log")).context("cannot create the demo log file")?;
-        // The server prints pages to its terminal, so without one no page would be delivered.
+        // The server prints pages to its terminal, so it needs a pseudo-terminal to deliver any pages.
         let (ours, theirs) = open_pty().context("cannot create a terminal for the server")?;
         let mut command = Command::new(std::env::current_exe().context("cannot locate the pd binary")?);
         command
@@ -84,7 +85,8 @@ impl Server {
             .stdin(Stdio::null())
             .stdout(theirs)
             .stderr(log)
-            // Keep Ctrl-C from reaching the server. The demo handles it and then stops the server.
+            // Use a separate process group so that Ctrl-C does not reach the server. The demo handles Ctrl-C and
+            // then stops the server.
             .process_group(0)
             .kill_on_drop(true);
         let child = command.spawn().context("cannot start the server")?;
@@ -128,8 +130,8 @@ impl Server {
     }
 }
 
-/// Returns whether the server reports that it is listening before it exits. Later output is read and discarded, so
-/// that the server never blocks on a write.
+/// Waits for the server to report that it is listening, and returns `false` if it exits first. Later output is read
+/// and discarded, so that the server never blocks on a write.
 async fn starts_listening(terminal: File) -> bool {
     let (tx, rx) = oneshot::channel();
     let mut tx = Some(tx);
@@ -140,7 +142,7 @@ async fn starts_listening(terminal: File) -> bool {
             if String::from_utf8_lossy(&line).contains(" listening on ")
                 && let Some(tx) = tx.take()
             {
-                // The receiver may have timed out.
+                // Sending fails if the receiver has already timed out, which is harmless.
                 let _ = tx.send(());
             }
             line.clear();

@@ -45,13 +45,13 @@ pub(super) enum StepAction {
     /// Triggers the given number of events, each with its own numbered dedup key and source.
     Storm(&'static Problem, usize),
     Acknowledge(&'static str, &'static Problem),
-    /// A user takes the lead.
+    /// A user becomes the incident's lead.
     Lead(&'static str, &'static Problem),
     Bridge(&'static str, &'static Problem, &'static str),
     /// A user requests these responders.
     RequestHelp(&'static str, &'static Problem, [&'static str; 2]),
     Join(&'static str, &'static Problem),
-    /// A user merges the second problem's incident into the first.
+    /// A user merges the second problem's incident into the first problem's incident.
     Merge(&'static str, &'static Problem, &'static Problem),
     Update(&'static str, &'static Problem, &'static str),
     /// The first user leaves a note, and the second takes over the primary schedule.
@@ -62,7 +62,7 @@ pub(super) enum StepAction {
     Postmortem(&'static Problem),
     /// Pings the heartbeat.
     Ping,
-    /// Waits until the incident is at this level.
+    /// Waits until the incident reaches this escalation level.
     AwaitLevel(&'static Problem, u8),
     /// Waits until the heartbeat is missed.
     AwaitMissedPing,
@@ -73,7 +73,7 @@ pub(super) struct Step {
     /// The earliest time at which the step runs, in seconds after the start at normal speed.
     pub(super) at: u64,
     pub(super) action: StepAction,
-    /// Shown when the action is done.
+    /// The text that is shown when the action has completed.
     pub(super) text: &'static str,
 }
 

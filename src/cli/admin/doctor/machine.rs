@@ -25,7 +25,8 @@ pub(super) fn check_all(session: &Session) -> Vec<Finding> {
     findings
 }
 
-/// Checks the outage buffer in the default data directory, because a stopped server cannot report on it.
+/// Checks the outage buffer in the default data directory. The buffer is read directly, because a stopped server
+/// cannot report on it.
 fn stopped_buffer(session: &Session) -> Option<Finding> {
     let data = InstallationArgs::default().data(session).ok()?;
     let events = offline::buffered_events(&data).ok().filter(|events| *events > 0)?;
@@ -157,8 +158,8 @@ fn spool(session: &Session) -> Finding {
     }
 }
 
-/// Checks that the local time zone can be determined. The rules for all zones are built in, so only its name is
-/// needed.
+/// Checks that the local time zone can be determined. The rules for all zones are built in, so only the zone's name
+/// is needed.
 fn zones() -> Finding {
     match TimeZone::try_system() {
         Ok(zone) => {

@@ -24,7 +24,7 @@ const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(2);
 const SLOW_RESPONSE: Duration = Duration::from_secs(1);
 /// Age in seconds after which pending work is overdue.
 const OVERDUE_SECONDS: f64 = 60.0;
-/// A server that has been down this long was probably removed on purpose.
+/// Downtime after which a server is assumed to have been removed on purpose.
 const REMOVED_AFTER: Duration = Duration::from_hours(24);
 /// Maximum number of `pd check` findings to include in the report.
 const CHECK_FINDINGS_MAX: usize = 10;
@@ -65,7 +65,7 @@ fn timeouts(session: &Session) -> Timeouts {
     Timeouts { attempt: session.global.timeout, total: Duration::ZERO }
 }
 
-/// Checks whether a single URL responds, and how quickly. The flag is `true` if it responded.
+/// Checks whether a single URL responds, and how quickly. Returns the finding and whether the URL responded.
 async fn check_url(session: &Session, target: Target) -> (Finding, bool) {
     let shown = target.display_urls();
     let client = match session.client_with(target, timeouts(session)) {
@@ -270,8 +270,8 @@ fn status_findings(status: &Status) -> Vec<Finding> {
     findings
 }
 
-/// Checks the outage buffer of every server. Other servers are known only from their last report, which they cannot
-/// update during an outage.
+/// Checks the outage buffer of every server. For other servers, the data comes from their last status report and
+/// may be stale, because they cannot update that report during an outage.
 fn outage_buffers(status: &Status) -> Vec<Finding> {
     let peers = status.processes.iter().map(|report| &report.process);
     let servers =
@@ -416,8 +416,8 @@ fn store(store: &Store) -> Finding {
     }
 }
 
-/// Reports providers that have a problem. This is a failure if the channel has no working provider left, and a
-/// warning otherwise. Email relays are tested separately.
+/// Reports providers that have a problem. A finding is a failure if the provider's channel has no working provider
+/// left, and a warning otherwise. Email relays are tested separately.
 fn providers(providers: &[Provider]) -> Vec<Finding> {
     let all = providers.iter().filter(|provider| provider.channel != "email");
     let finding = |provider: &Provider| {

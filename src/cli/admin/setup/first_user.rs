@@ -1,5 +1,5 @@
-//! On first start, the server creates a placeholder user whose only contact method is the console. `pd setup` turns
-//! this user into the person who is running the setup.
+//! Handles the placeholder user that the server creates on first start, whose only contact method is the console.
+//! `pd setup` turns this user into the account of the person who is running the setup.
 
 use pd_client::{Client, Typed};
 use pd_commands::lookup;
@@ -15,10 +15,12 @@ const OWN_SERVICE: &str = "pd";
 const FIRST_POLICY: &str = "default";
 const CONSOLE: &str = "console";
 
-/// The placeholder user from the first start, as long as it is still the last resort and nobody has taken it over.
+/// The placeholder user that was created on first start, provided that it is still the last resort and nobody has
+/// taken it over.
 pub(super) struct FirstUser {
     user: Typed<User>,
-    /// Whether the person takes over this user, because they do not have an account yet.
+    /// Whether the person running the setup takes over the placeholder user. This is the case if they do not have
+    /// an account yet.
     is_taken_over: bool,
 }
 
@@ -40,7 +42,8 @@ impl FirstUser {
         if !with_address(&user.email).is_some_and(has_console_only) {
             return Ok(None);
         }
-        // If the user already has the person's address, an earlier setup was interrupted after renaming it.
+        // If the placeholder already has the person's email address, an earlier setup renamed it and was then
+        // interrupted.
         let is_taken_over =
             with_address(&person.email).is_none() || user.email.eq_ignore_ascii_case(&person.email);
         Ok(Some(Self { user, is_taken_over }))
@@ -61,8 +64,8 @@ impl FirstUser {
         })
     }
 
-    /// Gives the user the person's name and email. Call this before creating the team, so that the plan matches
-    /// this user.
+    /// Gives the placeholder user the person's name and email. Call this before creating the team, so that the
+    /// person in the plan is matched to this user.
     pub(super) async fn rename(&self, client: &Client, person: &file::User) -> anyhow::Result<()> {
         if self.is_taken_over {
             let update = UserUpdate {
@@ -75,16 +78,15 @@ impl FirstUser {
         Ok(())
     }
 
-    /// Removes the user's console contact method if it was taken over, and otherwise makes the person the last
-    /// resort. Call this once the person has contact methods.
+    /// Completes the handover. If the placeholder user was taken over, removes its console contact method.
+    /// Otherwise, makes the person the last resort. Call this after the person's contact methods have been created.
     pub(super) async fn finish(&self, client: &Client, person: &file::User) -> anyhow::Result<()> {
         if !self.is_taken_over {
             last_resort::choose(client, lookup::id(client, pd_base::kind::Kind::User, &person.email).await?)
                 .await?;
             return Ok(());
         }
-        // Delivery to the console always succeeds, so it would count as reaching the person even while they are
-        // asleep.
+        // Delivery to the console always succeeds, so a page would count as delivered even if the person is asleep.
         for method in &self.user.contact_methods {
             client
                 .execute(endpoints::DELETE_CONTACT_METHOD.call_at((&self.user.head.id, &method.id)))
@@ -99,8 +101,8 @@ pub(super) fn has_console_only(user: &file::User) -> bool {
     !methods.is_empty() && methods.iter().all(|method| method.kind == CONSOLE)
 }
 
-/// Returns the `pd` service switched to the team's escalation policy, or `None` if its policy has already been
-/// changed.
+/// Returns a copy of the `pd` service that uses the team's escalation policy, or `None` if the service's policy has
+/// already been changed.
 pub(super) fn own_service(existing: &Configuration, policy: &str) -> Option<Service> {
     let own = existing
         .services

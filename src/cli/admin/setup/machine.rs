@@ -71,8 +71,8 @@ pub(super) fn sign_in(session: &mut Session, args: &InstallationArgs) -> anyhow:
     if state == TokenState::Pending { Err(not_running().into()) } else { Ok(()) }
 }
 
-/// Checks that `--config` belongs to the server in the current context. The context takes precedence, so otherwise
-/// the wrong server would be set up.
+/// Checks that the `--config` file belongs to the server in the current context. The context takes precedence over
+/// `--config`, so a mismatch would set up the wrong server.
 fn check_same_server(session: &mut Session, args: &InstallationArgs) -> anyhow::Result<()> {
     if !args.has_explicit_config_file() {
         return Ok(());
@@ -80,7 +80,7 @@ fn check_same_server(session: &mut Session, args: &InstallationArgs) -> anyhow::
     let config = args.load_config()?;
     let urls = session.target()?.urls;
     let matches_config = |url: &Url| {
-        // With port 0, the file does not say where the server listens.
+        // With port 0, the actual port is unknown, so any port matches.
         [Some(0), url.port_or_known_default()].contains(&Some(config.listen.port()))
             || config.public_url.as_ref() == Some(url)
     };
@@ -103,8 +103,8 @@ pub(super) fn local_url(config: &Config) -> Url {
     config.public_url.clone().filter(|_| config.is_https()).unwrap_or_else(|| base_url(config, config.listen))
 }
 
-/// Returns the configuration file of the client's server, if the server runs on this machine and the file is
-/// writable.
+/// Returns the configuration file of the server that the client is connected to, if that server runs on this
+/// machine and the file is writable.
 pub(super) fn config_file(args: &InstallationArgs, client: &Client) -> Option<PathBuf> {
     let file = args.config_file()?;
     let config = args.load_config().ok()?;
@@ -136,7 +136,7 @@ pub(super) async fn become_owner(session: &mut Session, client: &Client, email: 
     Ok(())
 }
 
-/// Changes the context that the client uses, if it uses one.
+/// Applies `change` to the client's context. Does nothing if the client does not use a context.
 pub(super) fn change_context(
     session: &mut Session,
     client: &Client,

@@ -87,8 +87,8 @@ impl ServerSettings {
         self.replace(&self.file, &self.before, 0o777)
     }
 
-    /// Replaces the file at `path`. It gets the configuration file's owner and permissions (limited to `mask`), so
-    /// that the server can read it.
+    /// Replaces the file at `path`. The new file gets the configuration file's owner and permissions (limited to
+    /// `mask`), so that the server can read it.
     fn replace(&self, path: &Path, text: &str, mask: u32) -> anyhow::Result<()> {
         let write = || {
             let metadata = fs::metadata(&self.file)?;
@@ -138,8 +138,8 @@ impl ServerSettings {
         Ok(())
     }
 
-    /// Adds the topic's private IP addresses to the allowlist, because the server does not send to private
-    /// addresses otherwise.
+    /// Adds the ntfy server's private IP addresses to the allowlist, because `pd` blocks private addresses by
+    /// default.
     fn allow_ntfy(&mut self, topic: &Url) {
         let addresses =
             topic.socket_addrs(|| None).unwrap_or_default().into_iter().map(|address| address.ip());

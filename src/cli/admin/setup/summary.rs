@@ -5,7 +5,7 @@ use pd_base::zone::Zone;
 use pd_commands::output::escape;
 use pd_wire::configuration::{Configuration, DurationValue, Layer, Policy, Schedule, Service, User};
 
-/// The channels that new users can have, but that cannot send anything until the server has a provider for them.
+/// The channels that setup can configure for new users, but that only work once the server has a provider for them.
 const NEED_PROVIDER: [&str; 3] = ["email", "sms", "phone"];
 
 pub(super) fn describe(plan: &Configuration) -> String {
@@ -22,7 +22,7 @@ pub(super) fn describe(plan: &Configuration) -> String {
     sentences.fold("Plan:".to_owned(), |text, sentence| format!("{text}\n  {}", escape(&sentence)))
 }
 
-/// Returns a warning that lists the users who cannot be reached, given that only the channels in `provided` have a
+/// Returns a warning that lists the users who cannot be reached. `provided` lists the channels that have a
 /// provider.
 pub(super) fn unreachable(plan: &Configuration, provided: &[String]) -> Option<String> {
     let works =

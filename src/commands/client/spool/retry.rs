@@ -13,7 +13,7 @@ use crate::error::Exit;
 use crate::output::escape;
 use crate::session::{Session, env};
 
-/// How long to wait for another process that is about to finish.
+/// How long to wait for the lock, in case the process that holds it is about to exit.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for a context's token command.
 const TOKEN_COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
@@ -94,7 +94,7 @@ pub fn detach() -> anyhow::Result<Exit> {
 /// Builds a command that runs `program` with only the standard streams open. This releases other inherited
 /// descriptors, such as a script's lock or a pipe that is being read until EOF.
 ///
-/// A shell closes them, because safe Rust cannot close descriptors that it does not own.
+/// The descriptors are closed by a shell, because safe Rust cannot close descriptors that it does not own.
 fn without_inherited(program: &Path) -> Command {
     const CLOSE: &str =
         "for fd in $PD_CLOSE; do eval \"exec $fd>&-\"; done; unset PD_CLOSE; exec \"$0\" \"$@\"";
@@ -118,7 +118,8 @@ fn without_inherited(program: &Path) -> Command {
 pub(crate) async fn run(session: &mut Session) -> anyhow::Result<Exit> {
     let spool = session.spool()?;
     let clock = session.clock().clone();
-    // Check again after releasing the lock, because an event queued while it was still held starts no new process.
+    // Check the spool again after releasing the lock. A command that queued an event while the lock was held did
+    // not start a background process, so this process must send that event.
     while !spool.due(session.now())?.is_empty() {
         let Some(lock) = spool.lock_background(HANDOVER_TIMEOUT, &*clock).await? else {
             session
@@ -140,7 +141,7 @@ async fn send(session: &mut Session, spool: &Spool, lock: &BackgroundLock) -> an
     let mut backoff = BACKOFF;
     loop {
         attempts += 1;
-        // Any error may be transient. For example, the contexts file may be in the middle of being written.
+        // Treat every error as transient. For example, another process may be writing the contexts file.
         let (sent, error) = match flush(session, spool).await {
             Ok(flushed) => (flushed.sent, flushed.error.map(anyhow::Error::from)),
             Err(error) => (0, Some(error)),
@@ -183,7 +184,8 @@ async fn flush(session: &mut Session, spool: &Spool) -> anyhow::Result<FlushResu
     Ok(total)
 }
 
-/// Resolves the server that an event is addressed to. A token is needed only if the event names its service.
+/// Resolves the server that an event is addressed to. A token is needed only if the event identifies its service by
+/// name.
 fn target(session: &Session, entry: &Entry) -> anyhow::Result<Target> {
     let needs_token = entry.event.get(pd_client::events::SERVICE_FIELD).is_some();
     let (selected_context, selected_urls) = session.explicit_target()?;
@@ -192,7 +194,7 @@ fn target(session: &Session, entry: &Entry) -> anyhow::Result<Target> {
     let contexts = Contexts::load(&session.contexts_file()?)?;
     let context = entry.context.as_ref().and_then(|name| contexts.get(name).ok());
     let mut target = match context.filter(|context| is_same_server(&context.urls)) {
-        // A token that is unavailable now must not hold up the other events.
+        // If the token cannot be obtained right now, continue without it so that other events are not blocked.
         Some(context) if needs_token => context
             .resolve_for(Prompting::Forbidden(TOKEN_COMMAND_TIMEOUT))
             .or_else(|_| Context { token: None, ..context.clone() }.resolve())?,

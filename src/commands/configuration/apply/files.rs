@@ -75,7 +75,8 @@ impl Files {
                 files.add(&file.display().to_string(), &text, format, &mut bytes_left)?;
             }
         }
-        // A failed export leaves an empty file, which would otherwise appear to match any server's configuration.
+        // Reject empty input. A failed export leaves an empty file, and its plan would show no changes against any
+        // server.
         if files.lists.is_empty() {
             let hint = "check the command that wrote the input; nothing was changed";
             return Err(CliError::usage("the input contains no configuration", hint).into());
@@ -140,8 +141,8 @@ impl FileFormat {
     }
 }
 
-/// Guesses the format from the content. Unlike JSON, TOML never starts with a brace, and unlike YAML it has no
-/// colon after its first key.
+/// Guesses the format from the content. Text that starts with a brace is JSON, and text with a colon after its
+/// first key is YAML. Neither is valid TOML.
 fn guess_format(text: &str) -> FileFormat {
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let first = lines.next().unwrap_or_default();
@@ -243,7 +244,7 @@ fn parse_as(text: &str, format: FileFormat) -> Result<Configuration, String> {
             toml_to_json(value)
         }
     };
-    // An empty YAML file means the same as an empty TOML file.
+    // Treat an empty YAML file as an empty configuration, like an empty TOML file.
     if value.is_null() && matches!(format, FileFormat::Yaml) {
         return Ok(Configuration::default());
     }
@@ -314,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn directory_is_read_recursively_and_errors_name_their_file() {
+    fn directory_is_read_recursively_and_each_object_remembers_its_file() {
         let merged = files(&[
             ("b.toml", "[[services]]\nname = \"api\"\nescalation_policy = \"default\"\n"),
             ("deep/a.json", r#"{"users": [{"email": "ann@example.org", "name": "Ann"}]}"#),
@@ -332,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_file_object_and_field() {
+    fn error_messages_include_file_object_and_field() {
         let check = |name: &str, text: &str, parts: &[&str]| {
             let error = files(&[(name, text)]).unwrap_err().to_string();
             for part in parts {
@@ -361,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn all_formats_are_detected_and_parse_identically() {
+    fn json_toml_and_yaml_are_detected_and_yield_same_configuration() {
         let json = r#"{"services": [{"name": "Kühlung", "escalation_policy": "default"}]}"#;
         let toml = "# all of it\n[[services]]\nname = \"Kühlung\"\nescalation_policy = \"default\"\n";
         let yaml = "# all of it\nservices:\n  - name: Kühlung\n    escalation_policy: default\n";
@@ -372,7 +373,7 @@ mod tests {
         assert_eq!(FileFormat::from_extension(Path::new("a.b.YML")), Some(FileFormat::Yaml));
         assert!(
             files(&[("compose.yaml", "services: {}")]).is_err(),
-            "files of other programs are skipped in a directory"
+            "a directory containing only other tools' files should be an error"
         );
     }
 

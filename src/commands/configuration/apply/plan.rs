@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn plan_lists_changes_and_on_call_effects() {
+    fn plan_output_includes_changes_and_their_effect_on_shifts() {
         let effect = |from: Option<&str>, to: Option<&str>, more| ShiftChange {
             schedule: "primary".to_owned(),
             time_zone: "Europe/Berlin".to_owned(),

@@ -15,7 +15,7 @@ const TIMESTAMP_FIELDS: [&str; 5] = ["start", "end", "until", "expires_at", "rot
 const HIDDEN_FIELDS: [&str; 2] = ["id", "created_at"];
 /// Maximum number of lines per field.
 const LINES_MAX: usize = 20;
-/// Minimum number of characters to show of a value, however narrow the terminal is.
+/// Minimum number of characters shown for each value, no matter how narrow the terminal is.
 const SHOWN_MIN: usize = 12;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -80,7 +80,8 @@ fn compare(path: &str, before: Option<&Value>, after: Option<&Value>, leaves: &m
     }
 }
 
-/// Keys the items by ID, so that they can be matched after moving. Items without an ID are keyed by index.
+/// Pairs each item with its ID, so that items can be matched even if the list was reordered. An item without an ID
+/// is keyed by its index.
 fn keyed(list: &[Value]) -> Vec<(String, &Value)> {
     let key = |(index, item): (usize, &Value)| item["id"].as_str().map_or(index.to_string(), str::to_owned);
     list.iter().enumerate().map(|(index, item)| (key((index, item)), item)).collect()
@@ -138,7 +139,7 @@ impl FieldChange {
         let overhead = path.chars().count() + ": ".len() + " -> ".len();
         let room = width.saturating_sub(overhead).max(2 * SHOWN_MIN);
         let length = |text: &str| text.chars().count();
-        // Space that one side does not need goes to the other.
+        // If the old or the new value is short, the other value can use the leftover width.
         let share = |other: &str| room.saturating_sub(length(other)).max(room / 2);
         let common_prefix_len = before.chars().zip(after.chars()).take_while(|(a, b)| a == b).count();
         format!(

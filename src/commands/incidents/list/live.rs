@@ -87,8 +87,8 @@ struct List(BTreeMap<Reverse<u64>, Typed<Incident>>);
 impl List {
     /// Applies an incident update and returns whether the list changed.
     ///
-    /// An incident may be listed for a reason that only the server knows, such as a later alert's key or a handoff.
-    /// It stays in the list unless another filter excludes it.
+    /// An incident may be in the list for a reason that only the server knows, such as the dedup key of a later
+    /// alert, or a handoff. Such an incident stays in the list unless one of the other filters excludes it.
     fn observe(&mut self, incident: Typed<Incident>, filter: &ListFilter) -> bool {
         let number = Reverse(incident.incident_number);
         let known = self.0.get(&number);
@@ -116,7 +116,7 @@ impl List {
     }
 }
 
-/// Shows the list until Ctrl-C.
+/// Shows the list until the user presses Ctrl-C.
 pub(super) async fn run(
     session: &mut Session,
     client: &Client,
@@ -156,7 +156,8 @@ pub(super) async fn run(
 struct LiveList {
     filter: ListFilter,
     list: List,
-    /// The last line printed for each incident, used when output is line by line.
+    /// The last line printed for each incident. Used when the list is printed line by line instead of being
+    /// redrawn.
     lines: BTreeMap<u64, String>,
     listed: bool,
     /// The connection status, shown below the list.
@@ -174,7 +175,7 @@ impl LiveList {
     ) -> anyhow::Result<bool> {
         match update {
             Update::Reset => self.listed = false,
-            // Only the server knows which resolved incidents belong to the list.
+            // Refetch the list, because only the server knows which resolved incidents belong in it.
             Update::Synced if !self.listed => {
                 let mut before = std::mem::take(&mut self.list);
                 for incident in client.list::<Incident>(request, self.filter.limit).await?.items {
@@ -209,8 +210,8 @@ impl LiveList {
         Ok(false)
     }
 
-    /// Prints an incident when output is line by line. In human-readable formats, a line that has not changed is
-    /// skipped.
+    /// Prints an incident as one line, unless the screen can be redrawn. In human-readable formats, a line that has
+    /// not changed is skipped.
     fn print(&mut self, session: &mut Session, incident: &Typed<Incident>) -> anyhow::Result<()> {
         if session.out.can_redraw() {
             return Ok(());
@@ -285,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn filter_matches_what_the_server_would_list() {
+    fn client_side_filter_excludes_incident_that_fails_any_criterion() {
         assert!(filter().matches(&read(incident(1))));
         for (field, value) in [
             ("status", json!("resolved")),
@@ -304,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn observe_reports_only_visible_changes() {
+    fn live_list_signals_a_change_only_when_visible_rows_change() {
         let mut list = List::default();
         let mut observe = |incident: Value| list.observe(read(incident), &filter());
         assert!(observe(incident(1)));

@@ -66,7 +66,8 @@ impl Jobs {
                         return failure;
                     }
                 }
-                // No job is running, so none is queued either. The caller calls this again after an `add`.
+                // No job is running, which means that the queue is empty too. The caller calls this function again
+                // after the next `add`.
                 None => return std::future::pending().await,
             }
         }
@@ -126,7 +127,7 @@ impl Job {
         let input = child.stdin.take();
         let work = async {
             if let Some(mut input) = input {
-                // The command may ignore its input.
+                // Ignore write errors, because the command may not read its input.
                 let _ = input.write_all(&self.input).await;
             }
             child.wait().await

@@ -9,7 +9,8 @@ use crate::session::env;
 /// Maximum length of a notification, in characters.
 const TEXT_MAX: usize = 200;
 
-/// Notifies the user at the terminal, even if the streams are redirected. Does nothing without a terminal.
+/// Notifies the user at the terminal, even if standard output and standard error are redirected. Does nothing if
+/// there is no terminal.
 pub(super) fn notify(text: &str) {
     let bytes = sequence(text, env("TMUX").is_some());
     // Notifications are best effort, so errors are ignored.
@@ -38,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_cannot_terminate_escape_sequence() {
+    fn notification_text_cannot_break_out_of_terminal_escape_sequence() {
         assert_eq!(sequence("db: #1 a\x07\x1b\\b", false), "\x07\x1b]9;db: #1 a\\x07\\x1b\\b\x07");
         assert_eq!(sequence("a", true), "\x07\x1bPtmux;\x1b\x1b]9;a\x07\x1b\\");
         assert_eq!(sequence(&"é".repeat(500), false).chars().count(), 1 + 4 + TEXT_MAX + 1);

@@ -129,7 +129,8 @@ fn event_users(event: &PreviewEvent) -> String {
     if event.all_users { "all".to_owned() } else { names(&event.users) }
 }
 
-/// Formats the event's dates as its user would see them. For an all-day event, the end date is inclusive.
+/// Formats the event's dates in the local time of the user it applies to. For an all-day event, the end date is
+/// inclusive.
 fn event_dates(event: &PreviewEvent) -> String {
     let local = |iso: &Option<String>| iso.as_deref()?.get(..19)?.parse::<DateTime>().ok();
     let (Some(start), Some(end)) = (local(&event.start), local(&event.end)) else { return String::new() };

@@ -93,8 +93,8 @@ pub(super) async fn run(session: &mut Session, args: Swap) -> anyhow::Result<Exi
     Ok(Exit::Ok)
 }
 
-/// Returns the on-call periods of the user's shift at time `at`, or of their next shift if they are not on call
-/// then.
+/// Returns the on-call periods of the shift that the user has at `at`. If the user is not on call at that time,
+/// returns the periods of their next shift.
 async fn shift_periods(
     client: &Client,
     schedule: &str,

@@ -196,7 +196,7 @@ impl Rotation {
         [&self.weekly, &self.daily, &self.working_days, &self.hourly].iter().any(|users| !users.is_empty())
     }
 
-    /// Builds the layer so that the first user has the shift in progress at the clock's current time.
+    /// Builds the layer, with the first user on call at the clock's current time.
     pub(super) async fn layer(&self, client: &Client, clock: &WallClock) -> anyhow::Result<Layer> {
         let units = [(&self.daily, DAY), (&self.working_days, DAY), (&self.hourly, HOUR)];
         let (names, unit) =

@@ -101,8 +101,8 @@ pub(super) async fn set(session: &mut Session, args: &Set) -> anyhow::Result<Exi
     Consent { yes: true, dry: args.dry }.submit(session, &client, request, &format!("{heading}:")).await
 }
 
-/// Returns the index of the most recent layer with the requested name. The name may be omitted if all layers share
-/// one.
+/// Returns the index of the most recent layer with the requested name. The name may be omitted if all layers have
+/// the same name.
 fn find_layer(layers: &[Layer], args: &Set) -> anyhow::Result<usize> {
     let is_named =
         |layer: &Layer| args.layer.as_ref().is_none_or(|name| name.trim().eq_ignore_ascii_case(&layer.name));
@@ -160,7 +160,8 @@ async fn replace(session: &mut Session, client: &Client, args: &Set) -> anyhow::
         old.end.clone_from(&new.start);
     }
     layers.insert(index + 1, new);
-    // Drop layers that end now, which are replaced in place, and future layers that would end before they start.
+    // Drop layers that now end immediately, because the new layer takes their place. Also drop future layers that
+    // would end before they start.
     layers.retain(|layer| time(&layer.end).is_none_or(|end| end > now && time(&layer.start) < Some(end)));
     found.save(session, client, args.dry).await
 }

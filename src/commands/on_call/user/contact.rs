@@ -20,9 +20,11 @@ use crate::session::Session;
 use crate::time_args::length;
 
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(300);
-/// Polling for an acknowledgment is less frequent, because people take longer to respond than providers.
+/// How often to poll for an acknowledgment. This is less frequent than polling for a delivery result, because
+/// people take longer to respond than providers do.
 const ACK_POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Covers the 40 seconds that a provider has to respond, plus any time that the message spends queued.
+/// How long to wait for a delivery result. This covers the 40 seconds that a provider has to respond, plus the time
+/// that the message spends queued.
 pub(crate) const RESULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 const TEST_EXAMPLES: &str = "\
@@ -247,7 +249,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn detects_only_new_delivery_results() {
+    fn delivery_result_is_new_only_if_contact_health_changed() {
         let at = |second: u8| Some(format!("2026-01-05T07:00:0{second}.000Z"));
         let old = ContactHealth {
             last_result: Some("sent".to_owned()),

@@ -1,5 +1,5 @@
-//! `pd user contact` and `pd user rule`: manage a user's contact methods and notification rules. They call the REST
-//! endpoints, which let users edit their own settings.
+//! `pd user contact` and `pd user rule`: manage a user's contact methods and notification rules. These commands use
+//! the REST endpoints, so that users can edit their own settings.
 
 use std::time::Duration;
 
@@ -295,7 +295,7 @@ impl Edit {
         confirmation.ask(session, &format!("remove {description} for {}", escape(&self.user.name)))
     }
 
-    /// Returns a description of when each rule that uses this contact method applies.
+    /// Describes when each notification rule that uses this contact method applies.
     fn rules_using(&self, method: &ContactMethod) -> Vec<String> {
         let rules = super::rules(&self.user).into_iter();
         rules.filter(|(_, used)| used.id == method.head.id).map(|(trigger, _)| trigger).collect()
@@ -336,7 +336,8 @@ impl Edit {
         Ok(Exit::Ok)
     }
 
-    /// Adds the object if the call has a body, and otherwise removes it. Returns the object in the response.
+    /// Sends `call`, which adds an object if it has a body and removes one otherwise. Returns the object from the
+    /// response.
     async fn submit<R>(
         &self,
         session: &mut Session,

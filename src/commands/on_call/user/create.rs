@@ -74,7 +74,7 @@ pub fn new_user(input: &str, zone: &str) -> anyhow::Result<User> {
 
 pub fn add_high_urgency_methods(user: &mut User, phone: Option<&str>, ntfy: Option<&str>) {
     for (kind, address, delay) in [("ntfy", ntfy, None), ("sms", phone, None), ("phone", phone, Some("2m"))] {
-        // Scripts pass an empty variable for someone who has no phone.
+        // Skip blank addresses, because a script may pass an empty variable for a user who has no phone.
         if let Some(address) = address.filter(|address| !address.trim().is_empty()) {
             add_notification_rule(user, kind, address, "high", delay);
         }

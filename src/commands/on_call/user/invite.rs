@@ -111,13 +111,13 @@ pub async fn send(
     Ok(Exit::Ok)
 }
 
-/// Returns a single value as is and several as an array, because scripts that invite one user expect an object.
+/// Returns a single value unwrapped, and several values as an array. Scripts that invite one user expect an object.
 fn one_or_list(mut values: Vec<Value>) -> Value {
     if values.len() == 1 { values.remove(0) } else { Value::Array(values) }
 }
 
-/// Returns the users' email addresses and the configuration to apply before inviting them. Validates every user
-/// before any is created.
+/// Returns the users' email addresses and the configuration to apply before inviting them. All users are validated
+/// before any of them is created.
 async fn plan_invitations(
     session: &Session,
     client: &Client,
@@ -215,8 +215,8 @@ pub(super) async fn login(session: &mut Session, args: Login) -> anyhow::Result<
     Ok(Exit::Ok)
 }
 
-/// Renders a QR code with two rows of modules per line. Characters draw the light modules, so without color it is
-/// correct only on a dark terminal. With color, it is correct on any background.
+/// Renders a QR code with two rows of modules per line. The block characters represent the light modules, so
+/// without color the code displays correctly only on a dark background. With color, it works on any background.
 fn render_qr_code(url: &str, has_color: bool) -> Option<String> {
     const MARGIN: i32 = 3;
     let code = QrCode::encode_text(url, QrCodeEcc::Low).ok()?;

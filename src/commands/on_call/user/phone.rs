@@ -13,7 +13,8 @@ use pd_wire::rest::reference::ReferenceInput;
 use super::{describe_contact_method, describe_page_trigger};
 use crate::error::CliError;
 
-/// The channels that use the number, each with its paging delay in minutes. These match `pd user create`.
+/// The channels that use the number, each with its paging delay in minutes. The delays are the same as in
+/// `pd user create`.
 const CHANNELS: [(Channel, u64); 2] = [(Channel::Sms, 0), (Channel::Phone, 2)];
 
 /// A new phone number that has been validated but not yet saved.
@@ -38,7 +39,8 @@ impl NewPhone {
         Ok(phone)
     }
 
-    /// Replaces the user's number, or adds it with notification rules. Returns a line for each change.
+    /// Replaces the user's number or, if the user has none, adds the number along with notification rules. Returns
+    /// one line of output per change.
     pub(super) async fn save(self, client: &Client) -> anyhow::Result<Vec<String>> {
         let update = ContactMethodUpdate::replacing_address(self.number.clone());
         let mut lines = Vec::new();
@@ -88,8 +90,8 @@ impl NewPhone {
         ))
     }
 
-    /// Whether the user already has an SMS or voice number. If so, the other channel is not added, which preserves
-    /// a choice of SMS without calls or the reverse.
+    /// Whether the user already has a number for SMS or for voice calls. If so, the missing channel is not added,
+    /// because the user may have deliberately chosen only one of the two.
     fn has_number(&self) -> bool {
         CHANNELS.iter().any(|(channel, _)| self.methods_of(*channel).next().is_some())
     }

@@ -1,4 +1,4 @@
-//! `pd user set`: updates a user. It calls the REST endpoints, which let users edit their own settings.
+//! `pd user set`: updates a user. This command uses the REST endpoints, so that users can edit their own settings.
 
 use pd_base::kind::Kind;
 use pd_wire::endpoints;

@@ -1,4 +1,4 @@
-//! Finds drills behind a load balancer. A drill is known only to the server that runs it.
+//! Finds drills on servers behind a load balancer. Each drill is known only to the server that runs it.
 
 use pd_client::{Client, Error, Typed};
 use pd_wire::endpoint::Call;
@@ -6,7 +6,8 @@ use pd_wire::endpoints;
 use pd_wire::rest::drill::Drill;
 use pd_wire::rest::envelope::One;
 
-/// Enough attempts to reach every server, even if the load balancer picks one at random.
+/// The number of attempts per server. It is high enough to reach every server, even if the load balancer picks
+/// servers at random.
 const ATTEMPTS_PER_SERVER: usize = 10;
 const ATTEMPTS_MAX: usize = 100;
 

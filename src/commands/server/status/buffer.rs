@@ -8,8 +8,8 @@ use pd_wire::status::Process;
 use crate::output::{TimeFormat, Tone, escape};
 use crate::session::Session;
 
-/// Returns the buffer's line in `pd status`, or details of the outage if there is one. Returns an empty string if
-/// the server has no buffer.
+/// Returns the outage buffer's line in `pd status` or, during an outage, the details of the outage. Returns an
+/// empty string if the server has no buffer.
 pub(super) fn describe(process: &Process, times: &TimeFormat) -> String {
     let Some(buffer) = &process.buffer else { return String::new() };
     let Some(banner) = buffer.banner(&process.node) else {
@@ -35,7 +35,8 @@ pub fn rejections(buffer: &Buffer) -> Option<String> {
         .then(|| format!("requests rejected because a routing key used up its share of the buffer: {count}"))
 }
 
-/// Prints the outage banner and the buffered alerts to standard error, because these alerts are not incidents yet.
+/// Prints the outage banner and the buffered alerts to standard error. These alerts are not incidents yet, so they
+/// do not appear in incident lists.
 pub(crate) async fn warn_of_buffered_alerts(session: &mut Session, client: &Client) {
     let Ok(status) = client.one(&endpoints::GET_STATUS.call()).await else { return };
     let process = &status.process;

@@ -5,8 +5,9 @@ use pd_wire::status::{ProcessReport, Status, Store};
 
 use crate::output::{TimeFormat, Tone, escape};
 
-/// Returns the suffix for a store's line: how many nodes are up and how many more can fail. For a store without
-/// nodes, returns its primary and its risk, if any, so the result is empty for a file.
+/// Returns the suffix for a store's line, which says how many nodes are up and how many more can fail. For a store
+/// without nodes, the suffix shows the primary host and the risk, if there are any. It is therefore empty for a
+/// SQLite file.
 pub(super) fn nodes_line(store: &Store, with_risk: bool) -> String {
     let nodes = &store.nodes;
     if nodes.is_empty() {
@@ -51,8 +52,8 @@ pub(super) fn process_lines(report: &ProcessReport, status: &Status, times: &Tim
     let report_age = Timestamp::parse(&report.told_at)
         .filter(|_| !is_this)
         .map_or(0.0, |at| status.time().since(at).as_secs_f64());
-    // Show the report's age, because a server that crashed, or a pre-0.4.0 server that stopped, keeps its last
-    // state until it has missed several reports.
+    // Show the report's age, because the state may be outdated. If a server crashed, or a pre-0.4.0 server stopped,
+    // its last reported state is shown until it has missed several reports.
     let as_of = if is_this { String::new() } else { format!(" as of {report_age:.0}s ago") };
     let mut out = format!(
         "process {}{this}: {state}{as_of}; pd {}, started {}\n",

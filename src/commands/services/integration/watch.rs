@@ -1,4 +1,4 @@
-//! `pd integration watch`: shows what alert sources send and how it is handled.
+//! `pd integration watch`: shows incoming requests from alert sources and how each one is handled.
 
 use std::time::Duration;
 
@@ -59,8 +59,8 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Some(name) => lookup::find(&client, Kind::Service, name).await?.into_inner().name,
         None => None,
     };
-    // Include records without a service. Requests with a wrong key have none, and they are often what the user is
-    // looking for.
+    // Include records without a service. Requests with a wrong routing key have no service, and they are often the
+    // ones that the user is looking for.
     let matches_service =
         |record: &&Typed<Arrival>| service.is_none() || record.service.is_none() || record.service == service;
     let number = |record: &Typed<Arrival>| record.id.parse::<u64>().ok();
@@ -94,7 +94,8 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             let now = session.now();
             session.out.print_item("arrival", record, &COLUMNS, now)?;
         }
-        // The response to a `since` request omits other services, so its highest ID may not be the latest overall.
+        // `is_following` enables the warning about gaps in the IDs. Do not set it after a `since` request: that
+        // response omits other services, so its highest ID may not be the latest overall.
         is_following |= !new.is_empty() && (since.is_none() || last.is_some());
         last = new.iter().filter_map(number).max().or(last).or(Some(0));
         session.clock().sleep(POLL_INTERVAL).await;

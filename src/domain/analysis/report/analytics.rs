@@ -34,7 +34,7 @@ pub struct Involvement {
     pub transfers_to: Vec<Transfer>,
 }
 
-/// An incident's timeline, reduced to what analytics count.
+/// The parts of an incident's timeline that the analytics metrics use.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct History {
     pub responders: BTreeMap<UserId, Involvement>,
@@ -260,7 +260,7 @@ mod tests {
     use crate::id::ObjectId;
 
     #[test]
-    fn interruptions_are_classified_by_users_local_time() {
+    fn interruptions_are_classified_by_local_time() {
         let zone = Zone::named_or_utc("Asia/Tokyo");
         // 27 March 2026 is a Friday.
         for (local, business_hours, off_hours, sleep_hours) in [

@@ -19,8 +19,8 @@ use pd_base::time::Timestamp;
 use crate::id::UserId;
 use crate::incident::{Incident, LogEntryKind, NotifyOutcome};
 
-/// Pages within this interval count as one interruption. It is shorter than a bundling window, so two separate
-/// messages count as two.
+/// Pages within this interval count as one interruption. The interval is shorter than the bundling window, so two
+/// separate messages always count as two interruptions.
 const SAME_INTERRUPTION: Duration = Duration::from_secs(15);
 
 /// Returns each occasion on which a user was paged and a message was sent. Further messages for the same page are
@@ -47,8 +47,8 @@ pub fn pages(incident: &Incident) -> Vec<(UserId, Timestamp)> {
     pages
 }
 
-/// Groups page times into interruptions, and returns the start of each. Pages that share a message count as one
-/// interruption, even if it is sent on several channels.
+/// Groups page times into interruptions, and returns the start time of each interruption. Pages that are bundled
+/// into one message count as one interruption, even if the message is sent on several channels.
 pub fn interruptions(mut pages: Vec<Timestamp>) -> Vec<Timestamp> {
     pages.sort_unstable();
     pages.dedup_by(|later, first| later.since(*first) < SAME_INTERRUPTION);

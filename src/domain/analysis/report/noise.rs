@@ -16,8 +16,8 @@ pub struct AlertCost {
     pub title: Arc<str>,
     pub incidents: u64,
     pub pages: usize,
-    /// How often the alert fired again from the same source within a day of being resolved, or its incident was
-    /// reopened.
+    /// The number of times that the alert fired again from the same source within a day of being resolved, or that
+    /// its incident was reopened.
     pub fired_again: usize,
     /// Number of incidents that were resolved without anyone doing more than acknowledging them.
     pub without_action: usize,
@@ -27,8 +27,9 @@ pub struct AlertCost {
     resolved_at: BTreeMap<Arc<str>, Timestamp>,
 }
 
-/// Alert costs, keyed by service name and by the title with its numbers removed. Many alert sources use a new dedup
-/// key every time and put measurements in the title, so neither identifies an alert on its own.
+/// Alert costs, keyed by service name and by the title with its numbers removed. Neither the dedup key nor the
+/// exact title can identify an alert, because many alert sources use a new dedup key every time and put
+/// measurements in the title.
 #[derive(Debug, Default)]
 pub struct Noise(pub BTreeMap<(Arc<str>, String), AlertCost>);
 

@@ -20,7 +20,8 @@ pub struct Night {
     pub end: u32,
 }
 
-/// The category of a moment in time. If several apply, the last one wins, so that no time is paid twice.
+/// The category of a moment in time. If several categories apply, the last one listed wins, so that no time is
+/// counted twice toward on-call pay.
 #[derive(Clone, Copy)]
 enum TimeKind {
     Day,
@@ -29,7 +30,7 @@ enum TimeKind {
     Holiday,
 }
 
-/// A user's on-call load. Each array has one value each for days, nights, weekends and holidays.
+/// A user's on-call load. Each array holds four values: for days, nights, weekends and holidays.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Load {
     pub on_call: [Duration; 4],
@@ -107,7 +108,7 @@ mod tests {
     use crate::id::ObjectId;
 
     #[test]
-    fn each_hour_counts_once_in_its_month_and_kind() {
+    fn each_on_call_hour_is_counted_in_one_month_and_category() {
         let zone = Zone::named_or_utc("Europe/Berlin");
         let user = UserId::from(ObjectId::FIRST);
         let at = |text: &str| zone.instant(text.parse().unwrap());
@@ -132,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn page_storm_in_two_messages_counts_as_two_interruptions() {
+    fn pages_bundled_into_two_messages_count_as_two_interruptions() {
         let second = |second: i64| Timestamp::from_millis(second * 1000);
         let pages = [second(0)].into_iter().chain([second(30); 99]).chain([second(31)]).collect();
         assert_eq!(super::super::interruptions(pages), [second(0), second(30)]);

@@ -1,5 +1,5 @@
-//! Measures the SLO: events are accepted, and the first page for a high-urgency incident reaches a provider within
-//! seconds.
+//! Measures compliance with the SLO, which requires that events are accepted and that the first page for a
+//! high-urgency incident reaches a provider within seconds.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use crate::state::State;
 use crate::system::activity::{Disruption, DisruptionKind, Ledger, hour_of};
 use crate::user::{Channel, Urgency};
 
-/// The target time from accepting an event to a provider accepting the first message.
+/// The target latency from the acceptance of an event until a provider accepts the first message.
 pub const PAGE_WITHIN: Duration = Duration::from_secs(5);
-/// How long to wait before counting a page without any message as missed, because messages reach the timeline with
-/// a delay.
+/// How long to wait before counting a page as missed if no message has been recorded for it. The wait is needed
+/// because messages appear in the timeline with a delay.
 const SETTLED_AFTER: Duration = Duration::from_secs(60);
 /// Maximum number of incidents that one update of [`FirstPageCounts`] examines.
 const UPDATE_MAX: usize = 10_000;
@@ -38,7 +38,7 @@ pub enum FirstPage {
 pub struct MissedPage {
     /// When the incident's event was accepted, or when its hold ended.
     pub owed_at: Timestamp,
-    /// The time until a provider confirmed a message, or `None` if none has.
+    /// The time until a provider confirmed a message, or `None` if no provider has confirmed one.
     pub took: Option<Duration>,
     pub cause: MissCause,
 }
@@ -61,7 +61,7 @@ pub enum MissCause {
         user: UserId,
         delay: Duration,
     },
-    /// The page waited for the end of this outage or failover.
+    /// The page was delayed until an outage or failover of this kind ended.
     Disruption(DisruptionKind),
     /// The database was down, and the first notification was an outage page.
     OutagePage,
@@ -149,7 +149,8 @@ pub fn first_page(state: &State, incident: &Incident, now: Timestamp) -> FirstPa
     let decided_late = (waited > PAGE_WITHIN / 2).then_some(MissCause::DecidedLate(waited));
     let cause = decided_late.or(failure).or_else(|| waiting_rule(state, users)).unwrap_or(MissCause::Waited);
     let cause = match cause {
-        // In the timeline, a server failure is indistinguishable from these causes.
+        // A server failure shows up in the timeline as one of these causes, so check whether a recorded disruption
+        // explains the delay.
         MissCause::DecidedLate(_) | MissCause::Unconfirmed { .. } | MissCause::Waited => {
             delaying_disruption(&state.ledger, owed_at, took).map_or(cause, MissCause::Disruption)
         }
@@ -186,7 +187,8 @@ fn delaying_disruption(
     Some(longest.kind.clone())
 }
 
-/// Returns the shortest initial notification delay among `users` as the cause, if it exceeds the target time.
+/// Returns a rule delay as the cause of a miss, if even the shortest initial notification delay among `users`
+/// exceeds the target time.
 fn waiting_rule(state: &State, users: &[UserId]) -> Option<MissCause> {
     let delay_of = |id: &UserId| {
         let steps = page_steps(state.users.get(id)?, Urgency::High, Timestamp::EPOCH);
@@ -259,7 +261,8 @@ pub struct IntakeStats<'a> {
 }
 
 impl IntakeStats<'_> {
-    /// Whether the counts are complete. Requests sent during an outage may be missing from both.
+    /// Whether the accepted and rejected counts are complete. Requests that were sent during an outage may be
+    /// missing from both counts.
     pub fn is_complete(&self) -> bool {
         let is_outage =
             |kind: &DisruptionKind| kind.is_outage() || matches!(kind, DisruptionKind::Buffered { .. });
@@ -286,7 +289,7 @@ pub fn intake_stats(ledger: &Ledger, range: Span) -> IntakeStats<'_> {
                 | DisruptionKind::DataLoss,
                 Some(_),
             ) => {}
-            // Stalls and failovers appear only as the cause of a late page.
+            // Skip stalls and failovers, which are reported only as the cause of a late page.
             _ => continue,
         }
         disruptions.push(disruption);
@@ -364,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn first_page_is_classified_from_timeline() {
+    fn first_page_outcome_is_derived_from_incident_timeline() {
         use Urgency::{High, Low};
         let missed = |took: Option<u64>, cause| {
             FirstPage::Missed(MissedPage { owed_at: at(0), took: took.map(Duration::from_secs), cause })
@@ -435,7 +438,7 @@ mod tests {
     }
 
     #[test]
-    fn first_page_is_counted_once_when_settled() {
+    fn first_page_is_counted_once_outcome_is_known() {
         let mut state = State::default();
         let mut counts = FirstPageCounts::since(at(0));
         let mut update = |number, timeline, now| {

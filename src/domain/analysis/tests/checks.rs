@@ -112,8 +112,9 @@ fn policy_that_reaches_nobody_is_reported() {
 }
 
 #[test]
-fn gap_is_reported_once_at_highest_impact() {
-    // If another level reaches someone, the level that never does is reported instead of its schedule.
+fn gap_is_reported_only_where_impact_is_highest() {
+    // Level 2 reaches someone, so the finding is for level 1, which never reaches anyone, rather than for its
+    // schedule.
     check("policy @nobody 10m / ann 10m", "! level 1: nobody by nobody");
     check("policy ann,@nobody 10m", "? gap of nobody");
 }
@@ -131,7 +132,7 @@ fn service_without_event_source_is_reported() {
 }
 
 #[test]
-fn gap_boundaries_are_exact() {
+fn coverage_gap_is_reported_with_exact_start_and_end() {
     // Bob has the second half of the week.
     check(
         "silent bob; schedule ops ann,bob 84h; override ops ann 5100m 5110m; policy @ops 30m",
@@ -148,7 +149,7 @@ fn gap_boundaries_are_exact() {
 }
 
 #[test]
-fn round_robin_requires_all_candidates_to_be_reachable() {
+fn one_unreachable_round_robin_candidate_is_enough_to_cause_gap() {
     // Bob has no contact method, so the round robin skips him.
     check("silent bob; policy rr:ann,bob 30m", "! user bob: no contact method");
     // A user whose contact method has no provider can still be selected. Eve is left with only the console.
@@ -174,7 +175,7 @@ fn round_robin_requires_all_candidates_to_be_reachable() {
 }
 
 #[test]
-fn user_without_rule_falls_back_to_first_contact_method() {
+fn user_without_notification_rule_falls_back_to_first_contact_method() {
     let (mut world, _) = run("policy ann 30m");
     let user = world.user("ann");
     let rules = world.state.users[&user].notification_rules.clone();
@@ -186,9 +187,9 @@ fn user_without_rule_falls_back_to_first_contact_method() {
 
 proptest::proptest! {
     #![proptest_config(proptest::test_runner::Config::with_cases(48))]
-    /// At any instant, the check agrees with the result of triggering an event at that instant.
+    /// The check's result for any instant matches the result of triggering an event at that instant.
     #[test]
-    fn check_agrees_with_event_dry_run(
+    fn coverage_check_agrees_with_event_dry_run(
         first in "@ops|@nobody|ann|@ops,bob|rr:@ops,bob|rr:ann,bob",
         second in "@ops|@nobody|bob|cid",
         silent in "ann|bob|cid",
@@ -219,7 +220,7 @@ proptest::proptest! {
 
 /// Checks a large installation. The duration is not asserted, because it varies between machines.
 #[test]
-fn check_scales_to_a_thousand_users() {
+fn coverage_check_scales_to_a_thousand_users() {
     let (world, _) = run("schedule ops ann,bob 12h; policy @ops 30m / ann 30m");
     let mut state = world.state.clone();
     let key = IdKey::new([7, 7]);
@@ -259,8 +260,13 @@ fn check_scales_to_a_thousand_users() {
     state.users.insert(Arc::new(silent));
     let found = run_check(&state, Channel::ALL, Span { start: START, end: START.plus(4 * WEEK) });
     let kinds: Vec<bool> = found.iter().map(Finding::is_problem).collect();
-    // One finding is for the silent user, and one for the level with their schedule. Ann covers the next level.
+    // One finding is for the user without a contact method, and one is for the level that targets that user's
+    // schedule. Ann covers the next level.
     assert_eq!(kinds, [true, false], "{found:?}");
     assert!(matches!(found[0].kind, FindingKind::UserUnreachable { user, .. } if user == users[3]));
-    assert_eq!(found[1].spans.len(), 11, "every fifth half of a day of four weeks is the silent user's");
+    assert_eq!(
+        found[1].spans.len(),
+        11,
+        "the unreachable user should have every fifth 12-hour shift over four weeks"
+    );
 }

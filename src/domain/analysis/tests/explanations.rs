@@ -158,7 +158,7 @@ fn explains_why_each_user_was_or_was_not_paged() {
 }
 
 #[test]
-fn message_matches_rules_for_urgency_at_send_time() {
+fn notification_rule_is_matched_using_urgency_at_send_time() {
     for (severity, later, expected) in
         [("warning", "high", MatchedRule::Rule(Duration::ZERO)), ("critical", "low", MatchedRule::NoRule)]
     {
@@ -182,7 +182,7 @@ fn message_matches_rules_for_urgency_at_send_time() {
 }
 
 #[test]
-fn explains_absences_missing_contacts_round_robins_and_holds() {
+fn explanation_says_why_user_was_skipped_or_not_reached() {
     check(
         "schedule ops ann,bob 1h; away ann 0m 10m; policy @ops 30m; 5m trigger db; 6m page 1 reached",
         "bob paged+: 5m level 1 by schedule; 6m Email sent
@@ -220,14 +220,14 @@ fn delayed_message_shows_due_time_and_cause() {
 }
 
 #[test]
-fn claimed_page_is_not_planned_after_ack_or_resolve() {
+fn in_flight_page_is_omitted_after_ack_or_resolve() {
     check("policy ann 30m; 0m trigger db; 1s", "ann paged: 0m level 1; Email planned");
     check("policy ann 30m; 0m trigger db; 1s ann ack 1", "ann paged: 0m level 1; 1s Acknowledged");
     check("policy ann 30m; 0m trigger db; 1s ann resolve 1", "ann paged: 0m level 1; 1s Resolved");
 }
 
 #[test]
-fn undelivered_message_does_not_count_as_notified() {
+fn user_does_not_count_as_notified_when_message_is_undelivered() {
     check(
         "policy ann 30m; 0m trigger db; 1m page 1 reached; 2m undelivered 1",
         "ann paged: 0m level 1; 1m Email sent; 2m Email undelivered",

@@ -56,7 +56,7 @@ fn check_in(
         "{:#?}",
         simulation.plan
     );
-    assert_eq!(world.state, before, "nothing is changed");
+    assert_eq!(world.state, before, "a simulation should not change the state");
 }
 
 #[track_caller]
@@ -83,7 +83,7 @@ fn escalates_through_all_levels_until_exhausted() {
 }
 
 #[test]
-fn unsendable_message_escalates_immediately() {
+fn undeliverable_message_causes_immediate_escalation() {
     check_with_channels(
         "policy ann 5m / bob 5m",
         "0m",
@@ -96,7 +96,7 @@ fn unsendable_message_escalates_immediately() {
 }
 
 #[test]
-fn uses_schedules_and_windows_at_requested_time() {
+fn simulation_applies_schedules_and_maintenance_windows_at_requested_time() {
     let story = "schedule ops ann,bob 1h; policy @ops 30m; window 90m 100m";
     check(story, "10m", "10m ann Email 1.0", SimulationEnd::Exhausted);
     check(story, "70m", "70m bob Email 1.0", SimulationEnd::Exhausted);
@@ -104,7 +104,7 @@ fn uses_schedules_and_windows_at_requested_time() {
 }
 
 #[test]
-fn suppressed_dropped_or_repeated_event_adds_no_pages() {
+fn suppressed_dropped_or_duplicate_event_causes_no_extra_pages() {
     check("rule noise then suppress", "0m", "", SimulationEnd::Over);
     check("rule noise then drop", "0m", "", SimulationEnd::Over);
     // The incident is already open, so only the rest of its escalation follows.

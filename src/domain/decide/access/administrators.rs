@@ -10,8 +10,8 @@ use crate::decide::draft::{Draft, Savepoint};
 use crate::query::access::{ADMIN_TOKEN_LIFETIME_MIN, last_administrator};
 use crate::state::State;
 
-/// Rejects changes since the savepoint that remove the last administrator. Commands from the server's own machine
-/// are exempt, because new tokens can be created there.
+/// Rejects the changes since the savepoint if they remove the last administrator. Commands run on the server's own
+/// machine are exempt, because an operator there can always create a new token.
 pub(crate) fn check_since(draft: &Draft, before: &Savepoint, by: Actor) -> Result<(), Rejection> {
     let old = before.state();
     let new = &draft.state;

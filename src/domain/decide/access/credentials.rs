@@ -32,7 +32,8 @@ pub(crate) fn origin(draft: &Draft, actor: Actor) -> Result<Option<Origin>, Reje
     origin_in(&draft.state, actor)
 }
 
-/// Rejects the command in format 6, which cannot store the limits that a code or a feed inherits.
+/// Rejects the command if the store is still in format 6, which cannot store the limits that a sign-in code or a
+/// feed inherits from the token that creates it.
 pub(crate) fn check_limits_can_be_stored(draft: &Draft) -> Result<(), Rejection> {
     if draft.state.has_format_7() {
         return Ok(());
@@ -44,13 +45,15 @@ pub(crate) fn check_limits_can_be_stored(draft: &Draft) -> Result<(), Rejection>
 
 fn origin_in(state: &State, actor: Actor) -> Result<Option<Origin>, Rejection> {
     let Some(id) = actor.token else { return Ok(None) };
-    // The request was authenticated a moment ago. A command that races with a revocation must not survive it.
+    // The token was valid when the request was authenticated, but may have been revoked since. A command that races
+    // with a revocation must fail.
     let token =
         state.tokens.get(&id).ok_or_else(|| check::invalid("this token or session has been revoked"))?;
     Ok(Some(Origin::of(token)))
 }
 
-/// Compares users before and after a command, so that no command can change a sign-in method without being checked.
+/// Checks the changes to users since the savepoint. Comparing the two states ensures that no command can change a
+/// sign-in method unchecked.
 pub(crate) fn check_since(draft: &mut Draft, before: &Savepoint, actor: Actor) -> Result<(), Rejection> {
     let old_state = before.state();
     if old_state.users.ptr_eq(&draft.state.users) {
@@ -74,8 +77,8 @@ pub(crate) fn check_since(draft: &mut Draft, before: &Savepoint, actor: Actor) -
     Ok(())
 }
 
-/// Checks changes to a user's role and account email, because a code sent to that email grants an unrestricted
-/// session.
+/// Checks that `origin` may make these changes to a user's role and account email. The email is protected because a
+/// sign-in code sent to it grants an unrestricted session.
 fn check_account(draft: &Draft, origin: &Origin, old: Option<&User>, new: &User) -> Result<(), Rejection> {
     let is_admin = |user: &User| user.role.access() == Access::Administer;
     if origin.is_restricted() && is_admin(new) && !old.is_some_and(is_admin) {
@@ -109,7 +112,8 @@ fn record_trust(draft: &mut Draft, old: Option<&User>, user: &User, is_trusted: 
     if !draft.state.has_format_7() {
         return;
     }
-    // The former account email counts as new, because it was only trusted for being the account email.
+    // The former account email is treated as a new address, because it was trusted only as long as it was the
+    // account email.
     let is_new = |method: &&ContactMethod| {
         !old.is_some_and(|old| {
             has_address_of(old, method) && is_account_email(old, method) == is_account_email(user, method)
@@ -174,7 +178,8 @@ pub(crate) fn revoke_devices(
     execute(draft, &plan)?;
     let now = draft.now;
     let remaining = check::find::<User>(draft, user.id)?;
-    // Pages still go to phone numbers and apps: a replacement phone usually has the same ones.
+    // Phone numbers and apps stop receiving sign-in codes but still receive pages, because a replacement phone
+    // usually has the same number and apps.
     let on_device = remaining.contact_methods.iter().filter(|method| method.channel.spec().needs_code);
     sign_in::change(draft, user.id, |sign_ins| {
         sign_ins.untrusted_methods.extend(on_device.map(|method| method.id));

@@ -28,8 +28,8 @@ use crate::user::{Channel, ContactMethod, Role, User};
 const DAY: Duration = Duration::from_hours(24);
 /// Maximum number of codes kept per user and kind.
 const CODES_MAX: usize = 3;
-/// After this many unused codes in a day, further codes are sent by email, because SMS messages cost money and wake
-/// people up.
+/// Maximum number of unused codes that are sent to a user's phone per day. Further codes are sent by email, because
+/// SMS messages cost money and wake people up.
 const PHONE_CODES_PER_DAY_MAX: usize = 6;
 /// Maximum number of sessions per user. The least recently used session is evicted first.
 const SESSIONS_MAX: usize = 20;
@@ -105,8 +105,8 @@ fn code_origin(
     if origin.is_restricted() && kind != CodeKind::Invitation(Some(CodeChannel::Email)) {
         credentials::check_limits_can_be_stored(draft)?;
     }
-    // When the code is for another user, using it counts as a fresh sign-in by that user. A new colleague needs a
-    // recent sign-in to add a phone.
+    // When the code is for another user, redeeming it counts as a fresh sign-in by that user. Otherwise a new
+    // colleague could not add a phone, which requires a recent sign-in.
     if origin.user != Some(user) {
         origin.signed_in_at = None;
     }
@@ -126,7 +126,8 @@ fn code_destinations(draft: &Draft, user: &User, way: CodeChannel, may_use_phone
     if way == CodeChannel::Phone && reaches_phone {
         return methods.into_iter().map(page_contact).collect();
     }
-    // Earlier releases sent codes to another address in this case, and it may be the only one that the user reads.
+    // If the account email is not a contact method, also send the code to another email address. Earlier releases
+    // did so, and that address may be the only one that the user reads.
     if !emails.iter().any(|method| is_account_email(user, method)) {
         methods.extend(emails.into_iter().find(is_allowed));
     }
@@ -245,7 +246,8 @@ fn resolve_user(draft: &mut Draft, sign_in: &ProviderSignIn) -> Result<UserId, R
     }
 }
 
-/// Linking an account gives lasting access, so the browser's current session must be allowed to grant that.
+/// Checks that the current session is allowed to add a sign-in method. Linking an SSO account grants access that
+/// outlives the session.
 fn check_linking_session(draft: &Draft, user: UserId, session: &NewSession) -> Result<(), Rejection> {
     let current =
         session.replaces.and_then(|id| draft.state.tokens.get(&id)).filter(|token| token.user == Some(user));

@@ -16,10 +16,10 @@ use crate::fact::Fact;
 use crate::id::{TokenId, UserId};
 use crate::user::User;
 
-/// Maximum number of API tokens for the account and all admins combined.
+/// Maximum number of API tokens that the account and all admins can have in total.
 const TOKENS_MAX: usize = 10_000;
-/// Maximum number of API tokens for any other user. The quota is per user, so that nobody can use up someone
-/// else's.
+/// Maximum number of API tokens for each non-admin user. The quota is per user, so that one user cannot exhaust it
+/// for the others.
 const TOKENS_PER_USER_MAX: usize = 100;
 
 pub(crate) fn create(draft: &mut Draft, actor: Actor, new: &NewToken) -> Result<CommandOutput, Rejection> {
@@ -90,8 +90,8 @@ pub(crate) fn issue(
 /// Revokes a token or session, along with the session's push subscription and any unused codes that were created
 /// with it.
 ///
-/// Sessions and tokens that it created stay valid: signing out of a terminal must not stop pages to the phone that
-/// was signed in from it.
+/// Sessions and tokens that were created with the revoked credential stay valid. For example, signing out of a
+/// terminal must not stop pages to a phone that was signed in from that terminal.
 pub(crate) fn revoke(draft: &mut Draft, id: TokenId) -> Result<CommandOutput, Rejection> {
     let token = check::find::<Token>(draft, id)?;
     if let Some(user) = token.user.filter(|_| token.session.is_some()) {

@@ -15,7 +15,7 @@ use crate::id::{MaintenanceWindowId, ObjectId};
 use crate::state::State;
 use crate::system::audit::{AuditAction, Change, Field, VALUE_CHARS_MAX};
 
-/// Fields that are secret or carry no information.
+/// Fields that are left out of audit records because they are secret or uninformative.
 const OMITTED_FIELDS: [&str; 8] = ["id", "key", "sha256", "created_at", "beat", "read_at", "pings", "origin"];
 
 /// The part of the configuration that an audit record describes.
@@ -27,7 +27,7 @@ enum Subject {
     LastResort,
 }
 
-/// Records what the command changed since the savepoint. The bootstrap command is not audited.
+/// Emits an audit record for each configuration change since the savepoint. The bootstrap command is not audited.
 pub(crate) fn record(draft: &mut Draft, before: &Savepoint, command: &Command) {
     if matches!(command.operation, Operation::Bootstrap(_)) {
         return;
@@ -69,7 +69,8 @@ fn changed_subjects(old: &State, new: &State) -> Vec<Subject> {
     changed
 }
 
-/// Whether the subject is a past maintenance window. Users cannot delete these, but a new window may evict one.
+/// Whether the subject is a past maintenance window. Users cannot delete past windows, but creating a window may
+/// evict one.
 fn is_expired(subject: Subject, state: &State, now: Timestamp) -> bool {
     let Subject::Object(Kind::Window, id) = subject else { return false };
     state.windows.get(&MaintenanceWindowId::from(id)).is_some_and(|window| window.is_past(now))

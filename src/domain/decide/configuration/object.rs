@@ -17,7 +17,7 @@ use crate::object::AnyObject;
 use crate::state::State;
 use crate::state::tables::AnyTable;
 
-/// Creates an object, or replaces the one with this id.
+/// Creates an object, or replaces the existing object if `id` is given.
 pub(crate) fn save(
     draft: &mut Draft,
     id: Option<ObjectId>,
@@ -92,7 +92,7 @@ pub(super) fn find_by_name(draft: &Draft, (kind, name): &(Kind, Arc<str>)) -> Re
     })
 }
 
-/// Applies a desired object.
+/// Creates or updates an object from its definition in a configuration file.
 pub(super) fn apply(draft: &mut Draft, desired: &DesiredObject) -> Result<(), Rejection> {
     let ids = desired.references.iter().map(|named| find_by_name(draft, named));
     let ids: Vec<ObjectId> = ids.collect::<Result<_, _>>()?;
@@ -102,7 +102,7 @@ pub(super) fn apply(draft: &mut Draft, desired: &DesiredObject) -> Result<(), Re
     save(draft, existing, &object).map(|_| ())
 }
 
-/// Rejects a command that deletes something that a generic object still refers to.
+/// Rejects the command if it deleted an object that a generic object still refers to.
 pub(crate) fn check_references(draft: &Draft, before: &Savepoint) -> Result<(), Rejection> {
     let old = before.state();
     let new = &draft.state;

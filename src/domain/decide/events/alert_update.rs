@@ -1,4 +1,4 @@
-//! Applies the changes that an alert source makes to an alert, under the same rules as users' commands.
+//! Applies an alert source's updates to an alert, with the same validation as users' commands.
 
 use crate::access::actor::Agent;
 use crate::command::{CommandOutput, IncidentChange, Rejection, StatusChange};

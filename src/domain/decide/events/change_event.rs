@@ -1,4 +1,4 @@
-//! Records change events, and lists them in the timelines of the incidents that follow them.
+//! Records change events, and lists them in the timelines of incidents that open afterward.
 
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Alert grouping: decides which of its service's open incidents an alert joins.
+//! Alert grouping: decides which open incident of the service an alert joins.
 
 use std::sync::Arc;
 

@@ -1,10 +1,11 @@
 //! Decides events. A trigger opens an incident or is counted as a repeat. An acknowledge or resolve event applies
-//! to an open alert, or is remembered if there is none.
+//! to the open alert, or is remembered if no alert is open.
 
 pub(crate) mod alert_update;
 pub(crate) mod change_event;
 pub(crate) mod dry_run;
 pub(crate) mod group;
+mod holds;
 pub(crate) mod options;
 pub(crate) mod reopen;
 pub(crate) mod replay;
@@ -15,6 +16,7 @@ pub(crate) mod title;
 
 use std::sync::Arc;
 
+use self::holds::{own_hold, release_if_uncovered, release_suppressed};
 use self::options::Applied;
 use self::rules::{PagingDecision, RuleStep, RulesResult};
 use self::source_order::CloseKind;
@@ -31,7 +33,7 @@ use crate::event::{DedupKey, Event, EventAction, EventExcerpt, ellipsis};
 use crate::fact::{self, Fact, RememberedClose};
 use crate::id::{AlertPosition, IncidentNumber, IntegrationId};
 use crate::incident::opening::{Cause, IncidentOpened};
-use crate::incident::{Alert, EscalateReason, Hold, HoldReason, Incident, ReleaseReason, ResolveReason};
+use crate::incident::{Alert, EscalateReason, Incident, ReleaseReason, ResolveReason};
 use crate::service::Service;
 use crate::user::Urgency;
 
@@ -87,8 +89,8 @@ fn route(
             draft.state.shared_alert(integration, alert_ref).filter(is_open)
         }
         None => draft.state.open_alert(integration, &evaluated.dedup_key).or_else(|| {
-            // The rule may not have rewritten the trigger's key, in which case the alert still has the source's
-            // key.
+            // A rule that rewrote this event's dedup key may not have matched the trigger, in which case the alert
+            // still has the source's original key.
             (event.action != EventAction::Trigger)
                 .then(|| draft.state.open_alert(integration, &event.dedup_key))?
         }),
@@ -137,7 +139,8 @@ fn apply(
             release_suppressed(draft, number, evaluated);
         }
         (EventAction::Trigger, None) => {
-            // The order that the source reports takes precedence over the clocks of two intakes.
+            // If the source reports the order of its events, trust that order instead of comparing the clocks of
+            // two intakes.
             let closed = source_order::find_later_close(draft, integration, &evaluated.dedup_key, event)
                 .filter(|_| position == Position::Unknown);
             if source_order::is_replay_of_closed_alert(
@@ -206,8 +209,9 @@ fn is_retry(draft: &mut Draft, event: &Event) -> bool {
     is_seen
 }
 
-/// Quarantines an event that cannot be applied. The event was already accepted, so a trigger still pages. Triggers
-/// with the same routing key share one incident, since the integration was probably deleted on purpose.
+/// Quarantines an event that cannot be applied. The event was already accepted, so a trigger still pages someone.
+/// The integration was probably deleted on purpose, so all triggers with the same routing key share a single
+/// incident.
 fn quarantine(draft: &mut Draft, event: &Event, reason: String) {
     let address = event.address;
     let at = draft.now;
@@ -242,44 +246,6 @@ fn apply_severity(
     urgency::record_severity(draft, number, alert, severity);
     urgency::raise(draft, number, before, severity, Agent::Integration(from));
     true
-}
-
-/// Releases an incident from its maintenance hold if no window covers this repeat. For example, a window for
-/// warnings must not hold a critical alert.
-fn release_if_uncovered(
-    draft: &mut Draft,
-    number: IncidentNumber,
-    event: &Event,
-    evaluated: &mut RulesResult,
-) {
-    let Some(incident) = draft.open_incident(number) else { return };
-    let Some(Hold { reason: HoldReason::Maintenance(_), until }) = incident.hold else { return };
-    let Some(service) = draft.state.services.get(&incident.service) else { return };
-    // An expired hold is left for its timer to end.
-    let is_over = until.is_some_and(|until| until <= draft.now);
-    if is_over || evaluated.paging == PagingDecision::Suppress || !draft.state.has_format_8() {
-        return;
-    }
-    let covering =
-        hold::maintenance_hold(&draft.state, service, draft.now, || evaluated.fields(event).clone());
-    if covering.as_ref().is_none_or(|covering| covering.until < until) {
-        draft.flush_repeats(number);
-        hold::shorten(draft, number, covering, ReleaseReason::NotCovered);
-    }
-}
-
-/// Releases a suppressed incident at the first repeat that no rule suppresses.
-fn release_suppressed(draft: &mut Draft, number: IncidentNumber, evaluated: &RulesResult) {
-    let suppressed = |incident: &&Arc<Incident>| {
-        incident.hold.as_ref().is_some_and(|hold| hold.reason == HoldReason::Suppressed)
-    };
-    if evaluated.paging == PagingDecision::Suppress {
-        return;
-    }
-    if let Some(incident) = draft.open_incident(number).filter(suppressed).cloned() {
-        draft.flush_repeats(number);
-        hold::release(draft, &incident, ReleaseReason::NotSuppressed);
-    }
 }
 
 fn trigger(
@@ -319,7 +285,8 @@ fn trigger(
         update_reopened(draft, number, alert, integration, evaluated);
         note_assumptions(draft, number, integration, event);
         let hold = own_hold(draft, service, event, evaluated);
-        // A user who snoozed a warning has not agreed to sleep through a critical alert.
+        // Do not resume the snooze if the urgency rose: a user who snoozed a warning must still be paged for a
+        // critical alert.
         if urgency_of(draft) != urgency_before || !reopen::resume_snooze(draft, number, hold.as_ref()) {
             hold::enter_or_hold(draft, number, hold, EscalateReason::Reopened, Agent::Service(service.id));
         }
@@ -411,8 +378,8 @@ fn update_reopened(
     }
 }
 
-/// Whether an alert should open a separate incident instead of joining this one. That is the case if the alert
-/// would be held in a separate incident, but joining would raise the urgency of an incident that is paging.
+/// Whether an alert should open its own incident instead of joining incident `number`. This is true if the alert
+/// would be held on its own, whereas joining would raise the urgency of an incident that is paging.
 fn needs_own_incident(
     draft: &Draft,
     number: IncidentNumber,
@@ -429,8 +396,8 @@ fn needs_own_incident(
         && own_hold(draft, service, event, evaluated).is_some()
 }
 
-/// Adds an alert to an open incident. Pages again only if the alert is more severe than all earlier ones and raises
-/// the urgency. If the incident is held, the hold is shortened to the one that the alert would get alone.
+/// Adds an alert to an open incident. Pages again only if the alert is more severe than all earlier alerts and
+/// raises the urgency. If the incident is held, the hold is shortened to what it would be for this alert alone.
 fn join_incident(
     draft: &mut Draft,
     number: IncidentNumber,
@@ -456,15 +423,6 @@ fn join_incident(
         let alert_hold = own_hold(draft, service, event, evaluated);
         hold::shorten(draft, number, alert_hold, ReleaseReason::Joined);
     }
-}
-
-/// Returns the hold that the event would get if it opened a new incident.
-fn own_hold(draft: &Draft, service: &Service, event: &Event, evaluated: &mut RulesResult) -> Option<Hold> {
-    let paging = evaluated.paging;
-    let now = draft.now;
-    hold::hold_for_new(&draft.state, service, paging, event.accepted_at, now, || {
-        evaluated.fields(event).clone()
-    })
 }
 
 /// Resolves one open alert, and also its incident if no other alert is open.

@@ -1,4 +1,4 @@
-//! Applies event options, which are what an alert source can request beyond Events API v2.
+//! Applies event options, through which an alert source requests behavior that Events API v2 does not offer.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,7 +34,8 @@ pub(super) fn incident_to_join(draft: &Draft, service: ServiceId, event: &Event)
         .map(|incident| incident.number)
 }
 
-/// Evaluates the rules of the services that the event names, or those of its `own` service if it names none.
+/// Evaluates the rules of each service that the event names. If the event names no services, evaluates the rules of
+/// `own`.
 ///
 /// The first service that pages gets the incident, and the others are added as responders. One service cannot
 /// silence or delay a page for another service or responder.
@@ -82,7 +83,7 @@ pub(super) fn evaluate(
     lead
 }
 
-/// Returns the responders that the event names, without those that no longer exist.
+/// Returns the responders that the event names, skipping any that no longer exist.
 fn responders(draft: &Draft, event: &Event) -> Responders {
     let mut named = event.options.as_ref().map(|options| options.responders.clone()).unwrap_or_default();
     named.policies.retain(|id| draft.state.policies.contains_key(id));
@@ -90,8 +91,8 @@ fn responders(draft: &Draft, event: &Event) -> Responders {
     named
 }
 
-/// Pages for a new incident. The first policy becomes the incident's policy, and all other targets are added as
-/// responders.
+/// Sends the first pages for a new incident. The first policy in `named` becomes the incident's policy, and all
+/// other targets are added as responders.
 pub(super) fn page(draft: &mut Draft, alert: AlertPosition, by: Agent, named: Responders, event: &Event) {
     let number = alert.number;
     let Some((_, others)) = named.policies.split_first() else {

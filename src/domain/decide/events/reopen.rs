@@ -13,8 +13,8 @@ use crate::incident::responder::ResponderReply;
 use crate::incident::{Alert, Hold, Incident, LogEntryKind, Status};
 use crate::service::Service;
 
-/// Maximum number of a service's snoozed incidents that are searched for an alert. A flapping alert in an older one
-/// pages again.
+/// Maximum number of a service's snoozed incidents that are searched for an alert. If a flapping alert belongs to
+/// an incident beyond this limit, it pages again.
 const SNOOZED_SEARCH_MAX: usize = 64;
 
 /// Reopens the alert's latest incident if it was resolved within the service's reopen window. Returns the incident
@@ -57,8 +57,8 @@ pub(super) fn resume_snooze(draft: &mut Draft, number: IncidentNumber, hold: Opt
         return false;
     }
     let Some(response) = response else {
-        // Before format 8, a resolve discards the response state, so only a new acknowledgment can restore the
-        // snooze.
+        // Before format 8, resolving an incident discards its acknowledgments and assignments, so the snooze can
+        // only be restored by acknowledging again.
         acknowledgement::snooze(draft, number, by, until);
         return true;
     };
@@ -66,14 +66,14 @@ pub(super) fn resume_snooze(draft: &mut Draft, number: IncidentNumber, hold: Opt
     let at = draft.now;
     draft.emit(Fact::SnoozeResumed { number, snoozed_by: by, until, at });
     if hands_over {
-        // Who is on call may have changed while the incident was resolved.
+        // The on-call user may have changed while the incident was resolved.
         draft.emit(Fact::HandOverPostponed { number, at, next_at: Some(at) });
     }
     true
 }
 
-/// Returns the snoozed incident in which this alert was recently resolved. The incident's other alerts have kept it
-/// open or reopened it. The alert joins it again, so that the snooze covers the alert.
+/// Finds an open, snoozed incident in which this alert recently resolved. A flapping alert rejoins that incident so
+/// that it stays snoozed.
 pub(super) fn find_snoozed(
     draft: &Draft,
     service: &Service,
@@ -102,7 +102,7 @@ fn interrupted_snooze(incident: &Incident) -> Option<(Agent, Timestamp)> {
             LogEntryKind::Snoozed { until, resumed_for } => {
                 return Some((resumed_for.unwrap_or(entry.agent), until));
             }
-            // A user who resolves an incident expects to hear if the problem comes back.
+            // A user who resolves an incident expects to be paged if the problem recurs.
             LogEntryKind::Resolved { .. }
                 if entry.agent.user().is_some() || entry.agent == Agent::Account =>
             {
@@ -120,8 +120,8 @@ fn interrupted_snooze(incident: &Incident) -> Option<(Agent, Timestamp)> {
     None
 }
 
-/// Cancels the responder requests from before the incident was resolved. A new request must page those responders
-/// again, instead of treating them as already involved.
+/// Cancels the responder requests that were made before the incident was resolved, so that a new request pages
+/// those responders again instead of treating them as already involved.
 fn cancel_responder_requests(draft: &mut Draft, number: IncidentNumber, by: Agent) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     for responder in incident.responders.iter().filter(|responder| responder.reply.is_active()) {
@@ -147,7 +147,7 @@ fn find_reopenable(
     // A merge may have moved the alert to another service's incident, which is not reopened.
     let recent = incident.service == service.id && draft.now.since(at) <= within;
     let alert = incident.alerts.iter().rposition(|alert| has_key(alert, integration, dedup_key))?;
-    // Another incident with the same incident key may have been opened since.
+    // Another incident with the same incident key may have been opened in the meantime.
     let taken = incident
         .incident_key
         .as_ref()

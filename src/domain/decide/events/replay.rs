@@ -1,4 +1,4 @@
-//! How paging differs for events that are replayed from an outage buffer.
+//! Special paging rules for events that are replayed from an outage buffer.
 
 use std::time::Duration;
 
@@ -11,11 +11,13 @@ use crate::event::{Event, EventAction};
 use crate::id::{AlertPosition, IntegrationId};
 use crate::incident::{EscalateReason, Incident, Status, UnacknowledgeReason};
 
-/// With the default settings, the outage page has already been sent for an alert that was buffered for this long.
+/// Once an alert has been buffered for this long, the outage page for it has been sent, assuming the default
+/// settings.
 const OUTAGE_PAGE_SENT_AFTER: Duration = Duration::from_secs(15);
 const WAIT_FOR_RESOLVE: Duration = Duration::from_secs(10);
 
-/// Returns how long to delay the first page for a replayed alert, whose resolve may be in one of the next batches.
+/// Returns how long to delay the first page for a replayed alert, in case its resolve event arrives in one of the
+/// next batches.
 pub(crate) fn page_delay(draft: &Draft, incident: &Incident) -> Duration {
     let is_old_replay = incident.alerts.first().is_some_and(|alert| {
         draft.state.is_replayed(alert.first) && draft.now.since(alert.created_at) > OUTAGE_PAGE_SENT_AFTER
@@ -23,8 +25,10 @@ pub(crate) fn page_delay(draft: &Draft, incident: &Incident) -> Duration {
     if is_old_replay && incident.created_at == draft.now { WAIT_FOR_RESOLVE } else { Duration::ZERO }
 }
 
-/// Handles a replayed resolve that is ignored because a later trigger was read first. In their real order, the two
-/// events would have closed the incident and opened a new one, so an incident that has stopped paging pages again.
+/// Pages again if a replayed resolve shows that the alert recovered and then fired again.
+///
+/// The resolve itself is ignored, because a later trigger was read first. In their real order, the two events would
+/// have closed the incident and opened a new one, so an incident that has stopped paging must page again.
 pub(super) fn page_if_fired_again(
     draft: &mut Draft,
     integration: IntegrationId,

@@ -42,7 +42,7 @@ pub(super) struct RulesResult {
     fields: Option<Fields>,
 }
 
-/// What event rules decide about paging.
+/// The event rules' decision on whether and when to page.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum PagingDecision {
     /// No rule suppresses or delays the page.
@@ -248,8 +248,8 @@ fn evaluate_list(
     }
 }
 
-/// Returns what a rule would have done to one of an alert's events if it had been in effect. A new rule sees the
-/// event as the existing rules modified it.
+/// Returns the effect that `rule` would have had on one of an alert's events. A new rule is evaluated against the
+/// event as modified by the existing rules.
 pub fn try_rule(
     state: &State,
     scope: RuleScope,
@@ -442,7 +442,8 @@ pub(super) fn record_results(
     }
 }
 
-/// Records which rules set the severity of a repeat. Their other effects are recorded only for the first event.
+/// Records which rules set the severity of a repeated trigger. The rules' other effects are recorded only for the
+/// alert's first event.
 pub(super) fn record_severity(draft: &mut Draft, number: IncidentNumber, evaluated: &RulesResult) {
     for (rule, effects) in &evaluated.applied {
         let severity_effects = effects.iter().filter(|effect| matches!(effect, RuleEffect::Severity(_)));

@@ -1,5 +1,5 @@
-//! Orders an alert's events. The order that the source reports is used if there is one; otherwise events are
-//! ordered by the time they were accepted.
+//! Orders an alert's events. If the source reports an order, that order is used. Otherwise events are ordered by
+//! the time they were accepted.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,8 @@ use crate::evolve::CLOSES_RECENT_FOR;
 use crate::fact::Fact;
 use crate::id::{AlertPosition, IntegrationId};
 
-/// Compares the event with the latest event for the same dedup key, and records it if it becomes the latest.
+/// Returns the event's position relative to the latest event with the same dedup key. If the new event is later,
+/// records it as the latest.
 pub(super) fn record_position(draft: &mut Draft, integration: IntegrationId, event: &Event) -> Position {
     let reported_order = event.options.as_ref().and_then(|options| options.order);
     let is_usable = event.action != EventAction::Acknowledge;
@@ -49,11 +50,11 @@ pub(super) fn record_position(draft: &mut Draft, integration: IntegrationId, eve
 /// Whether a resolve was accepted before the alert's latest trigger even though it is read after that trigger. This
 /// can happen if the resolve's intake journal was unavailable.
 ///
-/// Within one intake, the journal determines the order. Between two intakes, their clocks do, with no tolerance for
-/// skew. When in doubt, the alert stays open and someone is paged.
+/// Events from the same intake are ordered by their journal position. Events from different intakes are ordered by
+/// timestamp, with no tolerance for clock skew. When in doubt, the alert stays open and someone is paged.
 ///
-/// A replayed resolve must be later than the trigger by more than [`CLOCK_SKEW_MAX`]. It is read long after the
-/// triggers from other servers, so the read order is meaningless.
+/// A replayed resolve counts as stale unless it is later than the trigger by more than [`CLOCK_SKEW_MAX`]. Replayed
+/// events are read long after the triggers from other servers, so the read order is meaningless.
 pub(super) fn is_stale_resolve(draft: &Draft, alert: AlertPosition, event: &Event) -> bool {
     let Some((_, alert)) = draft.state.alert(alert) else { return false };
     let latest_elsewhere = (alert.latest.intake != event.address.intake).then_some(alert.latest_at);
@@ -66,8 +67,9 @@ pub(super) fn is_stale_resolve(draft: &Draft, alert: AlertPosition, event: &Even
 
 /// Records that triggers from two intakes are too close in time to be ordered.
 ///
-/// An alert keeps only its latest trigger. If that trigger was replayed, one from another intake may in fact be
-/// later. Remembering it prevents the resolve that follows the replayed trigger from closing the alert.
+/// An alert keeps only its latest trigger. If that trigger was replayed, a trigger from another intake may in fact
+/// be later. Remembering the other trigger prevents the resolve that follows the replayed trigger from closing the
+/// alert.
 pub(super) fn record_overlap(draft: &mut Draft, alert: AlertPosition, trigger: &Event) {
     let Some((previous, previous_at)) = draft.latest_trigger(alert) else { return };
     let latest = if trigger.accepted_at >= previous_at { trigger.address } else { previous };
@@ -95,15 +97,15 @@ pub(super) fn is_replay_of_closed_alert(
         return false;
     }
     let Some(incident) = draft.state.closed_incidents(integration, key).next_back() else { return false };
-    // `status_changed_at` is when the resolve was decided. For a user that is also when they acted, but a source
-    // may have sent its resolve much earlier.
+    // `status_changed_at` is when the resolve was decided. A user acted at that same time, but an alert source may
+    // have sent its resolve much earlier.
     let was_resolved_later = incident.status_changed_at > trigger.accepted_at.plus(CLOCK_SKEW_MAX);
     let was_resolved_by_user = incident.status_changed_by.user().is_some();
     was_resolved_later && (was_resolved_by_user || later_close == Some(CloseKind::Resolve))
 }
 
 /// Whether another intake accepted an acknowledge event before the alert's first trigger. Such an event was meant
-/// for an earlier alert, and when in doubt, someone must be paged.
+/// for an earlier alert, so it must not stop this alert from paging.
 pub(super) fn is_stale_acknowledge(draft: &Draft, alert: AlertPosition, event: &Event) -> bool {
     let alert = draft.state.alert(alert);
     alert.is_some_and(|(_, open_alert)| {
@@ -120,8 +122,8 @@ pub(super) enum CloseKind {
 /// Returns a remembered acknowledge or resolve that was definitely accepted after this trigger, even though it was
 /// read first.
 ///
-/// Within one intake, the journal determines the order. Between two intakes, the times must differ by more than
-/// [`CLOCK_SKEW_MAX`]. When in doubt, this returns `None`, so that someone is paged.
+/// Events from the same intake are ordered by their journal position. For events from different intakes, the
+/// timestamps must differ by more than [`CLOCK_SKEW_MAX`]. When in doubt, returns `None` so that someone is paged.
 pub(super) fn find_later_close(
     draft: &Draft,
     integration: IntegrationId,

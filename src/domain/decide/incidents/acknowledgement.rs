@@ -11,8 +11,8 @@ use crate::incident::responder::ResponderReply;
 use crate::incident::{Incident, Status, UnacknowledgeReason};
 use crate::notification::purpose::Purpose;
 
-/// Acknowledges an open incident, unless this agent already has. A running snooze keeps its end time. If the user
-/// has a pending responder request, acknowledging also accepts it.
+/// Acknowledges an open incident, unless `by` has already acknowledged it. An active snooze keeps its end time. If
+/// the user has a pending responder request, acknowledging also accepts the request.
 pub(crate) fn acknowledge(draft: &mut Draft, number: IncidentNumber, by: Agent) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     if incident.status == Status::Acknowledged
@@ -76,7 +76,7 @@ pub(crate) fn unacknowledge(
     }
 }
 
-/// Ends the acknowledgment, and returns whether there was one. Paging is left to the caller.
+/// Ends the acknowledgment, and returns whether the incident was acknowledged. Paging is left to the caller.
 pub(crate) fn end_acknowledgement(
     draft: &mut Draft,
     number: IncidentNumber,
@@ -91,8 +91,8 @@ pub(crate) fn end_acknowledgement(
     acknowledged
 }
 
-/// Reminds the users who acknowledged, or the assignees if no user did. Restarts the reminder interval, unless the
-/// incident is snoozed.
+/// Sends a reminder to the users who acknowledged the incident, or to the assignees if no user acknowledged it.
+/// Restarts the reminder interval, unless the incident is snoozed.
 pub(crate) fn remind(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     let mut users = acknowledgers(&incident);

@@ -1,7 +1,7 @@
 //! Notes, links, ratings and status updates for archived incidents, which are no longer in the state.
 //!
-//! The usual rules run on a copy of the state into which the incident is reinserted. The caller stores the result
-//! in the archive.
+//! The incident is reinserted into a copy of the state, and the usual rules run on that copy. The caller stores the
+//! result in the archive.
 
 use std::sync::Arc;
 
@@ -75,7 +75,8 @@ pub fn amend_archived(
         _ => return Err(Rejection::AlreadyResolved { number }),
     };
     let mut amended = Incident::clone(&*check::incident(&draft, number)?);
-    // The archive keeps the first of two equal revisions, so concurrent changes cannot overwrite each other.
+    // Advance the revision by at most one. Concurrent changes then get the same revision, and the archive keeps
+    // only the first, so they cannot overwrite each other.
     amended.revision = amended.revision.min(incident.revision.saturating_add(1));
     Ok(AmendedIncident { follow_up: follow_up(&amended, &output), incident: amended, output })
 }

@@ -24,8 +24,9 @@ use crate::user::team::Team;
 /// The rest are checked at the time when their shift was originally due to end.
 const RECHECKED_MAX: usize = 4_000;
 
-/// Checks who is on call for the incident's level. If someone is on call, but none of the users who acknowledged
-/// is, the incident triggers again and pages the on-call users. Manually assigned incidents are not handed over.
+/// Hands over the incident if the users who acknowledged it are no longer on call for its level, but someone else
+/// is. The incident then triggers again and pages the on-call users. Manually assigned incidents are not handed
+/// over.
 pub(crate) fn check(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     let by = Agent::Service(incident.service);
@@ -52,8 +53,8 @@ fn keeps_responders(incident: &Incident, on_call: &[UserId]) -> bool {
     on_call.is_empty() || acknowledgers.is_empty() || acknowledgers.iter().any(|user| on_call.contains(user))
 }
 
-/// Schedules an immediate handover check for each acknowledged incident whose on-call users or shift end the
-/// command changed.
+/// Schedules an immediate handover check for each acknowledged incident where the command changed who is on call or
+/// when the shift ends.
 pub(crate) fn recheck(draft: &mut Draft, before: &Savepoint) {
     let old = before.state();
     let state = &draft.state;
@@ -66,7 +67,7 @@ pub(crate) fn recheck(draft: &mut Draft, before: &Savepoint) {
     if is_unchanged || state.open_counts.values().all(|count| count.acknowledged == 0) {
         return;
     }
-    // Cached, because many incidents share few levels.
+    // Cache the result per level, because many incidents share the same few levels.
     let mut levels: BTreeMap<EscalationRuleId, (Vec<UserId>, Option<Timestamp>)> = BTreeMap::new();
     let mut needs_check = |incident: &Incident| {
         if incident.status != Status::Acknowledged || !is_enabled(state, incident) {

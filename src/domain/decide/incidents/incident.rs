@@ -218,7 +218,7 @@ fn change_fields(draft: &mut Draft, by: Agent, incident: &Incident, change: &Inc
     }
 }
 
-/// Reassigning an incident ends its acknowledgement, so that the new assignees are paged.
+/// Reassigns an incident. This ends the acknowledgment, so that the new assignees are paged.
 fn reassign(draft: &mut Draft, by: Agent, incident: &Incident, change: &IncidentChange) {
     let number = incident.number;
     let at = draft.now;

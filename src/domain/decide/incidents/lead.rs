@@ -52,8 +52,8 @@ pub(crate) fn set(
     Ok(())
 }
 
-/// Clears the lead after they decline, and notifies the user who appointed them, so that nobody keeps relying on
-/// that lead.
+/// Clears the lead when that user declines the request. Notifies whoever appointed them, so that nobody assumes
+/// that the incident still has a lead.
 pub(super) fn decline(draft: &mut Draft, number: IncidentNumber, request: &Responder) {
     let user = request.user;
     // Someone else may have requested the user as a responder before they were made the lead.
@@ -67,7 +67,7 @@ pub(super) fn decline(draft: &mut Draft, number: IncidentNumber, request: &Respo
     }
 }
 
-/// Removes a user who is being deleted as the lead of all open incidents.
+/// Clears the lead of every open incident that `user` leads. Called when the user is deleted.
 pub(crate) fn remove_everywhere(draft: &mut Draft, user: UserId) {
     let led =
         draft.state.incidents.values().filter(|incident| incident.is_open() && incident.lead == Some(user));

@@ -1,5 +1,5 @@
-//! Merges incidents. The target takes over the sources' alerts and people, and their highest priority and urgency.
-//! The sources are resolved.
+//! Merges incidents. The target incident takes over the source incidents' alerts and the people involved, as well
+//! as their highest priority and urgency. The source incidents are resolved.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -45,8 +45,8 @@ pub(crate) fn merge(
         let error = format!("source_incidents must list 1 to {SOURCES_MAX} incidents (got {count})");
         return Err(check::invalid(error));
     }
-    // Only one source may raise the priority, so that an undo restores it regardless of the order in which it
-    // processes the sources.
+    // Only the highest-priority source may raise the target's priority. An undo then restores the original priority
+    // regardless of the order in which it processes the sources.
     let open_sources = sources.iter().filter_map(|number| draft.open_incident(*number));
     let prioritized =
         open_sources.filter_map(|source| Some((draft.state.priority_level(source.priority)?, source.number)));
@@ -83,8 +83,8 @@ fn is_more_urgent(source: &Incident, target: &Incident) -> bool {
 }
 
 /// Ensures that merging into a less important incident does not silence a page. The target gets the higher urgency,
-/// and loses an acknowledgment or snooze that was meant for the lesser problem. `target` is the incident as it was
-/// before the merge.
+/// and its acknowledgment or snooze is ended because it applied only to the less important problem. `target` is the
+/// incident as it was before the merge.
 fn keep_paging(draft: &mut Draft, by: Agent, target: &Incident, sources: &[Arc<Incident>]) {
     if sources.iter().any(|source| is_more_urgent(source, target)) {
         urgency::change(draft, target.number, by, Urgency::High);
@@ -110,7 +110,8 @@ fn triggers_again(state: &State, source: &Incident, target: &Incident) -> bool {
     is_paging && outranks && target.status == Status::Acknowledged
 }
 
-/// Whether the merge may end the target's hold or acknowledgment, or restart its escalation, which an undo then has to restore.
+/// Whether the merge may end the target's hold or acknowledgment, or restart its escalation. If so, an undo must
+/// also restore the target's previous state.
 pub(crate) fn wakes_target(state: &State, into: IncidentNumber, sources: &[IncidentNumber]) -> bool {
     let mut sources = sources.iter().filter_map(|number| state.incidents.get(number));
     state.incidents.get(&into).is_some_and(|target| {
@@ -123,7 +124,8 @@ pub(crate) fn wakes_target(state: &State, into: IncidentNumber, sources: &[Incid
 fn has_higher_priority(state: &State, source: &Incident, target: &Incident) -> bool {
     match (state.priority_level(source.priority), state.priority_level(target.priority)) {
         (Some(source), Some(target)) => source < target,
-        // A lower priority would move the target down every list.
+        // A target without a priority sorts as if it had the default priority, so adopting a lower priority would
+        // move it down every list.
         (Some(source), None) => source <= DEFAULT_PRIORITY,
         (None, _) => false,
     }
@@ -199,7 +201,8 @@ fn carry_over(
     if carried.bridge.is_some() {
         draft.emit(Fact::ConferenceBridgeChanged { number, by, bridge: carried.bridge, at });
     }
-    // Resolving the source canceled these responders' pages, and the links in those pages no longer let them join.
+    // Page the pending responders again. Resolving the source canceled their pages, and the links in those pages no
+    // longer let them join.
     for responder in carried.responders.iter().filter(|responder| responder.reply == ResponderReply::Pending)
     {
         page::page_user(draft, number, responder.user, Purpose::Responder);
@@ -237,8 +240,8 @@ fn fields_to_carry_over(state: &State, source: &Incident, target: &Incident) -> 
     }
 }
 
-/// Reverts what the merge of `from` carried over to the target, as part of an undo. Values that have changed since
-/// then are kept.
+/// Reverts the values that the merge of `from` carried over to the target, as part of an undo. Values that have
+/// changed since the merge are kept.
 pub(super) fn revert_carry_over(draft: &mut Draft, by: Agent, target: &Incident, from: IncidentNumber) {
     let Some(carried) = target.merged.iter().rfind(|source| source.from == from) else { return };
     let number = target.number;

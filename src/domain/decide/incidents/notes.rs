@@ -86,7 +86,7 @@ pub(crate) fn delete_note(
     Ok(CommandOutput::Changed)
 }
 
-/// Returns the note if `actor` may change it. That requires being its author, or an owner or admin with an
+/// Returns the note if `actor` may change it. The actor must be the note's author, or an owner or admin with an
 /// unrestricted token.
 fn editable_note(
     draft: &Draft,

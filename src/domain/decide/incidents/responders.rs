@@ -116,7 +116,8 @@ pub(crate) fn cancel(
     Ok(CommandOutput::Changed)
 }
 
-/// Cancels all pending requests for a user who is being deleted, so that nobody waits for them.
+/// Cancels all pending responder requests for a user who is being deleted, so that nobody waits for that user to
+/// join.
 pub(crate) fn cancel_everywhere(draft: &mut Draft, user: UserId) {
     let is_awaited = |incident: &&Arc<Incident>| {
         incident.is_open()
@@ -138,8 +139,8 @@ pub(crate) fn cancel_everywhere(draft: &mut Draft, user: UserId) {
     }
 }
 
-/// Records a user's reply to their own responder request. They may change the reply, even after the request was
-/// canceled.
+/// Records a user's reply to a responder request that was sent to them. The user may change the reply later, even
+/// after the request was canceled.
 pub(crate) fn reply(
     draft: &mut Draft,
     by: Agent,

@@ -1,4 +1,4 @@
-//! Snoozing, which acknowledges incidents and triggers them again later.
+//! Snoozing, which acknowledges an incident and triggers it again after a set time.
 
 use std::time::Duration;
 

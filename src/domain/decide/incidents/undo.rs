@@ -22,7 +22,7 @@ use crate::incident::{
 use crate::notification::purpose::Purpose;
 use crate::user::Urgency;
 
-/// Executes a user's action on incidents, and saves their previous state so that the action can be undone.
+/// Executes a user's action on incidents, and saves the incidents' previous state so that the action can be undone.
 pub(crate) fn act(
     draft: &mut Draft,
     by: Option<UserId>,
@@ -43,8 +43,8 @@ pub(crate) fn act(
     Ok(output)
 }
 
-/// Executes a shift change that cannot be undone. It is still recorded as the user's last action, so that a later
-/// undo is rejected instead of reverting the action before it.
+/// Executes a shift change that cannot be undone. The change is still recorded as the user's last action, so that a
+/// later undo is rejected instead of reverting an earlier action.
 pub(crate) fn change_shifts(
     draft: &mut Draft,
     by: Option<UserId>,
@@ -91,7 +91,7 @@ pub(crate) fn undo(draft: &mut Draft, by: Agent) -> Result<CommandOutput, Reject
         let why = not_undone.first().map_or_else(String::new, |first| reason_text(draft, first));
         return Err(cannot_undo(format!("nothing was undone: {why}")));
     }
-    // With the merged incidents split off again, the target returns to being held or acknowledged.
+    // Now that the merged incidents have been split off again, restore the target's hold or acknowledgment.
     if not_undone.is_empty()
         && let Some(target) = woken
         && draft.open_incident(target.number).is_some()
@@ -121,8 +121,8 @@ fn merge_target(draft: &Draft, action: &LastAction) -> Option<IncidentNumber> {
     action.before.iter().filter(|_| action.what == ActionKind::Merge).find_map(into)
 }
 
-/// Returns the previous state of a merge's target, if the merge ended its hold or acknowledgment and nobody has
-/// changed it since.
+/// Returns the previous state of a merge's target, if the merge ended the target's hold or acknowledgment and
+/// nobody has changed the target since.
 fn released_target(draft: &Draft, action: &LastAction, target: Option<IncidentNumber>) -> Option<UndoState> {
     let before = action.before.iter().find(|before| Some(before.number) == target)?;
     let incident = draft.open_incident(before.number).filter(|incident| incident.hold.is_none())?;
@@ -193,7 +193,7 @@ fn restore(draft: &mut Draft, action: &LastAction, before: &UndoState) -> Result
         own_alerts.peek().is_some() && own_alerts.all(|alert| !alert.is_open())
     };
     if draft.open_incident(number).is_some_and(all_alerts_resolved) {
-        // The alert source has resolved all of its alerts in the meantime.
+        // The alert source has resolved all of the incident's alerts in the meantime.
         let by = Agent::Service(incident.service);
         events::resolve(draft, number, by, ResolveReason::AlertsResolved);
     }
@@ -214,7 +214,7 @@ fn check_key(draft: &Draft, incident: &Incident) -> Result<(), NotUndoneReason> 
     }
 }
 
-/// Fails if anyone acted on the incident after the action. The action's own effects, which have the same timestamp,
+/// Fails if anyone acted on the incident after `action`. The effects of `action` itself, which share its timestamp,
 /// do not count.
 fn check_untouched(incident: &Incident, action: &LastAction) -> Result<(), NotUndoneReason> {
     let Some(acted) = incident.acted else { return Ok(()) };
@@ -234,7 +234,7 @@ fn check_assignees(draft: &Draft, before: &UndoState) -> Result<(), NotUndoneRea
 }
 
 /// Moves merged alerts back to their source incident. The target keeps its original alerts, and is resolved if none
-/// of them is open.
+/// of those alerts is open.
 fn return_alerts(draft: &mut Draft, action: &LastAction, source: &Incident) -> Result<(), NotUndoneReason> {
     let Status::Resolved { reason: ResolveReason::Merged { into }, .. } = source.status else {
         return Err(NotUndoneReason::ActedSince(source.status_changed_by));
@@ -268,7 +268,7 @@ fn page_again(draft: &mut Draft, number: IncidentNumber, before: &UndoState, sin
     }
     let raised = |entry: &LogEntry| entry.what == LogEntryKind::UrgencyChanged { urgency: Urgency::High };
     if incident.timeline.iter().rev().take_while(|entry| entry.at > since).any(raised) {
-        // Earlier pages used the rules for low urgency.
+        // The urgency has been raised since, and the earlier pages used the low-urgency notification rules.
         let incident = incident.clone();
         return urgency::page_again(draft, &incident);
     }

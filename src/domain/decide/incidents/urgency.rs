@@ -16,9 +16,9 @@ use crate::incident::{
 use crate::notification::purpose::Purpose;
 use crate::user::Urgency;
 
-/// Changes the urgency. If it is raised, assignees who have not acknowledged are paged according to their
-/// high-urgency rules, and pending low-urgency notifications are canceled. If it is lowered, existing pages are
-/// unaffected.
+/// Changes an incident's urgency. If it is raised after the assignees were paged and before anyone acknowledged,
+/// cancels pending notifications and pages the assignees again using their high-urgency rules. Lowering the urgency
+/// does not affect existing pages.
 pub(super) fn change(draft: &mut Draft, number: IncidentNumber, by: Agent, urgency: Urgency) {
     let Some(incident) = draft.open_incident(number).filter(|incident| incident.urgency != urgency).cloned()
     else {
@@ -56,8 +56,8 @@ pub(crate) fn max_severity(incident: &Incident) -> Option<Severity> {
     incident.alerts.iter().filter(|alert| alert.moved.is_none()).map(Alert::severity).min()
 }
 
-/// Whether a repeat is more severe than the alert was. A suppressed repeat does not count unless the incident itself is
-/// suppressed, so that the next repeat that is not suppressed still raises the severity.
+/// Whether a repeated trigger is more severe than its alert. A suppressed repeat does not count unless the incident
+/// itself is suppressed. This lets the next unsuppressed repeat raise the severity instead.
 pub(crate) fn is_more_severe(
     draft: &Draft,
     number: IncidentNumber,
@@ -112,8 +112,9 @@ pub(crate) fn raises_urgency(
 
 /// Raises the urgency if an event is more severe than all earlier ones.
 ///
-/// The assignees are then paged again, or the users who acknowledged get a single reminder. A snooze is ended. A
-/// held incident stays held, and pages with the new urgency once it is released.
+/// The assignees are then paged again or, if the incident is acknowledged, the users who acknowledged it get a
+/// single reminder. Any snooze is ended. A held incident stays held, and pages with the new urgency once it is
+/// released.
 pub(crate) fn raise(
     draft: &mut Draft,
     number: IncidentNumber,
@@ -135,7 +136,7 @@ pub(crate) fn raise(
         return;
     }
     if incident.snoozed && draft.state.has_format_8() {
-        // A user who snoozed a warning has not agreed to sleep through a critical alert.
+        // A user who snoozed a warning must still be paged for a critical alert.
         acknowledgement::unacknowledge(draft, number, by, UnacknowledgeReason::UrgencyRaised);
     } else if incident.status == Status::Acknowledged {
         acknowledgement::remind(draft, number);
@@ -148,8 +149,8 @@ pub(crate) fn raise(
     }
 }
 
-/// Handles a reminder that could not be delivered. If the incident was acknowledged at low urgency and has been
-/// raised since, it triggers again, because its responder may not know that it got worse.
+/// Handles a reminder that could not be delivered. If the incident's urgency has been raised since it was
+/// acknowledged, the incident triggers again, because the responder may not know that the problem got worse.
 pub(crate) fn reminder_failed(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number) else { return };
     if was_raised_since_acknowledgment(incident) && draft.state.has_format_8() {

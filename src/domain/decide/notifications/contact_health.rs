@@ -17,13 +17,14 @@ use crate::user::channel::PUSH_SUBSCRIPTION_GONE;
 use crate::user::consent::{Consent, ConsentChange};
 use crate::user::{Channel, ContactHealth, ContactMethod};
 
-/// Minimum interval between records of the same result, so that pages do not double the size of the journal.
+/// Minimum interval between records of the same result. Recording the result of every page would double the size of
+/// the journal.
 const RECORD_EVERY: Duration = Duration::from_secs(3600);
 /// Minimum interval between records of failures with different reasons. Providers may put IDs in their error
 /// messages, so the reason can differ every time.
 const RECORD_REASON_EVERY: Duration = Duration::from_secs(60);
 
-/// Which results are recorded.
+/// Selects which delivery results are recorded.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Recorded {
     /// Record every result, because someone is waiting to see it.
@@ -47,7 +48,7 @@ pub(crate) fn record_outcome(
                 draft.emit(Fact::ContactMethodRemoved { user, id });
                 crate::decide::paging::page::notify(draft, user, Notice::PushFailed(id));
             } else if let Some(health) = updated_health(&method.health, outcome, recorded, now) {
-                // Browsers end push subscriptions without telling the user.
+                // Browsers can revoke a push subscription without telling the user, so send the user a notice.
                 let should_notify =
                     method.channel == Channel::WebPush && health.has_failed() && !method.health.has_failed();
                 let method = Box::new(ContactMethod { health, ..method.clone() });
@@ -87,8 +88,9 @@ fn updated_health(
     };
     let health = match outcome {
         NotifyOutcome::Sent { .. } => {
-            // If a test message reaches an opted-out address, we must have missed a START. A page does not prove
-            // that, because it may have been in flight before the STOP.
+            // If a test message reaches an opted-out address, we must have missed the user's START (opt-in)
+            // message. A delivered page does not prove this, because it may already have been in flight when the
+            // user sent STOP.
             let is_lifted = recorded == Recorded::Always && old.opted_out_at().is_some();
             let consent =
                 is_lifted.then_some(ConsentChange { at: now, consent: Consent::Given }).or(old.consent);

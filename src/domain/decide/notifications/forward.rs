@@ -1,4 +1,4 @@
-//! Validates forwards, and records their progress.
+//! Validates event forwarding destinations, and records their progress.
 
 use pd_base::time::Timestamp;
 

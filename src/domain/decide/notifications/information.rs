@@ -1,7 +1,7 @@
 //! Informational messages, which report an incident's status without paging anyone. These are posts in team
 //! channels, and the messages that users' notification rules request when an incident is acknowledged or resolved.
 //!
-//! They are decided at the end of a batch, so that each recipient gets only one.
+//! Informational messages are decided at the end of a batch, so that each recipient gets only one message.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +24,8 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
         let Some(new) = draft.incident(number).cloned() else { continue };
         let old = before.incidents.get(&number).map(|old| &**old);
         post(draft, old, &new);
-        // An incident that was opened in this batch needs no all-clear, because nobody has heard of it yet.
+        // An incident that was opened in this batch needs no all-clear, because nobody has been notified about it
+        // yet.
         if let Some(old) = old.filter(|old| old.status != new.status) {
             notify_users(draft, old, &new);
             if is_over(old) && new.is_open() && draft.state.has_format_7() {
@@ -48,8 +49,8 @@ fn changed_incident(fact: &Fact) -> Option<IncidentNumber> {
     Some(*number)
 }
 
-/// Posts to a team channel when the escalation first reaches it, and again on each status change, unless the
-/// channel updates its original post in place.
+/// Posts to a team channel when the escalation first reaches that channel. Posts again on each status change,
+/// unless the channel updates its original post in place.
 fn post(draft: &mut Draft, old: Option<&Incident>, new: &Incident) {
     if draft.state.team_channels.is_empty() {
         return;
@@ -61,7 +62,8 @@ fn post(draft: &mut Draft, old: Option<&Incident>, new: &Incident) {
     if is_over {
         all.extend(audience_channels(&draft.state, new));
     }
-    // An edit to the first post would go unnoticed above the status updates.
+    // Announce the resolution in a new post. An edit to the original post would go unnoticed, because the status
+    // updates have been posted below it.
     let needs_new_post = is_over && new.latest_update().is_some();
     for id in all {
         let Some(team) = draft.state.team_channels.get(&id).cloned() else { continue };
@@ -72,7 +74,8 @@ fn post(draft: &mut Draft, old: Option<&Incident>, new: &Incident) {
     }
 }
 
-/// Whether the problem has ended. After a merge, it continues in another incident.
+/// Whether the underlying problem has ended. A merged incident is resolved, but its problem continues in another
+/// incident.
 fn is_over(incident: &Incident) -> bool {
     matches!(incident.status, Status::Resolved { reason, .. } if !matches!(reason, ResolveReason::Merged { .. }))
 }
@@ -107,8 +110,8 @@ fn resolution_subscribers(state: &State, incident: &Incident) -> BTreeSet<UserId
     }
 }
 
-/// Returns the team channels of the escalation levels that the incident has entered, plus those it has already been
-/// posted to.
+/// Returns the team channels of the escalation levels that the incident has entered, plus the channels that it has
+/// already been posted to.
 fn channels(state: &State, incident: &Incident) -> BTreeSet<ObjectId> {
     let mut rules = state.policies.get(&incident.policy).map(|policy| &*policy.rules).unwrap_or_default();
     let mut found = BTreeSet::new();
@@ -118,7 +121,7 @@ fn channels(state: &State, incident: &Incident) -> BTreeSet<ObjectId> {
                 let rule = usize::from(*level).checked_sub(1).and_then(|index| rules.get(index));
                 found.extend(rule.into_iter().flat_map(|rule| &rule.channels));
             }
-            // Earlier levels belong to another policy.
+            // The levels that were entered before this point belong to the previous policy.
             LogEntryKind::PolicyChanged { .. } => rules = &[],
             LogEntryKind::Informed { to: Audience::TeamChannel { id, .. }, .. } => _ = found.insert(*id),
             _ => {}
@@ -150,7 +153,8 @@ fn notify_users(draft: &mut Draft, old: &Incident, new: &Incident) {
     }
 }
 
-/// Notifies the lead, the responders and everyone who was notified of the resolution, unless they are being paged.
+/// Announces that an incident has reopened to its lead, its responders and everyone who was notified of the
+/// resolution. Skips users who are being paged.
 fn announce_reopening(draft: &mut Draft, old: &Incident, new: &Incident) {
     let joined = old.responders.iter().filter(|responder| responder.reply == ResponderReply::Joined);
     let mut users = resolution_subscribers(&draft.state, old);

@@ -1,4 +1,5 @@
-//! Messages other than pages, replies to messages, and the objects that subscribe to events.
+//! Handles informational messages, replies, contact method health, and event subscribers (team channels, webhooks
+//! and forwards).
 
 pub(crate) mod contact_health;
 pub(crate) mod forward;

@@ -12,11 +12,11 @@ use crate::notification::purpose::Purpose;
 use crate::state::State;
 use crate::state::subscribers::Subscriber;
 
-/// Once a fact results in this many messages, no more events are added to it, because the notify stage plans all of
-/// a fact's messages in one entry.
+/// Once a fact would produce this many messages, further events go into a new fact. The limit is needed because the
+/// notify stage plans all of a fact's messages in one journal entry.
 const MESSAGES_PER_FACT: usize = 16;
 
-/// Publishes what has happened to incidents since `before`.
+/// Publishes an event to subscribers for each incident change since `before`.
 pub(crate) fn decide(draft: &mut Draft, before: &State) {
     if draft.state.webhooks.is_empty() {
         return;
@@ -67,7 +67,8 @@ pub(crate) fn ping(draft: &mut Draft, to: ObjectId) {
     draft.emit(Fact::EventsPublished { to, events, first: draft.next_page_id(), at: draft.now });
 }
 
-/// Counts messages that failed permanently. After too many of them, the subscriber is temporarily disabled.
+/// Records the outcome of a message to a subscriber. After too many permanent failures, the subscriber is
+/// temporarily disabled.
 pub(super) fn record_outcome(draft: &mut Draft, id: ObjectId, outcome: &NotifyOutcome) {
     let changed = draft.state.subscriber(id).and_then(|subscriber| {
         let endpoint = subscriber.endpoint().after(outcome, draft.now)?;

@@ -159,8 +159,8 @@ pub(crate) fn report_undelivered(
     Ok(CommandOutput::Changed)
 }
 
-/// Whether a message to this contact method has already gone undelivered at the current level. A page is resent
-/// only once, so that two failing providers cannot keep it from escalating.
+/// Whether a message to this contact method has already been reported as undelivered at the current level. A page
+/// is resent only once, so that two failing providers cannot prevent the incident from escalating.
 fn has_failed_at_this_level(incident: &Incident, method: ContactMethodId) -> bool {
     let latest_first = incident.timeline.iter().rev().map(|entry| &entry.what);
     latest_first.take_while(|what| !matches!(what, LogEntryKind::Escalated { .. })).any(|what| {
@@ -172,8 +172,8 @@ fn has_failed_at_this_level(incident: &Incident, method: ContactMethodId) -> boo
     })
 }
 
-/// Returns the channel over which this message about the incident was sent, unless it has already been reported as
-/// undelivered.
+/// Returns the channel that carried the message with this receipt, or `None` if the message has already been
+/// reported as undelivered.
 fn sent_by(incident: &Incident, contact_method: ContactMethodId, receipt: &Arc<str>) -> Option<Channel> {
     let outcomes = incident.timeline.iter().rev().filter_map(|entry| match &entry.what {
         LogEntryKind::Notified { channel, contact_method: method, outcome, .. }

@@ -18,8 +18,8 @@ use crate::user::User;
 
 /// Maximum number of calendars that apply to several users. Only managers can create these.
 const CALENDARS_MAX: usize = 2_000;
-/// Maximum number of personal calendars per user. Anyone can create these, so they do not count against the shared
-/// limit.
+/// Maximum number of personal calendars per user. Anyone can create these, so they have a separate quota and cannot
+/// exhaust the shared limit.
 const CALENDARS_PER_USER_MAX: usize = 50;
 
 pub(crate) fn create(draft: &mut Draft, change: &CalendarChange) -> Result<CommandOutput, Rejection> {
@@ -128,7 +128,7 @@ fn apply_change(draft: &Draft, mut calendar: Calendar, change: &CalendarChange) 
     }
     calendar.name = name.unwrap_or(calendar.name);
     calendar.filter = filter.or(calendar.filter);
-    // `read_at` changes only if the absences do.
+    // Update `read_at` only if the absences have changed.
     if let Some(mut absences) = absences {
         absences.sort_unstable();
         absences.dedup();

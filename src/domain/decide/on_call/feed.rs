@@ -14,8 +14,8 @@ use crate::user::team::Team;
 
 /// Maximum combined number of wallboards and schedule feeds.
 const FEEDS_MAX: usize = 10_000;
-/// Maximum number of personal shift feeds per user. Anyone can create these, so they do not count against the
-/// shared limit.
+/// Maximum number of personal shift feeds per user. Anyone can create these, so they have a separate quota and
+/// cannot exhaust the shared limit.
 const FEEDS_PER_USER_MAX: usize = 50;
 
 pub(crate) fn issue(draft: &mut Draft, actor: Actor, new: &NewFeed) -> Result<CommandOutput, Rejection> {

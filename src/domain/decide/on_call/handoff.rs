@@ -1,5 +1,5 @@
-//! At a handoff, sends the incoming user a summary of open incidents and the outgoing user's note. If there are
-//! neither, no message is sent.
+//! At a handoff, sends the incoming user a summary of open incidents and the outgoing user's note. If there are no
+//! open incidents and no note, no message is sent.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,7 +23,8 @@ pub(super) fn is_expected(state: &State, schedule: ScheduleId) -> bool {
         || state.team_channels.referrers(schedule).next().is_some()
 }
 
-/// Returns the unwatched schedules that have something to hand over as a result of the facts so far.
+/// Returns the schedules that are not yet watched, but have something to hand over because of the facts in this
+/// batch.
 pub(super) fn newly_expected(draft: &Draft) -> BTreeSet<ScheduleId> {
     let state = &draft.state;
     let mut policies = BTreeSet::new();

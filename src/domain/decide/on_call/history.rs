@@ -1,5 +1,5 @@
-//! Preserves on-call history. When a command changes an object in a way that would alter the past, its previous
-//! version is kept.
+//! Preserves on-call history. When a command changes an object in a way that would alter who was on call in the
+//! past, the object's previous version is kept.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ pub(crate) fn keep_past(draft: &mut Draft, before: &Savepoint) {
     if !new.has_format_7() || mutants::is(Mutant::PastRewritten) {
         return;
     }
-    // Overrides and time off that start now are also rounded down to the whole second.
+    // Round down to the whole second, to match overrides and time off that start now.
     let until = draft.now.whole_second();
     let Changed { schedules, policies, users } = Changed::between(old, new);
     let time_off_differs =
@@ -41,13 +41,13 @@ pub(crate) fn keep_past(draft: &mut Draft, before: &Savepoint) {
     if old.has_format_7() {
         draft.emit_first(before, fact);
     } else {
-        // This is the format upgrade. It changes only how stand-ins are chosen, and no fact in the new format may
-        // precede it.
+        // This command is the upgrade to format 7. The fact goes last, because no fact in the new format may
+        // precede the upgrade. That is safe because the upgrade changes only how stand-ins are chosen.
         draft.emit(fact);
     }
 }
 
-/// The objects whose past may have changed. The sets may also contain the IDs of other objects.
+/// The objects whose on-call history may have changed. The sets may also contain the IDs of other objects.
 #[derive(Default)]
 struct Changed {
     schedules: BTreeSet<ScheduleId>,
@@ -73,7 +73,7 @@ impl Changed {
                 changed.policies.extend(old.policies.referrers(id).map(|policy| policy.id));
             } else if kind == Kind::User {
                 changed.users.insert(id.into());
-                // The user's role decides whether their teams page them.
+                // A user's role determines whether they are paged as a member of their teams.
                 let policies = old.teams.referrers(id).flat_map(|team| old.policies.referrers(team.id));
                 changed.policies.extend(policies.map(|policy| policy.id));
             }
@@ -82,7 +82,8 @@ impl Changed {
     }
 }
 
-/// Returns the schedule's ID and its previous peers, if the new state would render its past differently.
+/// Returns the schedule's ID and its previous peer schedules, if its past shifts would render differently in the
+/// new state.
 fn schedule_to_keep(
     old: &State,
     new: &State,
@@ -91,7 +92,7 @@ fn schedule_to_keep(
 ) -> Option<(ScheduleId, Vec<ScheduleId>)> {
     let span = Span { start: old.history.schedule_since(id), end: until };
     let before = old.schedules.get(&id).filter(|_| !span.is_empty())?.clipped_to(span);
-    // Peers only matter to stand-ins.
+    // Peer schedules affect only the choice of stand-ins.
     let has_stand_ins = before.has_absences(&old.absences, span);
     let peers = |state: &State| if has_stand_ins { state.peer_schedules(id) } else { Vec::new() };
     let is_same = new.schedules.get(&id).map(|after| after.clipped_to(span)).is_some_and(|after| {

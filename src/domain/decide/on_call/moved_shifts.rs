@@ -12,7 +12,8 @@ use crate::on_call::schedule::moves::Move;
 use crate::query::on_call::moved_shifts::moved_shifts;
 use crate::state::State;
 
-/// A user who gains a shift that starts within this time may not see an email soon enough.
+/// A user who gains a shift that starts within this time is also notified on their phone, because they may not see
+/// an email soon enough.
 const SOON: Duration = Duration::from_hours(12);
 
 pub(crate) fn notify(draft: &mut Draft, before: &State, by: Option<UserId>) {
@@ -52,7 +53,8 @@ pub(crate) fn notify(draft: &mut Draft, before: &State, by: Option<UserId>) {
     }
 }
 
-/// Returns the first move for each user on the given side, excluding the user who made the change.
+/// Returns each user's first moved shift, skipping the user who made the change. `side` selects either the user who
+/// gained a shift or the user who lost it.
 fn first_of_each(
     schedule: ScheduleId,
     moves: &[Move],

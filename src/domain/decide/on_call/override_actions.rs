@@ -197,8 +197,9 @@ fn restore(draft: &mut Draft, schedule: &Schedule, cover: &OverrideChange) -> Re
     }
 }
 
-/// Returns the index at which to restore an override: right after its already served part if there is one, and
-/// otherwise in order of creation. In either case it comes before the overrides that took precedence over it.
+/// Returns the index at which to restore an override. If part of the override has already elapsed, it goes right
+/// after that part. Otherwise it is placed in order of creation. In either case it goes before the overrides that
+/// took precedence over it.
 fn restored_index(schedule: &Schedule, cover: &OverrideChange) -> u32 {
     let all = &schedule.overrides;
     let left = cover.left.as_ref().and_then(|left| all.iter().position(|entry| entry.id == left.id));

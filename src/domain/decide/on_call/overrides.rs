@@ -35,8 +35,8 @@ pub(crate) fn create(draft: &mut Draft, id: ScheduleId, new: &NewOverride) -> Re
     for entry in schedule.overrides.iter().filter(|entry| entry.end <= cutoff) {
         draft.emit(Fact::OverrideRemoved { schedule: id, id: entry.id });
     }
-    // Users cannot delete ended overrides, so these must not block new ones. Evict the shortest, which matters
-    // least to the history.
+    // Users cannot delete overrides that have ended, so those must not block new overrides. Evict the shortest
+    // ended override, which matters least to the history.
     let kept = || schedule.overrides.iter().filter(|entry| entry.end > cutoff);
     if kept().count() >= OVERRIDES_MAX
         && let Some(shortest) =
@@ -45,8 +45,8 @@ pub(crate) fn create(draft: &mut Draft, id: ScheduleId, new: &NewOverride) -> Re
         draft.emit(Fact::OverrideRemoved { schedule: id, id: shortest.id });
     }
     let object = OverrideId::from(check::next_object_id(draft)?);
-    // Round down to the whole second that API responses show, so that a schedule rendered from this start does not
-    // briefly show someone else first.
+    // API responses show times in whole seconds, so round the start down. Otherwise a schedule rendered from the
+    // reported start time would briefly show someone else on call.
     let start = start.max(now.whole_second());
     let entry = Override { id: object, user, start, end, created_at: now };
     draft.emit(Fact::OverrideSet { schedule: id, entry: entry.clone() });

@@ -43,7 +43,7 @@ pub(crate) fn create(draft: &mut Draft, change: &PolicyChange) -> Result<ObjectI
         rules: Vec::new(),
         created_at: draft.now,
     };
-    // The policy itself takes the first id.
+    // The first new ID is reserved for the policy itself.
     let policy = apply_change(draft, bare, change, 1);
     draft.emit(Fact::PolicyCreated(Box::new(policy)));
     team::set_owners(draft, TeamAsset::Policy(PolicyId::from(object)), change.teams.as_deref());
@@ -82,8 +82,8 @@ fn apply_change(
     policy
 }
 
-/// Builds the levels. A level that has the ID of an existing level keeps that ID. All other levels, including
-/// duplicates, get new IDs.
+/// Builds the policy's levels. A requested level keeps its ID if that ID belongs to an existing level. All other
+/// levels, including those that repeat an ID, get new IDs.
 fn levels(
     draft: &Draft,
     old: &[EscalationRule],

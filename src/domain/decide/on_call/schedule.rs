@@ -27,10 +27,10 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// Minimum shift length. With shorter shifts, a year of the schedule would be too long to display.
 const TURN_MIN: Duration = Duration::from_secs(15 * 60);
 const TURN_MAX: Duration = Duration::from_secs(366 * DAY.as_secs());
-/// How long layers and overrides are kept after they end. Older ones are removed the next time their schedule
-/// changes.
+/// How long layers and overrides are kept after they end. After this time, they are removed the next time their
+/// schedule changes.
 pub(crate) const ENDED_KEPT_FOR: Duration = Duration::from_secs(400 * DAY.as_secs());
-/// Terraform matches on this exact text.
+/// The error for deleting a schedule that is in use. Terraform matches on this exact text.
 const IN_USE: &str = "Schedule can't be deleted if it's being used by escalation policies";
 
 pub(crate) fn create(draft: &mut Draft, change: &ScheduleChange) -> Result<ScheduleId, Rejection> {
@@ -44,7 +44,7 @@ pub(crate) fn create(draft: &mut Draft, change: &ScheduleChange) -> Result<Sched
     let id = ScheduleId::from(check::next_object_id(draft)?);
     let bare = Schedule::empty(id, draft.now);
     check_change(draft, None, change)?;
-    // The schedule itself takes the first id.
+    // The first new ID is reserved for the schedule itself.
     let schedule = apply_change(draft, bare, change, 1);
     draft.emit(Fact::ScheduleCreated(Box::new(schedule)));
     team::set_owners(draft, TeamAsset::Schedule(id), change.teams.as_deref());
@@ -87,7 +87,7 @@ fn apply_change(
 }
 
 /// Applies a change to a throwaway draft, and returns the resulting schedule. Other schedules are ignored, so that
-/// a copy can have any name.
+/// the preview's name cannot conflict with theirs.
 pub(crate) fn preview(
     draft: &mut Draft,
     id: Option<ScheduleId>,
@@ -154,7 +154,8 @@ fn check_layer(draft: &Draft, old: Option<&Schedule>, path: &str, layer: &LayerF
     {
         check_time(&format!("{path}.{name}"), at, errors);
     }
-    // An end before the start withdraws a layer that has not begun yet. For any other layer, it is an error.
+    // Setting the end before the start withdraws a layer that has not begun yet. For any other layer, it is an
+    // error.
     let withdrawn = existing.is_some_and(|existing| existing.start > draft.now);
     errors.unless(withdrawn || layer.end.is_none_or(|end| end > layer.start), || {
         format!("{path}.end must be after the start, or null for a layer with no end date")
@@ -194,9 +195,9 @@ fn check_restriction(path: &str, restriction: Restriction, errors: &mut Errors) 
 }
 
 impl ScheduleChange {
-    /// Merges changed layers into the existing ones. Existing layers keep their position, even if they are omitted,
-    /// and new ones go on top. Drops layers that were withdrawn before they began, or that ended more than 400 days
-    /// ago.
+    /// Merges changed layers into the existing layers. Existing layers keep their position, even if they are
+    /// omitted from `layers`, and new layers go on top. Drops layers that were withdrawn before they began, or that
+    /// ended more than 400 days ago.
     pub(crate) fn merge_layers(
         old: &[Layer],
         layers: Vec<LayerFields>,

@@ -28,10 +28,10 @@ use crate::user::{Occasion, Urgency};
 const CHECKS_MAX: usize = 64;
 /// Maximum number of handoffs that a check looks ahead.
 const HANDOFFS_MAX: usize = 200;
-/// After an outage, handoffs older than this are no longer worth a message.
+/// After an outage, no notices are sent for handoffs that are older than this.
 const LATE_MAX: Duration = Duration::from_secs(3600);
-/// How far a check looks back beyond the previous one. A change that takes effect immediately is rounded down to
-/// the second, so it may appear to precede the previous check.
+/// How far each check overlaps the previous check. The time of a change that takes effect immediately is rounded
+/// down to the second, so the change may appear to precede the previous check.
 const OVERLAP: Duration = Duration::from_secs(2);
 
 /// Which users want which shift notices, and on which contact methods.
@@ -57,7 +57,8 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
             },
             None => continue,
         };
-        // Nothing was missed unless a check is overdue.
+        // Schedule an immediate check. If a check is already overdue, leave the watch alone, so that the check
+        // still covers the handoffs that were missed.
         if watch.next_at.is_none_or(|at| at > now) {
             let checked_at = watch.checked_at.max(now);
             save(draft, id, ShiftWatch { checked_at, next_at: Some(now), ..watch });
@@ -130,7 +131,8 @@ fn affected(old: &State, new: &State) -> BTreeSet<ScheduleId> {
     found
 }
 
-/// Returns the policies that cause users to be notified of this schedule's shifts.
+/// Returns the policies through which this schedule is in use. Users are notified of their shifts only if there is
+/// at least one.
 pub(super) fn policies_in_use(state: &State, id: ScheduleId) -> impl Iterator<Item = &Arc<EscalationPolicy>> {
     state
         .policies
@@ -193,7 +195,8 @@ fn check(draft: &mut Draft, id: ScheduleId) {
             .filter(|handoff| handoff.concerns(interest) && handoff.at <= now.plus(interest.advance));
         let due = due.map(|handoff| Announcement { interest: *interest, at: handoff.at });
         let new: Vec<_> = due.filter(|announcement| !watch.announced.contains(announcement)).collect();
-        // Several can only be due together after a change, and a notice for the first one is enough.
+        // Several announcements can be due at once only after a change, and one notice for the first of them is
+        // enough.
         if let Some(first) = new.first() {
             let notice = ShiftNotice { schedule: id, kind: interest.kind, at: first.at };
             messages.entry((interest.user, notice)).or_default().extend(methods);

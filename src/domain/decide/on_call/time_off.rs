@@ -55,7 +55,7 @@ fn change_absences(
     check_change(draft, &CalendarChange { absences: Some(absences.clone()), ..CalendarChange::default() })?;
     let (id, created_at) = match old {
         Some(old) => (old.id, old.created_at),
-        // Each user has one such calendar, so it needs no quota.
+        // Each user has only one time-off calendar, so no quota is needed.
         None => (CalendarId::from(check::next_object_id(draft)?), draft.now),
     };
     draft.emit(Fact::CalendarSet(Box::new(Calendar {
@@ -72,8 +72,8 @@ fn change_absences(
     Ok(())
 }
 
-/// Cuts the time off out of the user's overrides, because an override applies even while its user is absent. An
-/// override is left alone if nobody would be on call without it.
+/// Removes the period of time off from the user's overrides, because an override applies even while its user is
+/// absent. An override is left alone if nobody would be on call without it.
 fn cut_overrides(
     draft: &mut Draft,
     schedule: &Schedule,

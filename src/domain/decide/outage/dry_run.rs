@@ -20,16 +20,17 @@ use crate::notify;
 use crate::state::State;
 use crate::user::Urgency;
 
-/// Bounds memory during an alert storm. The limit applies to each [`AlertStatus`] separately, so that noise cannot crowd
-/// out an alert that pages. Further events stay in the buffer and are replayed as usual.
+/// Maximum number of alerts that are tracked per service, which bounds memory use during an alert storm. The limit
+/// applies to each [`AlertStatus`] separately, so that noisy alerts cannot crowd out an alert that pages. Further
+/// events stay in the buffer and are replayed as usual.
 pub const ALERTS_PER_SERVICE_MAX: usize = 500;
 
-/// Delay before the assignees get a single reminder about a repeated trigger. What looks like a repeat may be a new
-/// occurrence whose resolve went to another server. The delay limits reminders to long outages, so that a failover
-/// does not wake everyone who has acknowledged something.
+/// Delay before the assignees get a single reminder about a repeated trigger. An apparent repeat may be a new
+/// occurrence, if the resolve in between went to another server. The delay limits reminders to long outages, so
+/// that a failover does not wake everyone who has acknowledged an incident.
 const REMINDER_AFTER: Duration = Duration::from_secs(5 * 60);
 
-/// Bounds the work of one call after a long downtime.
+/// Maximum number of timer rounds per call, which bounds the work after a long downtime.
 const TIMER_ROUNDS_MAX: usize = 10_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -80,7 +81,7 @@ pub(super) struct PageRequest {
 /// An incident that a buffered trigger has opened or repeated.
 struct Tracked {
     alert: BufferedAlert,
-    /// The position of that trigger in the buffer.
+    /// The position of the trigger in the buffer.
     position: u64,
     /// The status under which the incident counts toward [`ALERTS_PER_SERVICE_MAX`].
     first_status: AlertStatus,
@@ -177,7 +178,7 @@ impl DryRun {
         self.apply(decide(&self.state, &[Input::Notify(settled)], now));
     }
 
-    /// Stops tracking the alerts whose trigger is before `position`, because the pipeline has taken them over.
+    /// Stops tracking the alerts whose trigger is before `position`, because the pipeline now handles them.
     pub(super) fn hand_over(&mut self, position: u64) {
         let replayed = self.tracked.iter().filter(|(_, tracked)| tracked.position < position);
         for number in replayed.map(|(number, _)| *number).collect::<Vec<_>>() {
@@ -236,7 +237,7 @@ impl DryRun {
 
     fn set_state(&mut self, state: State) {
         self.state = state;
-        // Pings may be reaching other servers, so this one cannot know that a heartbeat is missing.
+        // Pings may be reaching other servers, so this server cannot tell whether a heartbeat was missed.
         self.state.heartbeat_timers.clear();
         self.state.shift_timers.clear();
     }
@@ -273,7 +274,8 @@ impl DryRun {
         for assignment in &incident.assignments {
             let Some(user) = self.state.users.get(&assignment.user) else { continue };
             let mut steps = page_steps(user, Urgency::High, at);
-            // A reminder uses only the first notification rules, because nobody can acknowledge to stop the rest.
+            // A reminder uses only the earliest notification rules, because nobody can acknowledge during the
+            // outage to cancel the later notifications.
             if is_reminder && let Some(first_due) = steps.first().map(|step| step.due) {
                 steps.retain(|step| step.due == first_due);
             }

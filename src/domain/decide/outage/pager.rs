@@ -1,4 +1,5 @@
-//! Decides which outage pages are due: bundled per contact method, capped per user, and never repeated.
+//! Decides which outage pages are due. Pages are bundled per contact method, rate-limited per user, and never
+//! repeated.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,7 +17,8 @@ use crate::notification::limits::{BUNDLE_WINDOW, CALL_WINDOW, HOUR, LIMITED_URGE
 use crate::notification::page::{PageContact, PageStep, page_contact};
 use crate::state::State;
 
-/// After this many outage pages in an hour, each of a user's contact methods gets at most one every five minutes.
+/// After a user has received this many outage pages in an hour, each of their contact methods gets at most one page
+/// every five minutes.
 pub const MESSAGES_PER_HOUR: usize = 10;
 
 /// An outage page to send now.
@@ -65,7 +67,7 @@ struct Waiting {
 
 pub struct Pager {
     dry_run: DryRun,
-    /// How long an alert waits for the database before it causes an outage page.
+    /// How long a buffered alert waits for the database to recover before it causes an outage page.
     delay: Duration,
     pages: Vec<OpenPage>,
     /// When each notification was last sent.
@@ -85,7 +87,8 @@ impl Pager {
         }
     }
 
-    /// Starts over for another outage. The caps carry over, so that a flapping database cannot reset them.
+    /// Resets the pager for a new outage. The rate limits carry over, so that a flapping database cannot reset
+    /// them.
     pub fn restart(&mut self, last_known: Arc<State>) {
         *self = Self { recent: std::mem::take(&mut self.recent), ..Self::new(last_known, self.delay) };
     }
@@ -106,7 +109,7 @@ impl Pager {
         self.dry_run.hand_over(position);
     }
 
-    /// Records the outcome of a page from [`Self::take_due`], or of one that was sent before a restart.
+    /// Records the outcome of a page that [`Self::take_due`] returned, or of a page that was sent before a restart.
     pub fn record(&mut self, page: &OutagePage, items: &[PageItem]) {
         let delivery = if page.was_sent() { Delivery::Sent } else { Delivery::NotConfirmed };
         self.remember(page.user, page.contact_method, items, (page.sent_at, delivery));
@@ -256,8 +259,8 @@ fn try_next_contact(request: &mut PageRequest, now: Timestamp) {
     }
 }
 
-/// Returns the contact that receives a user's all-clear. This is where their latest outage page went, unless that
-/// page was a phone call.
+/// Returns the contact that receives a user's all-clear message. This is the contact that received their latest
+/// outage page, unless that page was a phone call.
 pub fn all_clear_contact(state: &State, latest_page: &OutagePage) -> Option<PageContact> {
     let user = state.users.get(&latest_page.user)?;
     let paged = user.contact_method(latest_page.contact_method).filter(|method| !method.channel.spec().rings);

@@ -18,7 +18,8 @@ use crate::state::State;
 /// Minimum time per level, regardless of the policy, so that a decision cannot cycle through levels forever.
 pub(crate) const DELAY_MIN: Duration = Duration::from_secs(1);
 
-/// Enters a level. Levels that cannot reach anyone are skipped, ending at the last resort.
+/// Enters an escalation level. Levels that cannot reach anyone are skipped, and if no level remains, the last
+/// resort is paged.
 pub(crate) fn enter_level(
     draft: &mut Draft,
     number: IncidentNumber,
@@ -172,7 +173,7 @@ pub(crate) fn current_rule<'s>(state: &'s State, incident: &Incident) -> Option<
     policy.rules.get(usize::from(current_level(state, incident)).checked_sub(1)?)
 }
 
-/// Returns the purpose of the pages for a level that was entered for this reason.
+/// Returns the purpose to use for a level's pages, given the reason why the level was entered.
 fn purpose(reason: EscalateReason) -> Purpose {
     match reason {
         EscalateReason::Opened | EscalateReason::Retry => Purpose::Triggered,
@@ -187,13 +188,13 @@ fn purpose(reason: EscalateReason) -> Purpose {
 
 /// Handles a round in which no level reached anyone.
 ///
-/// The last resort is always paged, since anyone who was reached in an earlier round has not responded. Repeating
-/// the round immediately would fail the same way. But a receiver may recover or a shift may start, so the next
-/// round begins when the last level's timer expires.
+/// The last resort is always paged, even if an earlier round reached someone, because that person has not
+/// responded. Repeating the round immediately would fail in the same way. However, a receiver may recover or a
+/// shift may start in the meantime, so the next round begins when the last level's timer expires.
 fn end_unreached_round(draft: &mut Draft, incident: &Incident, has_next_round: bool) {
     draft.cancel_page(incident.number);
     page_last_resort(draft, incident.number);
-    // The user who sent a manual page is waiting for the result.
+    // A manual page gets no further rounds, because the user who sent it is waiting for the result.
     if !has_next_round || incident.is_manual_page || incident.escalation.next_at.is_none() {
         exhaust(draft, incident.number);
     }
@@ -235,8 +236,8 @@ fn page_last_resort(draft: &mut Draft, number: IncidentNumber) {
     }
 }
 
-/// Returns the last resort, unless the policy has just paged them. If that message's outcome is unknown, they are
-/// paged once more, and the page is marked as a possible repeat.
+/// Returns the last-resort user, unless the policy has just paged that user. If the outcome of that page is
+/// unknown, the user is paged once more, and the new page is marked as a possible duplicate.
 fn untried_fallback_user(state: &State, incident: &Incident, now: Timestamp) -> Option<UserId> {
     let user = state.last_resort()?;
     state.users.get(&user)?;
@@ -254,8 +255,8 @@ fn untried_fallback_user(state: &State, incident: &Incident, now: Timestamp) -> 
     (!tried || unsure).then_some(user)
 }
 
-/// Returns the on-call users of the first level whose users are not all on time off. These users are paged when a
-/// policy is requested as a responder.
+/// Returns the on-call users of the policy's first level, skipping levels whose users are all on time off. These
+/// users are paged when a policy is requested as a responder.
 pub fn first_level_users(state: &State, policy: &EscalationPolicy, now: Timestamp) -> Vec<UserId> {
     let time_off_handling = AbsentUsers::in_levels(state, &policy.rules, &[], now);
     let mut levels = policy.rules.iter().map(|rule| level::resolve(state, rule, time_off_handling, now));

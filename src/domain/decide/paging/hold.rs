@@ -1,4 +1,4 @@
-//! Holds, which keep an incident from paging for the time being, and how they are released.
+//! Places and releases holds. A hold temporarily keeps an incident from paging.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use crate::state::State;
 /// How long a suppressed incident stays open if neither its alert source nor an auto-resolve timeout resolves it.
 pub(crate) const SUPPRESSED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Returns the hold for a new incident, if any. `since` is when its event was accepted.
+/// Returns the hold for a new incident, if any. `since` is when the incident's event was accepted.
 pub(crate) fn hold_for_new(
     state: &State,
     service: &Service,
@@ -40,8 +40,8 @@ pub(crate) fn hold_for_new(
     maintenance_hold(state, service, now, fields)
 }
 
-/// Returns a hold for the running maintenance window that covers the event. If several do, the one that ends last
-/// is used.
+/// Returns a hold for the active maintenance window that covers the event. If several windows cover it, uses the
+/// window that ends last.
 pub(crate) fn maintenance_hold(
     state: &State,
     service: &Service,
@@ -56,7 +56,7 @@ pub(crate) fn maintenance_hold(
             (None, Some(make)) => cached.insert(make()),
             _ => cached.get_or_insert_default(),
         };
-        // A condition that cannot be evaluated covers nothing. When in doubt, page.
+        // If the condition cannot be evaluated, the window does not apply. When in doubt, page.
         condition.holds(fields).unwrap_or(false)
     };
     let open = state.window_ends.range((now, crate::id::MaintenanceWindowId::from(FIRST))..);
@@ -94,7 +94,7 @@ pub(crate) fn end(draft: &mut Draft, number: IncidentNumber) {
     release(draft, &incident, reason);
 }
 
-/// Pages a held incident, unless maintenance windows cover all of its open alerts.
+/// Releases a held incident and pages for it, unless maintenance windows cover all of its open alerts.
 pub(crate) fn release(draft: &mut Draft, incident: &Incident, reason: ReleaseReason) {
     let number = incident.number;
     let at = draft.now;
@@ -105,7 +105,7 @@ pub(crate) fn release(draft: &mut Draft, incident: &Incident, reason: ReleaseRea
     }
 }
 
-/// Pages a held incident, whether or not a maintenance window covers it.
+/// Releases a held incident and pages for it, even if a maintenance window covers it.
 pub(crate) fn release_and_page(draft: &mut Draft, incident: &Incident, reason: ReleaseReason) {
     let number = incident.number;
     let at = draft.now;
@@ -115,7 +115,7 @@ pub(crate) fn release_and_page(draft: &mut Draft, incident: &Incident, reason: R
 }
 
 /// Shortens an incident's hold after an alert was added or changed, so that it lasts no longer than `alert_hold`,
-/// the hold that the alert would get alone.
+/// which is the hold that the alert would get in a separate incident.
 pub(crate) fn shorten(
     draft: &mut Draft,
     number: IncidentNumber,
@@ -151,8 +151,8 @@ pub(crate) fn recheck(draft: &mut Draft, number: IncidentNumber) {
     }
 }
 
-/// Returns a hold that lasts until the first of the windows covering the open alerts ends, or `None` if any open
-/// alert is not covered.
+/// Returns a maintenance hold if every open alert is covered by a window, and `None` otherwise. The hold lasts
+/// until the first of those windows ends.
 fn hold_for_open(state: &State, incident: &Incident, now: Timestamp) -> Option<Hold> {
     let service = state.services.get(&incident.service)?;
     let alerts: Vec<_> = incident.alerts.iter().filter(|alert| alert.is_open()).collect();

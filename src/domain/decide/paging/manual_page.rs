@@ -1,4 +1,5 @@
-//! Manual pages. If nobody acknowledges one, it is repeated and then escalated, and its requester is kept informed.
+//! Manual pages. If nobody acknowledges a manual page, it is repeated and then escalated, and the user who sent it
+//! is kept informed.
 
 use std::time::Duration;
 
@@ -16,8 +17,9 @@ const ATTEMPTS_MAX: u8 = 3;
 /// The time between attempts, unless the policy's first level has a shorter delay.
 const INTERVAL_MAX: Duration = Duration::from_secs(5 * 60);
 
-/// Starts the attempts for a manual page. Call this whenever manually chosen assignees are paged. It does nothing
-/// for other incidents, which do not repeat, as in PagerDuty.
+/// Starts the first attempt of a manual page. Call this whenever manually chosen assignees are paged. It does
+/// nothing unless the incident is a manual page: as in PagerDuty, other manually assigned incidents do not repeat
+/// their pages.
 pub(crate) fn start(draft: &mut Draft, number: IncidentNumber) {
     attempt(draft, number, 1);
 }
@@ -38,7 +40,8 @@ pub(super) fn time_out(draft: &mut Draft, number: IncidentNumber) {
 /// Hands a manually assigned incident over to its escalation policy.
 pub(super) fn escalate(draft: &mut Draft, number: IncidentNumber, reason: EscalateReason, by: Agent) {
     escalation::enter_level(draft, number, 1, 0, reason, by);
-    // If the policy also reached nobody, the requester has just been notified.
+    // If the escalation is exhausted, the policy reached nobody either, and the requester has already been
+    // notified.
     if draft.open_incident(number).is_some_and(|incident| !incident.escalation.exhausted) {
         notify_requester(draft, number);
     }

@@ -113,8 +113,8 @@ pub(crate) fn decide(draft: &mut Draft, fact: &notify::Fact) {
     }
 }
 
-/// Records whether a page reached its user. A page from an earlier level only counts if it did. A page that was
-/// settled as reached is settled again if the provider later reports that the message was not delivered.
+/// Records whether a page reached its user. For a page from an earlier level, only success is recorded. A page that
+/// was settled as reached is settled again if the provider later reports that the message was not delivered.
 fn settle_page(draft: &mut Draft, number: IncidentNumber, page: PageId, reached: bool) {
     let Some(incident) = draft.open_incident(number) else { return };
     let pages = &incident.escalation.pages;
@@ -141,8 +141,8 @@ fn settle_page(draft: &mut Draft, number: IncidentNumber, page: PageId, reached:
     }
 }
 
-/// Records that a requested responder was not reached. This is only done while a responder request is pending,
-/// since canceled messages also count as reaching nobody.
+/// Records that a requested responder was not reached. Does nothing unless a responder request is still pending,
+/// because a canceled page is also reported as having reached nobody.
 fn unreached_responder(draft: &mut Draft, number: IncidentNumber) {
     let waiting = |incident: &crate::incident::Incident| {
         incident.responders.iter().any(|responder| responder.reply == ResponderReply::Pending)

@@ -89,7 +89,7 @@ pub(crate) fn page_user(draft: &mut Draft, number: IncidentNumber, user: UserId,
 }
 
 /// Resumes pages whose messages were canceled. For a pending page, all messages are planned again. For a page that
-/// reached its user, only the messages that were not yet due are.
+/// already reached its user, only the messages that were not yet due are planned again.
 pub(crate) fn resume(draft: &mut Draft, number: IncidentNumber, pages: &[LevelPage]) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     for page in pages {
@@ -165,7 +165,8 @@ pub(crate) fn notify(draft: &mut Draft, user: UserId, notice: Notice) {
     }
 }
 
-/// Sends a time-sensitive notice that should not sit unread in a mailbox.
+/// Sends a time-sensitive notice to the user's high-urgency contact methods, excluding calls, so that it does not
+/// sit unread in a mailbox.
 pub(crate) fn notify_promptly(draft: &mut Draft, user: UserId, notice: Notice) {
     if let Some(user) = draft.state.users.get(&user).cloned() {
         send_notice(draft, &user, notice, &first_written_methods(&user, Urgency::High));
@@ -182,8 +183,8 @@ pub(crate) fn send_notice_to(draft: &mut Draft, user: UserId, notice: Notice, co
     send(draft, Recipient::User(user), contacts, None, Purpose::Notice(notice), Urgency::Low);
 }
 
-/// Returns the placeholder ID for an address that is not one of the user's contact methods. The dispatcher finds no
-/// newer address under this ID.
+/// Returns the placeholder ID for an address that is not one of the user's contact methods. No contact method has
+/// this ID, so the dispatcher never substitutes a newer address.
 fn unlisted_contact_id() -> ContactMethodId {
     ObjectId::FIRST.into()
 }
@@ -212,12 +213,12 @@ pub(crate) fn first_methods(user: &User, urgency: Urgency) -> Vec<ContactMethodI
     steps.iter().take_while(|step| step.due == steps[0].due).map(|step| step.contact.id).collect()
 }
 
-/// Returns the contact methods for notices. These are the ones that a low-urgency page uses first, excluding calls.
+/// Returns the contact methods that receive notices: those that a low-urgency page uses first, excluding calls.
 pub(crate) fn notice_methods(user: &User) -> Vec<ContactMethodId> {
     first_written_methods(user, Urgency::Low)
 }
 
-/// Returns the contact methods that a page of this urgency uses first, excluding calls. If that leaves none,
+/// Returns the contact methods that a page of this urgency uses first, excluding calls. If all of them are calls,
 /// returns the user's first contact method that is not a call.
 pub(crate) fn first_written_methods(user: &User, urgency: Urgency) -> Vec<ContactMethodId> {
     let first = first_methods(user, urgency);

@@ -1,4 +1,5 @@
-//! Retries incidents that have reached nobody. They restart at level 1 for as long as they are open.
+//! Retries incidents that have reached nobody. Such an incident keeps restarting its escalation at level 1 for as
+//! long as it is open.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,13 +16,13 @@ use crate::incident::unreached::{RETRY_PAUSE_MIN, ReportWait, RetryPace};
 use crate::incident::{CancelReason, EscalateReason, Incident, LogEntryKind, NotifyOutcome};
 use crate::state::State;
 
-/// Number of a policy's incidents that are retried together while nobody can be reached. This is more than one so
-/// that an incident whose particular message is rejected does not block the others.
+/// Number of a policy's incidents that are retried together as a probe while nobody can be reached. Probing with
+/// several incidents ensures that one incident whose message is always rejected does not block the others.
 const PROBES_MAX: usize = 3;
-/// The pause after the first probe. It doubles with each probe.
+/// The initial backoff between probes. It doubles with each probe.
 const PROBE_PAUSE_FIRST: Duration = Duration::from_secs(10);
-/// The longest pause between probes. It is short enough that a page arrives within 90 s of a provider's recovery,
-/// even if it then waits to be bundled.
+/// The maximum backoff between probes. It is short enough that a page arrives within 90 s of a provider's recovery,
+/// even if the page is then delayed for bundling.
 const PROBE_PAUSE_MAX: Duration = Duration::from_secs(25);
 /// Number of a policy's incidents that are retried per [`CATCH_UP_PAUSE`] once a page has gotten through.
 const CATCH_UP_MAX: usize = 200;
@@ -56,8 +57,8 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
     page::decide(draft);
 }
 
-/// Cancels the notifications of incidents that became unreached in this batch. Otherwise all levels and the last
-/// resort would be woken together when a provider recovers.
+/// Cancels the pending notifications of incidents whose escalation reached nobody in this batch. Otherwise every
+/// level and the last resort would be paged at the same time when a provider recovers.
 fn recall_pages(draft: &mut Draft) {
     let failed = |fact: &Fact| match fact {
         Fact::NobodyReached { number, .. } | Fact::EscalationExhausted { number, .. } => Some(*number),
@@ -77,8 +78,8 @@ struct Signals {
     /// Whether a contact method, schedule or policy changed, a contact method recovered, or the clock was set back.
     may_reach_others: bool,
     reached_policies: BTreeSet<PolicyId>,
-    /// Policies for which a page was accepted, although earlier pages to the same contact method were accepted and
-    /// then reported as undelivered.
+    /// Policies for which a provider accepted a page whose delivery is in doubt, because earlier pages to the same
+    /// contact method were also accepted and later reported as undelivered.
     doubted_policies: BTreeSet<PolicyId>,
     /// Incidents whose alert fired again.
     repeated: BTreeSet<IncidentNumber>,
@@ -131,14 +132,14 @@ fn begin_catch_up(draft: &mut Draft, policy: PolicyId) {
     let now = draft.now;
     let Some((oldest_try, _)) = draft.state.unreached.of_policy(policy).next() else { return };
     let old = draft.state.retry_paces.get(&policy).copied().unwrap_or_default();
-    // Successes during a catch-up must not speed it up.
+    // If a catch-up is already in progress, further successful pages must not speed it up.
     let is_catching_up = oldest_try < old.reached_at;
     let not_before = if is_catching_up { old.not_before.min(now.plus(CATCH_UP_PAUSE)) } else { now };
     draft.emit(Fact::RetryScheduled { policy, pace: RetryPace { not_before, probes: 0, reached_at: now } });
 }
 
-/// Makes the next attempt cover the whole backlog, because the provider may have recovered. The backoff continues,
-/// because the provider may just as well lose this page and still bill for it.
+/// Makes the next retry cover the policy's whole backlog, because the provider may have recovered. The backoff is
+/// not reset, because the provider may also fail to deliver this page and still bill for it.
 fn include_backlog(draft: &mut Draft, policy: PolicyId) {
     if draft.state.unreached.of_policy(policy).next().is_none() {
         return;
@@ -161,20 +162,20 @@ fn retry_policy(draft: &mut Draft, policy: PolicyId) {
     }
     let mut retried = retried.into_iter();
     draft.budget.for_each(draft, &mut retried, restart);
-    // The budget may have cut this step short, and the rest of the backlog must not wait for the next probe.
+    // If the budget cut this step short, continue with the rest of the backlog without waiting for the next probe.
     let has_more = is_full || (is_backlog && retried.next().is_some());
     let pace = if has_more {
         RetryPace { not_before: now.plus(CATCH_UP_PAUSE), ..old }
     } else {
-        // After a quiet period, this is a new outage.
+        // After a quiet period, treat this as a new outage and reset the backoff.
         let probes = if now.since(old.not_before) > PROBE_PAUSE_MAX * 4 { 0 } else { old.probes };
         RetryPace { not_before: now.plus(probe_pause(probes, now)), probes: probes.saturating_add(1), ..old }
     };
     draft.emit(Fact::RetryScheduled { policy, pace });
 }
 
-/// Returns the pause before the next probe, shortened by up to 20% for jitter. The rules cannot use randomness, so
-/// the jitter comes from the clock's milliseconds.
+/// Returns the delay before the next probe, minus up to 20% jitter. `decide` must be deterministic, so the jitter
+/// is derived from `now`.
 fn probe_pause(probes: u8, now: Timestamp) -> Duration {
     let pause = PROBE_PAUSE_FIRST.saturating_mul(2u32.saturating_pow(probes.into())).min(PROBE_PAUSE_MAX);
     let permille = u32::try_from(now.as_millis().rem_euclid(1000)).unwrap_or_default();
@@ -196,7 +197,7 @@ fn restart(draft: &mut Draft, number: IncidentNumber) {
 }
 
 /// Returns the contact methods that have had an undelivered page since the incident last triggered. This includes
-/// those from earlier retries, which are omitted from the timeline.
+/// undelivered pages from earlier retries, which are omitted from the timeline.
 fn undelivered_contact_methods(incident: &Incident) -> Vec<ContactMethodId> {
     let entries = incident.timeline.iter().filter(|entry| entry.at >= incident.status_changed_at);
     let reported = entries.filter_map(|entry| match entry.what {
@@ -215,8 +216,8 @@ fn wait_for_reports(draft: &mut Draft, number: IncidentNumber, contact_methods: 
     draft.emit(Fact::ReportWaitSet { number, wait: Some(Box::new(wait)), at: draft.now });
 }
 
-/// Restarts the wait for a delivery report when a page is accepted. The page may belong to a late level of the
-/// retry, and still needs the full waiting time.
+/// Restarts the wait for a delivery report when a provider accepts a page. A page from a later level of the retry
+/// is sent well after the wait began, but still needs the full waiting time.
 pub(super) fn extend_report_wait(draft: &mut Draft, number: IncidentNumber, method: ContactMethodId) {
     let Some(incident) = draft.open_incident(number) else { return };
     let doubted = incident.doubted_contact_methods().to_vec();

@@ -1,4 +1,4 @@
-//! Time off during escalation. Users on time off are paged only if nobody else in the policy can be.
+//! Time off during escalation. Users on time off are paged only if nobody else in the policy can be reached.
 
 use std::collections::BTreeMap;
 

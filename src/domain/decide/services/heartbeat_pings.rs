@@ -27,9 +27,9 @@ use crate::span::Span;
 use crate::state::State;
 use crate::system::activity::{Disruption, DisruptionKind};
 
-/// A timer that is processed this late means that `pd` was down.
+/// If a timer is processed later than this, `pd` is assumed to have been down.
 const OUTAGE_AFTER: Duration = Duration::from_secs(60);
-/// A check that is this late may follow a store outage that no server has reported yet.
+/// If a check runs later than this, the cause may be a store outage that no server has reported yet.
 const LATE_AFTER: Duration = Duration::from_secs(5);
 const TITLE_CHARS_MAX: usize = 300;
 
@@ -42,15 +42,15 @@ pub(crate) fn ping(draft: &mut Draft, ping: &Ping) {
         let reason = format!("heartbeat not found for key {}…", &ping.key.as_str()[..4]);
         return draft.emit(Fact::InputQuarantined { address, command: false, reason: reason.into(), at });
     };
-    // Ignore a ping that was delayed in a client's spool and is older than the last one, unless the clock has since
-    // been set back.
+    // Ignore a ping that was delayed in a client's spool and is older than the latest recorded ping, unless the
+    // clock has since been set back.
     let is_later =
         |last_at| last_at > ping.at && !crate::decide::system::clock::is_from_wrong_clock(last_at, draft.now);
     if heartbeat.beat.last.as_ref().is_some_and(|last| is_later(last.at)) {
         return;
     }
-    // After a delayed ping, the next one may already be overdue. Make it due now, so that it is not mistaken for a
-    // sign of an outage.
+    // After a delayed ping, the next deadline may already have passed. Move that deadline to now, so that the late
+    // timer is not mistaken for a sign of an outage.
     let due_at = (!heartbeat.paused).then(|| due_at(&heartbeat, ping).max(draft.now));
     let last = LastPing { at: ping.at, kind: ping.kind, address: ping.address, detail: ping.detail.clone() };
     draft.emit(Fact::HeartbeatPinged { id: heartbeat.id, ping: Box::new(last), due_at });
@@ -99,17 +99,18 @@ pub(crate) fn process_due(draft: &mut Draft) {
     if overdue > OUTAGE_AFTER && !is_delayed {
         record_stall(draft, Span { start: oldest, end: now });
     } else if draft.state.has_format_7() && is_late && draft.state.up_since <= oldest {
-        // This delays the check: see `check_time`.
+        // Recording a possible outage delays the check; see `check_time`.
         draft.emit(Fact::OutageNoticed { until: now });
         return;
     } else if draft.state.has_format_7() {
-        // The oldest check cannot wait any longer, but those that became due after it can.
+        // The oldest check cannot be delayed any longer, but checks that became due later can still wait.
         due.retain(|(due_at, _)| check_time(*due_at, draft.state.up_since) <= now);
     }
     draft.budget.for_each(draft, due.into_iter(), |draft, (due_at, id)| process_missing(draft, id, due_at));
 }
 
-/// Delays the checks, so that the servers can first report the outage and the pings that they rejected.
+/// Delays heartbeat checks after a store outage, so that the servers can first report the outage and the pings that
+/// they rejected.
 pub(crate) fn store_recovered(draft: &mut Draft) {
     if !draft.state.heartbeat_timers.is_empty() {
         draft.emit(Fact::OutageNoticed { until: draft.now });
@@ -138,7 +139,7 @@ fn extension(state: &State, heartbeat: &Heartbeat, due_at: Timestamp, now: Times
         let due_at = heartbeat.due_after(state.up_since);
         return (due_at > now).then_some(Fact::HeartbeatPostponed { id, due_at });
     }
-    // An outage that ends in the future is the result of a clock jump.
+    // Ignore an outage that ends in the future, which can only result from a clock jump.
     let is_real = |disruption: &&Disruption| {
         !crate::decide::system::clock::is_from_wrong_clock(disruption.span.end, now)
     };

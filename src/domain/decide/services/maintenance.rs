@@ -107,8 +107,8 @@ fn apply_change(
     Ok(window)
 }
 
-/// Returns the earliest time at which an occurrence may start after a change to `old`. An edit must not bring back
-/// occurrences that were skipped on purpose, because that would suppress pages without anyone asking for it.
+/// Returns the earliest time at which an occurrence may start after a change to `old`. An edit must not restore
+/// occurrences that were skipped on purpose, because they would suppress pages unexpectedly.
 fn earliest_occurrence(old: &MaintenanceWindow, start: Option<Timestamp>, now: Timestamp) -> Timestamp {
     if let Some(start) = start.filter(|start| *start > now) {
         return start.min(now.plus(LENGTH_MAX));
@@ -118,13 +118,13 @@ fn earliest_occurrence(old: &MaintenanceWindow, start: Option<Timestamp>, now: T
             let starts_later = weekly.next(now, now).is_some_and(|(regular, _)| regular < old.start);
             if starts_later && start.is_none() { old.start } else { now }
         }
-        // This includes an occurrence that has already begun.
+        // Look back far enough to include an occurrence that has already begun.
         Some(_) | None => now.minus(WEEKLY_DURATION_MAX),
     }
 }
 
-/// Returns the end of the occurrence in `new`, which must be set to its regular times. If the requested end is in
-/// the past, the occurrence ends now.
+/// Returns when the current occurrence of `new` should end. The start and end of `new` must already be set to the
+/// occurrence's regular times. If the requested end is in the past, the occurrence ends now.
 fn occurrence_end(
     old: &MaintenanceWindow,
     new: &MaintenanceWindow,
@@ -185,7 +185,7 @@ fn check_weekly(weekly: &Weekly, errors: &mut Errors) {
     );
 }
 
-/// Ends a running window. A recurring one moves to its next occurrence.
+/// Ends an active window. A recurring window moves to its next occurrence.
 pub(crate) fn end(draft: &mut Draft, id: MaintenanceWindowId) -> Result<CommandOutput, Rejection> {
     let old = check::find::<MaintenanceWindow>(draft, id)?;
     if !old.is_running(draft.now) {
@@ -199,7 +199,7 @@ pub(crate) fn end(draft: &mut Draft, id: MaintenanceWindowId) -> Result<CommandO
         return Err(check::invalid(format!("the maintenance window {when}")));
     }
     let mut new = (*old).clone();
-    // Search from the end of this occurrence, so that it does not start again.
+    // Search from the end of the current occurrence, so that the same occurrence does not start again.
     let next = old.weekly.as_ref().and_then(|weekly| weekly.next(old.end, old.end));
     match next {
         Some((start, end)) => (new.start, new.end) = (start, end),
@@ -209,7 +209,8 @@ pub(crate) fn end(draft: &mut Draft, id: MaintenanceWindowId) -> Result<CommandO
     Ok(CommandOutput::Changed)
 }
 
-/// Ends a running window, deletes a future one, and rejects deleting a past one, as PagerDuty does.
+/// Deletes a window. As in PagerDuty, an active window is ended, a future window is removed, and a past window
+/// cannot be deleted.
 pub(crate) fn delete(draft: &mut Draft, id: MaintenanceWindowId) -> Result<CommandOutput, Rejection> {
     let old = check::find::<MaintenanceWindow>(draft, id)?;
     let at = draft.now;

@@ -1,9 +1,9 @@
 //! Corrects the timers that were set while the clock was ahead.
 //!
-//! Normally the deciding process measures how far the clock stepped back. If no process measured it, such as after
-//! a failover, the step is detected from changes that are timestamped in the future. Their distance from the
-//! current time is only a lower bound on the step, so in that case timers remain late by the time that has passed
-//! since the latest change.
+//! Normally the deciding process measures how far the clock stepped back. If no process measured the step, for
+//! example after a failover, it is detected from changes that are timestamped in the future. How far those
+//! timestamps lie in the future is only a lower bound on the step. In that case, the corrected timers are still
+//! late by the real time that has passed since the latest change.
 
 use std::time::Duration;
 
@@ -57,10 +57,10 @@ fn due_correction(state: &State, batch: &[Input], now: Timestamp) -> Option<Cloc
     let lower_bound = latest_change.since(now);
     let step = match (steps.reduce(ClockStep::followed_by), state.clock_correction) {
         (None, Some(unfinished)) => return Some(unfinished),
-        // Starting over makes the timers that were already corrected fire early, which is safer than leaving the
-        // others late.
+        // Restart the correction with both steps combined. Timers that were already corrected then fire early,
+        // which is safer than leaving the other timers late.
         (Some(measured), Some(unfinished)) => unfinished.step.followed_by(measured),
-        // A step that spans a crash is underestimated, so apply the lower bound.
+        // The measurement is too small if the step spans a crash, so use at least the lower bound.
         (Some(measured), None) => ClockStep { back_by: measured.back_by.max(lower_bound), ..measured },
         (None, None) if is_from_wrong_clock(latest_change, now) => {
             ClockStep { back_by: lower_bound, correct_until: now }
@@ -71,7 +71,8 @@ fn due_correction(state: &State, batch: &[Input], now: Timestamp) -> Option<Cloc
     Some(ClockCorrection { step, done: IncidentNumber::new(0), last })
 }
 
-/// Returns whether any incidents remain to be corrected in the next decision.
+/// Corrects the timers of as many incidents as the budget allows. Returns whether any incidents remain for the next
+/// decision.
 fn correct_incidents(draft: &mut Draft, correction: &mut ClockCorrection) -> bool {
     let ClockCorrection { step, done, last } = *correction;
     let incidents = draft.state.incidents.clone();
@@ -89,7 +90,8 @@ fn correct_incidents(draft: &mut Draft, correction: &mut ClockCorrection) -> boo
     affected.next().is_some()
 }
 
-/// Returns whether any heartbeats remain to be corrected in the next decision.
+/// Corrects the deadlines of as many heartbeats as the budget allows. Returns whether any heartbeats remain for the
+/// next decision.
 fn correct_heartbeats(draft: &mut Draft, step: ClockStep) -> bool {
     let now = draft.now;
     let heartbeats = draft.state.heartbeats.clone();
@@ -102,8 +104,8 @@ fn correct_heartbeats(draft: &mut Draft, step: ClockStep) -> bool {
     affected.next().is_some()
 }
 
-/// Returns an earlier deadline only if the current one is certainly wrong. Moving every deadline could page for
-/// every healthy job.
+/// Returns an earlier deadline for the heartbeat, but only if the current deadline is certainly wrong. Moving every
+/// deadline could cause a false page for every healthy job.
 fn corrected_deadline(heartbeat: &Heartbeat, step: ClockStep, now: Timestamp) -> Option<Timestamp> {
     let due_at = heartbeat.beat.due_at?;
     let last_ping = heartbeat.beat.last.as_ref();
@@ -113,7 +115,8 @@ fn corrected_deadline(heartbeat: &Heartbeat, step: ClockStep, now: Timestamp) ->
         let deadline = deadline_after(ping.at.minus(step.back_by).min(now)).max(now);
         return (deadline < due_at).then_some(deadline);
     }
-    // The forward jump of the clock looked like an outage, so the deadline was extended past it.
+    // When the clock jumped forward, the jump looked like an outage, so the deadline may have been extended past
+    // it.
     let latest = deadline_after(now);
     is_from_wrong_clock(due_at, latest).then_some(latest)
 }

@@ -23,8 +23,8 @@ use crate::span::Span;
 use crate::state::State;
 use crate::system::activity::{Disruption, DisruptionKind};
 
-/// Incident key for quarantined inputs. A service has one open incident for each quarantined alert, and one shared
-/// by all other quarantined inputs.
+/// Incident key for quarantined inputs. A service has one open incident for each quarantined alert, plus one
+/// incident that all other quarantined inputs share.
 const POISON_KEY: &str = "pd/quarantine";
 const KEY_CHARS_MAX: usize = 255;
 const REASON_CHARS_MAX: usize = 1024;
@@ -125,8 +125,8 @@ fn fallback_user(draft: &Draft) -> Option<UserId> {
     draft.state.users.contains_key(&user).then_some(user)
 }
 
-/// Returns the incident's title and key. Each trigger gets a separate incident, titled with its summary, so that
-/// the page shows what is broken.
+/// Returns the title and key of the incident for a quarantined input. Each trigger gets a separate incident, titled
+/// with the trigger's summary, so that the page shows what is broken.
 fn title_and_key(poison: &Poison) -> (Arc<str>, DedupKey) {
     let Some(trigger) = &poison.trigger else {
         return ("pd quarantined an input that it could not process".into(), DedupKey::new(POISON_KEY));

@@ -1,4 +1,4 @@
-//! The installation's own lifecycle: first start, intakes, restores and clock corrections.
+//! The installation's lifecycle: first start, intakes, restores and clock corrections.
 
 pub(crate) mod bootstrap;
 pub(crate) mod clock;

@@ -1,7 +1,7 @@
 //! A small language for scenarios, such as `0m trigger db; 5m ack db; 40m`, and their expected results.
 //!
-//! Steps are separated by `;`. Each step begins with its time since the start, and a step with nothing else only
-//! advances the clock. `+` joins inputs that are decided as one batch.
+//! Steps are separated by `;`. Each step begins with its time, relative to the start of the scenario. A step that
+//! consists of only a time just advances the clock. `+` joins inputs that are decided as one batch.
 //!
 //! Inputs:
 //!
@@ -461,8 +461,8 @@ fn describe_fact(world: &World, fact: &Fact) -> Option<String> {
     })
 }
 
-/// Describes who was on call, as in ` (ann by ops; bob by override of b for cid; nobody by c)`. Omits the schedule
-/// named `nobody`.
+/// Formats the on-call users for a level, as in ` (ann by ops; bob by override of b for cid; nobody by c)`. Omits
+/// the schedule named `nobody`.
 fn describe_on_call(world: &World, on_call: &LevelOnCall) -> String {
     let name = |id| world.schedules.iter().find(|(_, known)| *known == id).map_or("?", |(name, _)| name);
     let found = on_call.found.iter().map(|found| {

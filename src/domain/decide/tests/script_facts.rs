@@ -1,4 +1,4 @@
-//! Describes facts about rules, holds, windows and heartbeats for scenarios.
+//! Formats facts about rules, holds, windows and heartbeats as text for scenario output.
 
 use super::script::since_start;
 use super::world::World;

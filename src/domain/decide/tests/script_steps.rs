@@ -188,7 +188,7 @@ pub(super) fn ping(world: &mut World, words: &[&str]) -> Input {
     Input::Ping(Ping { address, at: world.now.minus(late), key: key_of(words[0]), kind, detail: None })
 }
 
-/// Returns a provider's report that a page's message, which it had accepted, was not delivered.
+/// Returns a provider's report that it failed to deliver a page's message after accepting it.
 pub(super) fn undelivered(world: &mut World, page: u64) -> Input {
     let found = world.state.incidents.values().find_map(|incident| {
         let page = incident.escalation.pages.iter().find(|known| known.id.n() == page)?;
@@ -209,8 +209,8 @@ pub(super) fn restart(world: &mut World) -> Input {
     Input::IntakeRegistered { intake: world.id(), process: world.id(), at: world.now, is_replay: false }
 }
 
-/// Returns a server's report of either an outage of the given length that just ended, or a heartbeat ping that it
-/// just rejected.
+/// Returns a server's activity report. The report contains either an outage of the given length that just ended, or
+/// a heartbeat ping that the server just rejected.
 pub(super) fn activity(world: &mut World, words: &[&str]) -> Input {
     let now = world.now;
     let mut activity = Activity { at: now, ..Activity::default() };

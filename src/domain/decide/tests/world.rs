@@ -241,7 +241,7 @@ impl World {
         for fact in &facts {
             evolve(&mut replayed, fact);
         }
-        assert_eq!(replayed, state, "the facts do not lead to the state that was decided");
+        assert_eq!(replayed, state, "replaying the facts should reproduce the decided state");
         self.state = state;
         self.log.extend(facts.iter().map(|fact| (self.now, fact.clone())));
         facts

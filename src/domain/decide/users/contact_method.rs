@@ -1,5 +1,5 @@
-//! Commands about whether a contact method is reachable: test messages, verification codes for new addresses, and
-//! opt-outs (STOP).
+//! Commands that track whether a contact method is reachable: test messages, verification codes for new addresses,
+//! and opt-outs (STOP).
 
 use crate::access::actor::Actor;
 use crate::command::{CommandOutput, Rejection};
@@ -24,8 +24,8 @@ pub(crate) fn test(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rej
     Ok(CommandOutput::Changed)
 }
 
-/// Applies a change to a user's contact methods, and sends verification codes for any new addresses if the user
-/// made the change.
+/// Applies a change to a user's contact methods. If the user made the change themselves, also sends a verification
+/// code to each new address.
 ///
 /// If someone else made the change, the code is only sent with the next test message, so that applying a file with
 /// many users does not message all of them.
@@ -76,7 +76,7 @@ pub(crate) fn set_verified(draft: &mut Draft, user: UserId, id: ContactMethodId)
     change_health(draft, user, id, |health| ContactHealth { unverified: false, ..health });
 }
 
-/// Records that the owner replied to a test message sent to this contact method, or entered its code.
+/// Records that the contact method's owner replied to a test message or entered the verification code.
 pub(crate) fn set_test_answered(draft: &mut Draft, user: UserId, id: ContactMethodId) {
     let test_answered_at = Some(draft.now);
     change_health(draft, user, id, |health| ContactHealth { unverified: false, test_answered_at, ..health });
@@ -98,8 +98,8 @@ fn change_health(
 
 /// Records an opt-out or opt-in for an address.
 ///
-/// People who text `Cancel` or `End` often mean an incident, not an opt-out, so an opt-out is reported to them
-/// through their other contact methods.
+/// People who text `Cancel` or `End` often intend to act on an incident and do not realize that they have opted
+/// out. They are therefore notified of the opt-out through their other contact methods.
 pub(crate) fn change_consent(
     draft: &mut Draft,
     address: &Address,

@@ -22,7 +22,7 @@ pub(crate) fn add(
 ) -> Result<CommandOutput, Rejection> {
     let token = check::find::<Token>(draft, session)?;
     let id = token.user.ok_or_else(|| check::invalid("this session has no user"))?;
-    // With an expiring session, push notifications would either outlive the session or stop without warning.
+    // If the session expired, push notifications would either outlive it or stop without warning.
     if token.expires_at.is_some() {
         return Err(check::invalid(
             "this session expires with the token that created it, so it cannot receive push notifications: sign in with \
@@ -36,7 +36,7 @@ pub(crate) fn add(
         return Ok(CommandOutput::Object(rotated.object_id()));
     }
     remove(draft, id, session)?;
-    // Delete any leftovers of this browser's earlier subscriptions.
+    // Delete contact methods left over from this browser's earlier subscriptions.
     for old in check::find::<User>(draft, id)?
         .contact_methods
         .iter()
@@ -53,8 +53,8 @@ pub(crate) fn add(
         return Ok(CommandOutput::Unchanged);
     };
     let mut methods = vec![ContactMethodId::from(created)];
-    // A user without a rule is paged through their first contact method. Add a rule for that method as well, so
-    // that push does not replace it.
+    // A user with no high-urgency rule is paged through their first contact method by default. Adding a rule for
+    // push would disable that default, so add an explicit rule for the first method as well.
     if !owner.notification_rules.iter().any(|rule| (rule.on, rule.urgency) == (Occasion::Page, Urgency::High))
     {
         methods.extend(page::first_methods(&owner, Urgency::High));
@@ -76,8 +76,8 @@ pub(crate) fn add(
     Ok(CommandOutput::Object(created))
 }
 
-/// Returns the session's active contact method if the browser has replaced its push subscription. Updating that
-/// method in place preserves its notification rules.
+/// Returns the session's existing push contact method if it is in use and the browser has since replaced its
+/// subscription. Updating that method in place preserves its notification rules.
 fn rotated_method(
     draft: &Draft,
     user: UserId,

@@ -1,4 +1,4 @@
-//! Commands about notification rules.
+//! Commands that manage notification rules.
 
 use std::time::Duration;
 

@@ -22,7 +22,8 @@ use crate::query::on_call::level;
 use crate::user::User;
 use crate::user::team::Team;
 
-/// Maximum number of duties in one offboarding, so that its facts fit into one journal entry.
+/// Maximum number of duties in one offboarding. The limit ensures that the resulting facts fit into one journal
+/// entry.
 const DUTIES_MAX: usize = 300;
 
 /// The user who is leaving, and their successor.
@@ -116,8 +117,8 @@ fn hand_over_layer(
     rotation::set_users(draft, &schedule, layer, users)
 }
 
-/// Deletes an override and, if there is a successor, creates one for them at the same position, so that later
-/// overrides still take precedence.
+/// Deletes an override and, if there is a successor, replaces it with an override for the successor. The
+/// replacement takes the same position in the list, so that later overrides still take precedence.
 fn hand_over_override(
     draft: &mut Draft,
     schedule: ScheduleId,
@@ -157,7 +158,7 @@ fn hand_over_level(
     Ok(())
 }
 
-/// Hands over an open incident. If only this user was working on it, it pages again.
+/// Hands over an open incident. If the departing user was the only one working on it, the incident pages again.
 fn hand_over_incident(
     draft: &mut Draft,
     by: Agent,
@@ -176,7 +177,8 @@ fn hand_over_incident(
     if let Some(to) = to.filter(|_| incident.escalation.by_hand) {
         incident::assign(draft, by, number, &[others, vec![to]].concat());
     } else {
-        // A manual assignment would pause the escalation, so the successor joins the level.
+        // A manual assignment would pause the escalation, so page the successor as part of the escalation level
+        // instead.
         let level =
             if incident.escalation.by_hand { 1 } else { escalation::current_level(&draft.state, &incident) };
         escalation::enter_level_with(draft, number, level, 0, EscalateReason::Requested, by, to);

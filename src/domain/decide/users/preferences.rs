@@ -1,4 +1,4 @@
-//! Commands about the notifications that users receive besides pages.
+//! Commands that control notifications other than pages.
 
 use std::sync::Arc;
 
@@ -13,8 +13,8 @@ use crate::user::subscription::{Topic, WeeklyReport};
 use crate::user::{Preferences, User};
 
 const SUBSCRIPTIONS_MAX: usize = 100;
-/// Maximum number of users who subscribe to status updates, so that the messages for one update fit into a journal
-/// entry.
+/// Maximum number of users who can subscribe to status updates. The limit ensures that the messages for one update
+/// fit into a journal entry.
 const WATCHERS_MAX: usize = 500;
 
 pub(crate) fn set(
@@ -59,7 +59,7 @@ pub(crate) fn set(
     Ok(CommandOutput::Changed)
 }
 
-/// Records and sends a user's weekly report. Every process submits the report, and only the first submission has
+/// Records and sends a user's weekly report. Every process submits the report, but only the first submission has
 /// any effect.
 pub(crate) fn report_week(
     draft: &mut Draft,

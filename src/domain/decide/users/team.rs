@@ -1,4 +1,4 @@
-//! Commands about teams.
+//! Commands that manage teams.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -53,7 +53,7 @@ fn new_team(draft: &Draft) -> Result<Team, Rejection> {
     })
 }
 
-/// Creates or updates a team together with its members. Remaining members keep their order.
+/// Creates or updates a team and its member list. Members who stay on the team keep their order.
 pub(crate) fn create_or_update(
     draft: &mut Draft,
     existing: Option<TeamId>,
@@ -125,7 +125,7 @@ pub(crate) fn update(draft: &mut Draft, id: TeamId, change: &TeamChange) -> Resu
     Ok(CommandOutput::Changed)
 }
 
-/// Deletes a team. Its policies and schedules are kept, but are no longer owned by it.
+/// Deletes a team. The policies and schedules that it owned are not deleted.
 pub(crate) fn delete(draft: &mut Draft, id: TeamId) -> Result<CommandOutput, Rejection> {
     let team = check::find::<Team>(draft, id)?;
     let mut errors = Errors::default();

@@ -1,4 +1,4 @@
-//! Commands about users and their contact methods.
+//! Commands that manage users and their contact methods.
 
 use std::time::Duration;
 
@@ -62,7 +62,7 @@ pub(crate) fn create_without_methods(draft: &mut Draft, id: UserId, new: &NewUse
     })));
 }
 
-/// Adds a contact method, and notification rules that use it immediately for both urgencies.
+/// Adds a contact method, along with a zero-delay notification rule for each urgency.
 pub(crate) fn add_method_with_rules(
     draft: &mut Draft,
     user: UserId,
@@ -267,7 +267,8 @@ fn check_method(user: &User, method: &ContactMethod, errors: &mut Errors) {
     errors.unless(!is_duplicate, || "User Contact method must be unique".to_owned());
 }
 
-/// Clears fields that do not apply to the channel, since clients send back whole objects.
+/// Clears the fields that do not apply to the method's channel. Clients send back whole objects, so such fields may
+/// be set.
 fn without_unused_fields(mut method: ContactMethod) -> ContactMethod {
     let extra = method.channel.spec().extra;
     method.country_code = method.country_code.filter(|_| extra == Some(ExtraField::CountryCode));

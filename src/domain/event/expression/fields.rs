@@ -86,7 +86,7 @@ impl Fields {
         fields
     }
 
-    /// Creates the fields from the excerpt of an event that is stored in the state.
+    /// Creates the fields from an event excerpt, which is the part of an event that the state stores.
     pub(crate) fn of_excerpt(excerpt: &EventExcerpt) -> Self {
         let mut fields = Self::default();
         fields.set("summary", &excerpt.summary);

@@ -1,11 +1,11 @@
-//! Conditions and templates over the fields of an event: MiniJinja's expressions, with a fixed set of tests and
-//! filters.
+//! Conditions and templates over the fields of an event. They are MiniJinja expressions, restricted to a fixed set
+//! of tests and filters.
 //!
 //! An expression has no loops, assignments, functions or regular expressions. It is limited to 1,000 characters and
 //! [`FUEL`] evaluation steps. Together, the expressions evaluated for one event may read at most [`WORK_MAX`]
 //! bytes, which is checked before each evaluation. As a result, evaluation finishes quickly, needs little memory,
-//! and gives the same result everywhere. A field that is missing from an event is undefined: it equals nothing and
-//! contains nothing.
+//! and gives the same result on every server. A field that is missing from an event is undefined: it is not equal
+//! to any value and does not contain any value.
 //!
 //! `severity == 'critical' and source is startingwith('db-')`
 //! `custom_details.env|default('prod') == 'prod' and 'timeout' in summary|lower`
@@ -76,8 +76,8 @@ impl Condition {
         self.compiled.as_ref().err()
     }
 
-    /// Describes a likely mistake in a valid condition. This is not an error, because earlier releases accepted
-    /// such conditions.
+    /// Returns a warning if a valid condition contains a likely mistake. Such a mistake is not treated as an error,
+    /// because earlier releases accepted these conditions.
     pub fn warning(&self) -> Option<String> {
         let text = check::unknown_severity(&self.source)?;
         Some(format!("no alert has the severity '{text}'; use critical, error, warning or info"))
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn work_on_a_large_event_is_bounded() {
+    fn evaluation_cost_is_capped_per_event() {
         let log = "a".repeat(500_000);
         let body = format!("{{\"payload\":{{\"summary\":\"s\",\"custom_details\":{{\"log\":\"{log}\"}}}}}}");
         let fields = Fields::of_body(body.as_bytes());
@@ -264,15 +264,23 @@ mod tests {
         assert_eq!(growing.error(), None);
         let error = growing.render(&fields).unwrap_err();
         assert!(error.contains("more than 1024 MiB"), "{error}");
-        // Rejected work does not count toward the limit, so other expressions still run.
+        // A rejected expression does not count toward the work limit, so other expressions still run.
         let plain = Condition::new("'b' in custom_details.log or 'c' in custom_details.log");
         for _ in 0..900 {
             assert_eq!(plain.holds(&fields), Ok(false));
         }
         let more = (0..900).filter(|_| plain.holds(&fields).is_ok()).count();
         assert!(more < 200, "{more}");
-        assert_eq!(Condition::new("summary == 's'").holds(&fields), Ok(true), "what costs little goes on");
-        assert_eq!(plain.holds(&Fields::of_body(body.as_bytes())), Ok(false), "the next event has its own");
+        assert_eq!(
+            Condition::new("summary == 's'").holds(&fields),
+            Ok(true),
+            "a cheap condition should still be evaluated after the budget runs out"
+        );
+        assert_eq!(
+            plain.holds(&Fields::of_body(body.as_bytes())),
+            Ok(false),
+            "each event should get its own evaluation budget"
+        );
     }
 
     #[test]
@@ -296,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn a_misspelled_severity_gets_a_warning() {
+    fn misspelled_severity_produces_warning() {
         for (source, misspelled) in [
             ("severity != 'critcal'", Some("critcal")),
             ("source == 'db' and severity not in ['info', \"Warning\"]", Some("Warning")),

@@ -1,4 +1,4 @@
-//! Patterns with `*` and `?`, matched in one pass over the text, without backtracking.
+//! Wildcard patterns with `*` and `?`. A pattern is matched in a single pass over the text, without backtracking.
 
 use std::collections::BTreeMap;
 
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn wildcards_match_the_whole_text() {
+    fn wildcard_pattern_must_match_the_whole_text() {
         for (text, pattern, expected) in [
             ("db-1", "db-*", true),
             ("db-1", "db-?", true),
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn long_patterns_and_texts_cost_one_pass() {
+    fn long_inputs_are_matched_without_backtracking() {
         let text = "a".repeat(100_000);
         // With backtracking, this would be 100,000,000 steps.
         assert_eq!(matches(&text, &format!("*{}b", "a".repeat(CHARS_MAX - 2))), Some(false));
@@ -130,7 +130,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn agrees_with_naive_backtracking(text in "[abé]{0,9}", pattern in "[abé*?]{0,7}", pad in 0_usize..130) {
+        fn matcher_agrees_with_naive_backtracking(text in "[abé]{0,9}", pattern in "[abé*?]{0,7}", pad in 0_usize..130) {
             let (text, pattern) = ("a".repeat(pad) + &text, "a".repeat(pad) + &pattern);
             let chars = |text: &str| text.chars().skip(pad).collect::<Vec<_>>();
             prop_assert_eq!(matches(&text, &pattern), Some(matches_naive(&chars(&text), &chars(&pattern))));

@@ -11,14 +11,15 @@ const UNKNOWN_FIELD: &str =
     "an event field other than summary, source, severity, component, group, class and custom_details";
 const UNPARSABLE: &str = "a condition that cannot be parsed";
 
-/// Returns a condition that is true if any of the PCL expressions is, or always true if there are none.
+/// Translates the PCL expressions into one condition that is true if any of them is true. If there are no
+/// expressions, the condition is always true.
 ///
 /// # Errors
-/// Returns a description of the construct if it cannot be expressed as an event rule condition.
+/// Returns a description of the unsupported construct if an expression cannot be translated.
 pub fn any_of<'a>(expressions: impl Iterator<Item = &'a str>) -> Result<String, &'static str> {
     let parts: Vec<_> = expressions.map(translate).collect::<Result<_, _>>()?;
     let condition = if parts.is_empty() { "true".to_owned() } else { parts.join(" or ") };
-    // Each part must be valid by itself. Otherwise `(a` and `b)` would combine into an unintended condition.
+    // Each part must be valid on its own. Otherwise `(a` and `b)` would combine into an unintended condition.
     if parts.iter().chain([&condition]).any(|text| Condition::new(text).error().is_some()) {
         return Err("a condition that is too long or cannot be parsed");
     }
@@ -43,7 +44,7 @@ fn translate(expression: &str) -> Result<String, &'static str> {
 }
 
 /// Translates one comparison. In PCL, comparing a missing value or a value of the wrong type yields false, so the
-/// translation must neither fail nor be true in those cases.
+/// translated condition must also evaluate to false, without an error, in those cases.
 fn comparison(rest: &mut Rest<'_>) -> Result<String, &'static str> {
     let path = path(rest)?;
     if rest.take("exists") {
@@ -76,7 +77,8 @@ fn matches(rest: &mut Rest<'_>, path: &str) -> Result<String, &'static str> {
         (format!("{path}|string|lower"), operand.to_lowercase())
     };
     let texts = if is_regex { words_of_regex(&operand)? } else { vec![operand.as_str()] };
-    // Unlike in PCL, a missing value converts to an empty string, and lists and objects are formatted differently.
+    // Our `string` filter differs from PCL: it converts a missing value to an empty string, and it formats lists
+    // and objects differently. Reject the comparisons whose result could depend on those differences.
     if texts.iter().any(|text| text.is_empty() || text.contains('"')) {
         return Err("a comparison with an empty string or with JSON");
     }
@@ -91,7 +93,7 @@ fn matches(rest: &mut Rest<'_>, path: &str) -> Result<String, &'static str> {
     Ok(if path.contains('[') { format!("{path} is not none and ({tests})") } else { tests })
 }
 
-/// Splits a regex such as `disk|.*memory.*` into words. A string matches the regex if it contains any of them.
+/// Splits a regex such as `disk|.*memory.*` into words. A string matches the regex if it contains any of the words.
 fn words_of_regex(regex: &str) -> Result<Vec<&str>, &'static str> {
     let words = regex.split('|').map(|word| word.trim_start_matches(".*").trim_end_matches(".*"));
     let plain = |word: &&str| !word.contains(|c| r"\.+*?()[]{}^$".contains(c));

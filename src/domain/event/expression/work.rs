@@ -4,8 +4,8 @@ use super::FIELD_NAMES;
 use super::check::{Token, Tokens};
 use super::pattern::CHARS_PER_WORD;
 
-/// Maximum number of bytes that all expressions may read for one event, according to a generous estimate. This is
-/// about half a second of work, or 2,000 passes over the largest possible event.
+/// Maximum number of bytes that all expressions together may read for one event, as measured by a conservative
+/// estimate. This is about half a second of work, or 2,000 passes over the largest possible event.
 pub const WORK_MAX: u64 = 1 << 30;
 
 /// The cost of an expression.
@@ -37,7 +37,7 @@ impl Work {
             match token {
                 Token::Other('(') => after_matching |= pattern,
                 Token::Text => {}
-                // A pattern that comes from the event may be as long as an expression.
+                // The pattern is not a literal, so its length is unknown. Assume the maximum.
                 _ if pattern => self.passes += (super::CHARS_MAX / CHARS_PER_WORD) as u64,
                 _ => {}
             }
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cost_scales_with_field_references_and_passes() {
+    fn cost_grows_with_size_and_number_of_field_reads() {
         let bytes = |source: &str| {
             let mut work = Work::default();
             work.add(source);

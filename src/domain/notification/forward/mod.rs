@@ -20,11 +20,11 @@ pub(crate) const NAME_MAX: usize = 300;
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Forward {
     pub id: ObjectId,
-    /// Unique.
+    /// A unique name.
     pub name: Arc<str>,
     pub service: ServiceId,
     pub to: Receiver,
-    /// The endpoint's secret is the receiver's key.
+    /// The receiver's endpoint. Its secret holds the key that the receiver expects.
     #[serde(flatten)]
     pub endpoint: Endpoint,
     pub created_at: Timestamp,

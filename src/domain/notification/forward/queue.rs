@@ -1,8 +1,8 @@
 //! The queue of events that are waiting to be forwarded.
 //!
-//! An event is sent only after the previous event with the same dedup key is recorded as done. An event that is
-//! resent after a crash is therefore the last one that the receiver got for that key, so the duplicate has no
-//! effect.
+//! An event is sent only after the previous event with the same dedup key is recorded as done. If an event is
+//! resent after a crash, it therefore repeats the last event that the receiver got for that key, and the duplicate
+//! has no effect.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ pub struct QueuedEvent {
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Queue {
-    /// Keyed by sequence number.
+    /// The queued events, keyed by sequence number.
     pub events: OrdMap<u64, Arc<QueuedEvent>>,
     pub status: QueueStatus,
 }
@@ -46,9 +46,10 @@ pub struct QueueStatus {
     /// Number of events that were permanently rejected or exceeded the backlog limits.
     pub skipped: u64,
     pub last_skipped: Option<(Timestamp, Arc<str>)>,
-    /// The error that is keeping events waiting for another attempt.
+    /// The error from the last attempt, while events are waiting to be retried.
     pub failure: Option<Arc<str>>,
-    /// The only node that may send, and when its claim expires. Two nodes could deliver events out of order.
+    /// The node that has the exclusive right to send, and when its claim expires. If two nodes sent at the same
+    /// time, events could be delivered out of order.
     pub claim: Option<(Arc<str>, Timestamp)>,
 }
 
@@ -66,7 +67,7 @@ pub struct Progress {
 #[serde(rename_all = "snake_case")]
 pub enum Done {
     Sent,
-    /// The event originated from the receiver, or has no meaning there.
+    /// The event was not sent, because it originated from the receiver or does not apply to it.
     NotNeeded,
     #[serde(rename = "refused")]
     Rejected(Arc<str>),
@@ -103,7 +104,7 @@ impl Queue {
         self.status.claim.as_ref().is_some_and(|(holder, until)| **holder == *node && at < *until)
     }
 
-    /// Returns the oldest event for each dedup key. These may be sent in any order.
+    /// Returns the oldest event for each dedup key. The returned events may be sent in any order.
     pub fn sendable(&self) -> impl Iterator<Item = (u64, Arc<QueuedEvent>)> {
         let mut seen = BTreeSet::new();
         self.events
@@ -163,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn event_waits_only_for_earlier_events_with_same_key() {
+    fn event_waits_only_for_earlier_events_with_same_dedup_key() {
         let mut queue = queue(&["a", "b", "a", "b"]);
         let sendable = |queue: &Queue| queue.sendable().map(|(number, _)| number).collect::<Vec<_>>();
         assert_eq!(sendable(&queue), [0, 1]);
@@ -182,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backlog_is_bounded_by_number_and_age() {
+    fn backlog_is_bounded_by_size_and_age() {
         let mut queue = queue(&vec!["a"; BACKLOG_MAX + 2]);
         queue.advance(&progress("n", Vec::new()), START.plus(BACKLOG_AGE_MAX));
         assert_eq!((queue.events.len(), queue.status.skipped), (BACKLOG_MAX, 2));

@@ -1,4 +1,4 @@
-//! The messages recently sent to each user, and the user's replies that have been decided.
+//! The messages that were recently sent to each user, and the user's processed replies.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +31,7 @@ pub struct SentMessage {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum About {
-    /// Both lists are sorted.
+    /// A message about incidents. Both lists are sorted.
     Incidents {
         /// The incidents that the recipient can reply about.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -49,7 +49,7 @@ pub enum About {
 pub enum Delivery {
     /// The message is being sent, or its outcome is unknown.
     Unconfirmed,
-    /// The provider accepted it with this receipt, and has not reported a failure.
+    /// The provider accepted the message with this receipt, and has not reported a failure.
     Accepted(Arc<str>),
     /// The provider reported that the message with this receipt was not delivered.
     Undelivered(Arc<str>),
@@ -87,10 +87,11 @@ pub struct MessageNote {
     pub n: u64,
     pub epoch: u32,
     pub user: UserId,
-    /// The notifications that have an outcome. The stored message that one of them identifies is replaced.
+    /// The notifications that now have an outcome. If one of them identifies a stored message, that message is
+    /// replaced with `message`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ends: Vec<NotificationId>,
-    /// `None` if the notifications were definitely not sent.
+    /// The message to store, or `None` if the notifications were definitely not sent.
     pub message: Option<Arc<SentMessage>>,
 }
 
@@ -99,17 +100,18 @@ pub struct DecidedReply {
     pub id: Option<Arc<str>>,
     pub written_at: Timestamp,
     pub at: Timestamp,
-    /// Whether the reply came from an address to which a confirmation is sent.
+    /// Whether the reply came from an address rather than with a token. Confirmations are sent back to that
+    /// address.
     pub is_text: bool,
     pub result: ReplyResult,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Conversations {
-    /// Oldest first.
+    /// The messages sent to each user, oldest first.
     pub messages: OrdMap<UserId, Vector<Arc<SentMessage>>>,
-    /// In the order they were decided. Replies from all unknown senders share the `None` key, so they cannot evict
-    /// a user's replies.
+    /// Each user's replies, in the order in which they were decided. Replies from unknown senders all share the
+    /// `None` key, so they cannot evict a user's replies.
     pub replies: OrdMap<Option<UserId>, Vector<Arc<DecidedReply>>>,
     /// The sequence number of the latest [`MessageNote`].
     pub notes: u64,
@@ -121,7 +123,7 @@ impl Conversations {
         self.messages.get(&user).into_iter().flatten()
     }
 
-    /// Returns the messages sent to any user within `time` before `now`.
+    /// Returns the messages that were sent to any user in the period of length `time` that ends at `now`.
     pub fn recent(&self, now: Timestamp, time: Duration) -> impl Iterator<Item = (UserId, &SentMessage)> {
         self.messages.iter().flat_map(move |(user, messages)| {
             messages

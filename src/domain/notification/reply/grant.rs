@@ -17,10 +17,12 @@ pub const TOKEN_CHARS_MIN: usize = 39;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ReplyGrant {
     pub contact_method: ContactMethodId,
-    /// Sorted. Empty if the message was a test or about a shift.
+    /// The incidents that the message was about, sorted. Empty if the message was a test or about a shift.
     pub incidents: Vec<IncidentNumber>,
-    /// In whole seconds, and always later than any earlier revocation of all links.
+    /// When the message was sent, in whole seconds. This is always later than any preceding revocation of all
+    /// links.
     pub sent_at: Timestamp,
-    /// `None` for tokens from before format 6. A restore invalidates those by revoking all links.
+    /// The epoch in which the token was issued, or `None` for tokens from before format 6. A restore invalidates
+    /// those older tokens by revoking all links.
     pub epoch: Option<u32>,
 }

@@ -1,7 +1,7 @@
 //! Replies to notifications, as received from a channel, and their results.
 //!
 //! [`conversation`] records sent messages and their replies, and `parser` and `quotation` parse reply text.
-//! Interpreting a reply depends on the state, so that is done in [`crate::query::replies`].
+//! Interpreting a reply requires the state, so it is done in [`crate::query::replies`].
 
 pub mod conversation;
 pub(crate) mod grant;
@@ -31,11 +31,12 @@ pub const LISTED_MAX: usize = 5;
 /// A reply as received from a channel.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Reply {
-    /// A hash of the provider's ID for the reply. If `None`, duplicates cannot be detected.
+    /// A hash of the provider's ID for the reply, used for deduplication. If it is `None`, duplicates cannot be
+    /// detected.
     pub id: Option<Arc<str>>,
     pub from: Author,
-    /// When the reply was written, by the provider's clock. Falls back to the time of receipt if the provider gives
-    /// none.
+    /// When the reply was written, according to the provider's clock. If the provider gives no time, this is when
+    /// the reply was received.
     pub written_at: Timestamp,
     pub said: ReplyContent,
     /// Whether a server may have sent outage pages that are not recorded yet. Since format 8.
@@ -54,7 +55,7 @@ impl Reply {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Author {
-    /// By the token from a message, whose signature has been verified.
+    /// The author is identified by a message's reply token, whose signature has been verified.
     Token(ReplyGrant),
     Address {
         address: Address,
@@ -68,7 +69,7 @@ pub enum Author {
 pub enum ReplyContent {
     /// A button or key press.
     Choice(Choice),
-    /// See [`strip_quotation`].
+    /// Free text, without any quoted message. See [`strip_quotation`].
     Text(Arc<str>),
 }
 
@@ -93,7 +94,7 @@ pub enum Choice {
 /// The result of a reply.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ReplyResult {
-    /// `None` if the author is not a known user.
+    /// The author, or `None` if the author is not a known user.
     pub user: Option<UserId>,
     pub effect: Effect,
     pub reply: Confirmation,
@@ -105,7 +106,7 @@ pub enum Effect {
     /// The reply was understood.
     Applied {
         incidents: Listed,
-        /// Empty if there was nothing to change.
+        /// The actions that were taken. Empty if there was nothing to change.
         done: Vec<Done>,
     },
     /// The reply confirms that a test message arrived.
@@ -116,8 +117,8 @@ pub enum Effect {
 }
 
 impl Effect {
-    /// Whether the reply acknowledged, resolved or escalated an incident. An auto-responder cannot do that
-    /// repeatedly.
+    /// Whether the reply acknowledged, resolved or escalated an incident. These actions cannot be repeated
+    /// indefinitely, so such a reply cannot keep a loop with an auto-responder going.
     pub(crate) fn is_progress(&self) -> bool {
         let counts = |done: &Done| matches!(done, Done::Acknowledged | Done::Resolved | Done::Escalated);
         matches!(self, Self::Applied { done, .. } if done.iter().any(counts))
@@ -170,10 +171,10 @@ pub enum ReplyRejection {
     NotAbout(IncidentNumber),
     /// The reply is to an informational message.
     OnlyInforms,
-    /// The reply has several possible meanings. Holds the open incidents that its author can name.
+    /// The reply could apply to several incidents. Holds the open incidents that its author can choose from.
     Ambiguous(Listed),
     NoRight(IncidentNumber),
-    /// The incident rules do not allow the action, for this reason.
+    /// The incident rules do not allow the action. The string explains why.
     Rejected(Arc<str>),
 }
 
@@ -182,8 +183,8 @@ pub enum ReplyRejection {
 #[serde(rename_all = "snake_case")]
 pub enum Confirmation {
     Due,
-    /// The reply was already decided. A confirmation is only needed if the author repeated the request, having
-    /// missed the first one.
+    /// The reply is a duplicate of one that was already processed. A confirmation is only needed if the author sent
+    /// the request again because they missed the first confirmation.
     Repeated,
     /// No confirmation is sent, because some phones auto-reply to every SMS and each confirmation costs money.
     Withheld,

@@ -44,7 +44,7 @@ impl Choice {
         })
     }
 
-    /// Parses a command that names no incident and has no note, such as the one on a button.
+    /// Parses a bare command with no incident number and no note, such as the value of a button.
     pub fn parse(text: &str) -> Option<Self> {
         Words::parse(text)
             .filter(|words| words.target == Target::Unnamed && words.note.is_none())
@@ -99,7 +99,7 @@ impl Words {
             None => None,
             // `fixed?` is a question, not a command.
             Some(next) if next.word.starts_with(['?', '？']) => return None,
-            // `ack 3-5` refers to incidents in a form that is not supported.
+            // `ack 3-5` looks like a range of incidents, which is not supported.
             Some(next)
                 if !next.follows_mark && next.word.starts_with(|c: char| c == '#' || c.is_ascii_digit()) =>
             {
@@ -112,7 +112,7 @@ impl Words {
             }
             Some(_) => return None,
         };
-        // Rejects commands with an exception, such as `resolve all, except the database`.
+        // Reject commands that may contain an exception, such as `resolve all, except the database`.
         let has_exception = is_all
             && note.as_deref().is_some_and(|note| choice == Choice::Resolve || mentions_incident(note));
         Some(Self { choice, target: target(numbers, is_all).filter(|_| !has_exception)?, note })
@@ -151,9 +151,11 @@ fn target(numbers: BTreeSet<IncidentNumber>, is_all: bool) -> Option<Target> {
     }
 }
 
-/// Consumes incident numbers, `all` and filler words. Returns whether `all` was among them, and the remaining
-/// input. A sentence that starts with one of these words is a note if punctuation precedes it (`ack, 5 minutes`).
-/// Otherwise it is ambiguous (`ack 5 minutes`).
+/// Consumes incident numbers, `all` and filler words. Returns whether `all` was present, along with the remaining
+/// input.
+///
+/// An ordinary sentence can also start with such a word. It is treated as a note if punctuation precedes it
+/// (`ack, 5 minutes`), and as ambiguous otherwise (`ack 5 minutes`).
 fn take_target<'a>(
     mut reader: Reader<'a>,
     numbers: &mut BTreeSet<IncidentNumber>,
@@ -219,7 +221,7 @@ fn take_duration(reader: Reader<'_>) -> Option<(Duration, Reader<'_>)> {
     let Some(Token { word, rest, .. }) = number else { return Some((SNOOZE_DEFAULT, reader)) };
     let (count, unit) = word.split_at(word.find(|c: char| !c.is_ascii_digit()).unwrap_or(word.len()));
     let (seconds, rest) = match unit {
-        // `1,5h` and `1, 5h` must not be parsed as one minute followed by a note.
+        // Reject `1,5h` and `1, 5h`, which would otherwise be parsed as one minute followed by a note.
         "" if rest.next().is_some_and(|next| next.word.starts_with(|c: char| c.is_ascii_digit())) => {
             return None;
         }
@@ -418,7 +420,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn arbitrary_text_resolves_only_with_a_resolve_keyword(
+        fn arbitrary_reply_never_resolves_without_resolve_keyword(
             text in r"((ack|resolve|snooze|note|all|for|6|#?[0-9]{1,21}|👍🏽|\PC{0,3})[ ,.\n?#:-]{0,2}){0,8}",
         ) {
             let words = Words::parse(&text);

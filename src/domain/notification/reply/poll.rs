@@ -1,7 +1,7 @@
 //! Tracks which process polls a provider for replies, and how far it has read.
 //!
-//! A single owner reduces the load on the provider, and Telegram allows only one. Correctness does not depend on
-//! it, because a reply that two processes read is still decided only once.
+//! Having a single owner reduces the load on the provider, and Telegram allows only one poller. Correctness does
+//! not depend on there being a single owner, because a reply that two processes read is still decided only once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// How long a new owner keeps polling unless it steps down, because other processes may not know yet that it is
-/// running.
+/// How long a new owner is protected from takeover, unless it steps down. Other processes may not know yet that the
+/// new owner is running, and would otherwise replace it.
 pub const TENURE_MIN: Duration = Duration::from_secs(30);
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Poll {
-    /// `None` if no process owns the poll, which includes single-process installations.
+    /// The process that polls, or `None` if there is no owner. A single-process installation never has one.
     pub owner: Option<Owner>,
     /// A provider-specific cursor. All replies before it have been decided.
     pub position: Option<Arc<str>>,
@@ -31,13 +31,13 @@ pub struct Owner {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PollChange {
-    /// Has no effect unless the current owner is `from`, so if several processes try to take over, the first one
-    /// wins.
+    /// Takes over polling. This has no effect unless the current owner is `from`, so if several processes try to
+    /// take over at the same time, the first one wins.
     Take {
         process: Uuid,
         from: Option<Uuid>,
     },
-    /// The owner cannot reach the provider.
+    /// The owner steps down because it cannot reach the provider.
     Release {
         process: Uuid,
     },
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_process_takes_over_and_keeps_the_position() {
+    fn first_takeover_wins_and_poll_position_is_preserved() {
         let [a, b, c] = [1, 2, 3].map(Uuid::from_u128);
         let take = |process, from| PollChange::Take { process, from };
         let mut poll = Poll::default().changed(&PollChange::Advance("7".into()), Timestamp::EPOCH);

@@ -1,7 +1,7 @@
-//! Extracts the author's own text from a reply, above the quoted message and the signature.
+//! Extracts the author's own text from a reply by removing the quoted message and the signature.
 //!
-//! Email clients introduce quotations in many languages, so quotations are detected by their structure and by
-//! `pd`'s links.
+//! The line that introduces a quotation depends on the email client's language. Quotations are therefore detected
+//! by their structure, and by the presence of `pd`'s links.
 
 use super::{TOKEN_CHARS_MIN, Words};
 use crate::event::ellipsis;
@@ -13,7 +13,7 @@ const SIGNATURE_CHARS_MAX: usize = 60;
 /// Product names that appear in the default signatures of email clients, whatever the language.
 const PRODUCTS: [&str; 8] = ["iPhone", "iPad", "iOS", "Android", "Outlook", "Galaxy", "Samsung", "Huawei"];
 
-/// Returns the lines of a reply that its author wrote, in the form in which they are stored.
+/// Returns the lines of a reply that its author wrote, normalized for storage.
 pub fn strip_quotation(text: &str) -> String {
     let mut lines: Vec<&str> = text.trim().lines().take(LINES_MAX).map(str::trim).collect();
     let starts_quotation = |at: &usize| {
@@ -23,7 +23,7 @@ pub fn strip_quotation(text: &str) -> String {
     };
     lines.truncate((0..lines.len()).find(starts_quotation).unwrap_or(lines.len()));
     if let Some(link) = lines.iter().position(|line| has_action_link(line)) {
-        // The page is quoted without any marker for where the quotation begins.
+        // The reply quotes the original page, but nothing marks where the quotation begins.
         let paragraph = lines[..link].iter().position(|line| line.is_empty());
         lines.truncate(paragraph.unwrap_or(link.min(1)));
     }
@@ -40,8 +40,8 @@ fn is_quote_marker(line: &str) -> bool {
     [">", "--", "____", "——"].iter().any(|start| line.starts_with(start))
 }
 
-/// Whether `lines` start with a header block such as `From: …`, `Sent: …`, `To: …`. That takes at least three
-/// labeled lines, one of which has an address or a date.
+/// Whether `lines` start with a header block such as `From: …`, `Sent: …`, `To: …`. A block must have at least
+/// three labeled lines, one of which contains an address or a date.
 fn is_header_block(lines: &[&str]) -> bool {
     let has_label = |line: &&&str| {
         let label = line.split_once([':', '：']).map(|(label, _)| label.trim_matches(['*', ' ', '\u{a0}']));

@@ -15,8 +15,8 @@ use crate::notify::state::FirstSend;
 use crate::user::Channel;
 
 impl Draft {
-    /// Claims due notifications up to the capacity, urgent ones first and then oldest first. Skips those in
-    /// `excluded`.
+    /// Claims as many due notifications as the capacity allows, urgent ones first and then oldest first.
+    /// Notifications in `excluded` are skipped.
     pub(super) fn claim(
         &mut self,
         process: Uuid,
@@ -24,7 +24,8 @@ impl Draft {
         excluded: &BTreeSet<NotificationId>,
     ) {
         for &(channel, mut room) in channels {
-            // Bundles are chosen together, because the first one starts a window that would hold back the others.
+            // All of a contact method's bundles are chosen up front, because claiming the first one starts a
+            // bundling window that would delay the others.
             let mut chosen = Vec::new().into_iter();
             self.budget.repeat(self, |draft| {
                 if chosen.len() == 0 && room > 0 {
@@ -66,10 +67,12 @@ impl Draft {
         self.note_claim(&ids);
     }
 
-    /// Chooses at most `room` messages to send to a contact method next. An unbundled notification takes priority.
-    /// Otherwise this is the next notification or, if the channel bundles, everything that is due, split into
-    /// several bundles only if it does not fit in one. Notifications that earlier messages were holding back are
-    /// included, urgent ones first.
+    /// Chooses the next messages to send to a contact method, at most `room` of them.
+    ///
+    /// A notification that must be sent unbundled takes priority. Otherwise, on a channel that does not bundle, the
+    /// result is the next notification. On a channel that bundles, the result is all due notifications, urgent ones
+    /// first, including those that earlier messages were delaying. They are split into several bundles only if they
+    /// do not fit in one.
     fn next_messages(
         &self,
         channel: Channel,
@@ -83,8 +86,8 @@ impl Draft {
         let alone = rank_queue.alone.get_min().filter(|(due, id)| *due <= self.now && !excluded.contains(id));
         if let Some(&(alone_due, id)) = alone {
             messages.push(vec![id]);
-            // This message starts a window, which must not hold back older notifications that have just waited out
-            // the previous one.
+            // Claiming this message starts a new bundling window. Older notifications that have just waited out the
+            // previous window must not be delayed again, so in that case they are sent now as well.
             let is_released = rank_queue.window_end.is_none_or(|end| end <= self.now);
             let has_older = rank_queue.waiting.get_min().is_some_and(|(due, _)| *due < alone_due);
             if !(channel.spec().bundles && is_released && has_older) {

@@ -12,7 +12,7 @@ use crate::notify::Fact;
 use crate::notify::state::Progress;
 
 impl Draft {
-    /// Moves an incident's notifications earlier along with its timers.
+    /// Moves an incident's notifications earlier by the same amount as its timers.
     pub(super) fn correct_notifications(&mut self, number: IncidentNumber, back_by: Duration) {
         let pages: Vec<PageId> = self.state.pages_of(Some(number)).collect();
         for page in pages {
@@ -37,8 +37,8 @@ impl Draft {
                     self.emit(Fact::WindowsEnded { channel, contact });
                 }
             }
-            // The dispatcher also enforces the deadline on its monotonic clock, so it never starts sending later
-            // than this.
+            // Shortening the deadline is safe. The dispatcher also enforces the original deadline on its monotonic
+            // clock, so it never starts sending after `latest`.
             Progress::Claimed { deadline, .. } => {
                 let latest = self.now.plus(CLAIM_DEADLINE + CLOCK_SKEW_MAX);
                 if deadline > latest {
@@ -48,8 +48,8 @@ impl Draft {
         }
     }
 
-    /// Ends bundling windows that were started before the clock was set back. Otherwise a new page, even the one
-    /// about the wrong clock, would be delayed by the size of the jump.
+    /// Ends bundling windows that were started before the clock was set back. Otherwise a new page would be delayed
+    /// by the size of the clock jump, and that includes the page that reports the jump.
     pub(super) fn end_windows_from_future(&mut self, paged: &UserPaged) {
         for step in &paged.steps {
             let channel = step.contact.channel;

@@ -40,7 +40,7 @@ impl Draft {
         let queue = self.state.queues.get(&(contact.channel, contact.id));
         let waiting = queue.map_or(0, |queue| queue.ordinary.waiting.len());
         let is_next = self.events_to(number, to).next().is_none() || mutants::is(Mutant::EventsOvertake);
-        // By this time, the previous message will have been abandoned.
+        // A message that must wait gets a due time by which the previous message is certain to have ended.
         let due = if is_next { self.now } else { self.now.plus(2 * EMAIL_RETRY_AGE_MAX) };
         self.plan(&UserPaged {
             page,
@@ -60,7 +60,8 @@ impl Draft {
         }
     }
 
-    /// Called when one of this page's messages has ended. Makes the incident's next event due immediately.
+    /// Makes the subscriber's next event for the same incident due immediately. Called when a message of the page
+    /// `ended` has ended.
     pub(super) fn send_next_event(&mut self, ended: &Page) {
         if ended.purpose.is_for_user() {
             return;
@@ -72,7 +73,7 @@ impl Draft {
         }
     }
 
-    /// Returns the open messages to a subscriber about this incident's events, in order.
+    /// Returns the open messages that deliver this incident's events to a subscriber, in order.
     fn events_to(
         &self,
         number: Option<IncidentNumber>,

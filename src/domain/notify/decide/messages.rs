@@ -48,7 +48,8 @@ impl Draft {
         self.emit(Fact::MessageNoted(Box::new(MessageNote { n, epoch, user, ends, message })));
     }
 
-    /// Builds the message for these claimed notifications, or returns `None` if such a message is not recorded.
+    /// Builds the message record for these claimed notifications. Returns `None` if messages of this kind are not
+    /// recorded.
     fn message(&self, ids: &[NotificationId]) -> Option<(UserId, SentMessage)> {
         let id = *ids.first()?;
         let first = self
@@ -59,8 +60,9 @@ impl Draft {
         let Progress::Claimed { deadline, .. } = first.progress else { return None };
         let channel = first.contact.channel;
         let contact_method = first.contact.id;
-        // Anyone can request sign-in codes, so they must not evict pages from the recorded messages. A former
-        // sign-in address cannot reply.
+        // Sign-in codes are not recorded, because anyone can request them and could thereby evict pages from the
+        // recorded messages. Notices to a former sign-in address are not recorded either, because that address
+        // cannot reply.
         let is_kept = |page: &&Arc<Page>| {
             !matches!(
                 page.purpose,

@@ -1,8 +1,9 @@
-//! Computes facts from inputs and the current time. This is pure, and nothing is final until the facts are durable.
+//! Computes facts from the inputs and the current time. The computation is pure, and its result only takes effect
+//! once the facts are durable.
 //!
-//! A batch first handles all inputs other than capacity, in order of arrival. It then handles claims that expired
-//! without an outcome and pages that a slow provider is delaying, and finally capacity. Everything after the inputs
-//! is limited by the [`Budget`].
+//! A batch is processed in three phases. First come all inputs other than capacity, in order of arrival. Next come
+//! the claims that expired without an outcome and the pages that a slow provider is delaying. Capacity inputs come
+//! last. The work in the last two phases is limited by the [`Budget`].
 //!
 //! With this order, a notification that is due immediately is planned and claimed in one entry, and a notification
 //! whose incident is acknowledged in the same batch is not claimed at all.
@@ -34,7 +35,8 @@ pub struct Decision {
     pub state: State,
 }
 
-/// A list of this many notification IDs is about as large as an average fact.
+/// Number of notification IDs that count as one fact toward the budget. A list of this many IDs is about as large
+/// as an average fact.
 const IDS_PER_FACT: usize = 8;
 
 /// Calls [`decide_within`] with the full budget.
@@ -42,7 +44,7 @@ pub fn decide(state: &State, inputs: &[Input], now: Timestamp) -> Decision {
     decide_within(state, inputs, now, Budget::FULL)
 }
 
-/// Decides a batch of inputs, and as much of what is due at `now` as the budget allows.
+/// Decides a batch of inputs, followed by as much of the work that is due at `now` as the budget allows.
 pub fn decide_within(state: &State, inputs: &[Input], now: Timestamp, budget: Budget) -> Decision {
     let mut draft = Draft { facts: Vec::new(), cost: 0, state: state.clone(), now, budget };
     if format::is_legacy(state.format) {
@@ -60,7 +62,7 @@ pub fn decide_within(state: &State, inputs: &[Input], now: Timestamp, budget: Bu
     }
     draft.end_earlier_epochs();
     if draft.state.earlier_epoch_notifications().next().is_some() {
-        // Notifications from an earlier epoch are still in the queues and must not be claimed.
+        // Stop here, because notifications from an earlier epoch are still in the queues and must not be claimed.
         return Decision { facts: draft.facts, state: draft.state };
     }
     draft.expire_claims();

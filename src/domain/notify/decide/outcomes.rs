@@ -1,7 +1,8 @@
 //! Handles notification outcomes and their consequences.
 //!
-//! An outcome is ignored if the notification has already ended, because its claim expired and its outcome was
-//! recorded as unknown. The page has moved on by then, and its timeline remains accurate.
+//! An outcome can arrive late, after the notification's claim has expired and its outcome has been recorded as
+//! unknown. Such an outcome is ignored. The page has moved on by then, and the timeline entry that reports an
+//! unknown outcome is still accurate.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -90,8 +91,8 @@ impl Draft {
         self.try_again(ids, &plan, &failed(reason));
     }
 
-    /// Returns corrected results for pages that were settled as unreached while these notifications were still
-    /// being retried.
+    /// Returns facts that mark the pages of these notifications as reached, for pages that were settled as
+    /// unreached while the notifications were still being retried.
     fn given_up_pages(&self, ids: &[NotificationId]) -> Vec<Fact> {
         let correct = |id: PageId| {
             let page = self.state.pages.get(&id)?;
@@ -110,8 +111,8 @@ impl Draft {
         ids.iter().filter_map(|id| correct(id.page())).collect()
     }
 
-    /// Excludes a message from the hourly limit. Otherwise a long provider outage would use up the limit, and delay
-    /// the first page after the outage by minutes.
+    /// Excludes a message from the hourly limit. Otherwise the failed messages of a long provider outage would use
+    /// up the limit, and the first page after the outage would be delayed by minutes.
     pub(super) fn discount_message(&mut self, contact: &PageContact) {
         let has_limit = contact.channel.spec().hourly_max.is_some();
         if has_limit && self.state.has_format_8() {
@@ -119,8 +120,8 @@ impl Draft {
         }
     }
 
-    /// Reports a notification's first error for the timeline, because it may be canceled or succeed without ever
-    /// failing permanently.
+    /// Reports a notification's first error so that it appears in the timeline. The notification may later succeed
+    /// or be canceled, in which case the error would otherwise never be shown.
     fn report_first_failure(&mut self, id: NotificationId, reason: &Arc<str>, was_tried: bool) {
         let Some((message, page)) = self.state.notifications.get(&id).zip(self.state.pages.get(&id.page()))
         else {
@@ -142,7 +143,8 @@ impl Draft {
         }
     }
 
-    /// Ends claims that got no outcome in time, which means that their process has exited or is unreachable.
+    /// Ends claims for which no outcome was reported in time. This means that the claiming process has exited or is
+    /// unreachable.
     pub(super) fn expire_claims(&mut self) {
         let reason = Arc::from("the server that was sending the notification did not report a result");
         self.budget.repeat(self, |draft| {
@@ -153,7 +155,7 @@ impl Draft {
         });
     }
 
-    /// Lets other processes send some of a failed process's messages immediately.
+    /// Releases some of a failed process's claims, so that other processes can send those messages immediately.
     pub(super) fn release_claims(&mut self, failed_process: Uuid) {
         let ids: Vec<_> = self.state.releasable_claims(failed_process).take(NOTIFICATIONS_PER_STEP).collect();
         let reason = Arc::from("the server that was sending the notification stopped responding");
@@ -170,11 +172,12 @@ impl Draft {
         }
     }
 
-    /// Ends the notifications that were open in a restored backup, because any of them may have been sent since.
-    /// This includes those that appear to be due later, as they may have been sent early or the clock may be wrong.
+    /// Ends the notifications that were open in a restored backup, because any of them may have been sent after the
+    /// backup was taken. This includes notifications that do not appear to be due yet, since they may have been
+    /// sent early or the clock may be wrong.
     ///
-    /// None of them is resent, even if the receiver deduplicates, and no other contact method is used instead. The
-    /// incidents stage decides who is paged next, using IDs that have never been used.
+    /// None of these notifications is resent, even if the receiver deduplicates, and there is no fallback to
+    /// another contact method. The incidents stage decides who is paged next, and those pages get new IDs.
     pub(super) fn end_earlier_epochs(&mut self) {
         self.budget.repeat(self, |draft| {
             let open: Vec<_> =
@@ -205,8 +208,8 @@ impl Draft {
         self.end_all(&to_end, &outcome);
     }
 
-    /// Schedules these notifications for a joint retry. Those that are superseded or out of attempts or time end
-    /// with `otherwise`.
+    /// Schedules these notifications to be retried together. A notification that is superseded, or that has run out
+    /// of attempts or time, ends with the outcome `otherwise` instead.
     fn try_again(&mut self, ids: &[NotificationId], plan: &RetryPlan<'_>, otherwise: &NotifyOutcome) {
         let can_retry = |id: &NotificationId| {
             let message = self.state.notifications.get(id);
@@ -226,7 +229,8 @@ impl Draft {
             let tried = plan.tried;
             let at = self.now;
             let pages = by_page(&planned);
-            // The SLO report attributes a lost claim to its server's failure, and not to the receiver.
+            // A lost claim is not reported as a failed attempt, because the SLO report must attribute it to the
+            // failed server rather than to the receiver.
             if !plan.is_for_lost_claim() {
                 for id in &planned {
                     self.report_first_failure(*id, plan.reason, plan.tried);
@@ -241,11 +245,12 @@ impl Draft {
     }
 
     /// Whether a later page about the same incident is also being retried on this contact method. Only the latest
-    /// page continues, so that a receiver that recovers does not get a page for every round that it missed.
+    /// page keeps being retried, so that a receiver that recovers does not get one page for every round that it
+    /// missed.
     fn is_superseded(&self, id: NotificationId) -> bool {
         let Some(page) = self.state.pages.get(&id.page()) else { return false };
         let Some(message) = self.state.notifications.get(&id) else { return false };
-        // A bundle already combines the pages that are due.
+        // Channels that bundle are exempt, because a bundle already combines all due pages into one message.
         if !page.purpose.escalates() || message.last_error.is_none() || message.contact.channel.spec().bundles
         {
             return false;
@@ -315,12 +320,13 @@ struct RetryPlan<'a> {
     after: Duration,
     /// Random bits for the jitter, or `None` for no jitter.
     jitter: Option<u64>,
-    /// Whether a provider was asked to send them.
+    /// Whether a provider was asked to send the notifications.
     tried: bool,
 }
 
 impl RetryPlan<'_> {
-    /// Only outcomes carry random bits, so a plan without them is for a claim that expired or was released.
+    /// Whether the retry is for a claim that expired or was released. Only reported outcomes carry random bits for
+    /// jitter, so such a plan has none.
     fn is_for_lost_claim(&self) -> bool {
         self.jitter.is_none()
     }

@@ -15,8 +15,8 @@ use crate::notify::Fact;
 use crate::notify::state::{AwaitedReport, Notification, Page};
 
 impl Draft {
-    /// Handles a fact from the incidents stage. Claimed notifications are not canceled here, because the process
-    /// that sends them checks once more before sending.
+    /// Handles a fact from the incidents stage. Claimed notifications are not canceled here, because the sending
+    /// process checks whether they are still needed just before it sends them.
     pub(super) fn incident_fact(&mut self, fact: &IncidentsFact) {
         match fact {
             IncidentsFact::UserPaged(paged) => self.plan(paged),
@@ -31,7 +31,8 @@ impl Draft {
                 self.cancel_incident(*number, CancelReason::Unacknowledged, reminds);
             }
             IncidentsFact::IncidentResolved { number, .. } => {
-                // A status update or an event may be about the resolution.
+                // Only cancel pages that ask for a response. A status update or an event may be announcing the
+                // resolution, and must still be sent.
                 let ends = |page: &Page| page.purpose.asks() || mutants::is(Mutant::EventCancelledByResolve);
                 self.cancel_incident(*number, CancelReason::Resolved, ends);
             }
@@ -87,8 +88,8 @@ impl Draft {
         }
     }
 
-    /// Handles a provider's report that a message was not delivered. The affected pages resume, unless another of
-    /// their messages may have arrived or the report is too late. If `resend_to` is set, they resume with that
+    /// Handles a provider's report that a message was not delivered. Each affected page resumes, unless another of
+    /// its messages may have arrived or the report came too late. If `resend_to` is set, the page resumes with that
     /// contact method.
     fn delivery_failed(
         &mut self,
@@ -156,8 +157,8 @@ impl Draft {
     }
 
     /// Cancels the notifications to some of a user's contact methods. This scans all pages, which is acceptable
-    /// because users and contact methods are rarely deleted. Notifications beyond the budget are canceled by the
-    /// final check before sending.
+    /// because users and contact methods are rarely deleted. If the budget runs out, the remaining notifications
+    /// are canceled by the final check before sending.
     fn cancel_contacts(&mut self, user: UserId, is_affected: impl Fn(ContactMethodId) -> bool) {
         let pages = self.state.pages.iter().filter(|(_, page)| page.is_for(user));
         let uses_contact =
@@ -184,8 +185,8 @@ impl Draft {
         self.emit_cancelled(page, ids, reason);
         match reason {
             CancelReason::ContactRemoved => self.try_next_contact(page),
-            // The rest of the page is not needed either. The corresponding fact from the incidents stage may not
-            // have been read yet.
+            // Cancel the rest of the page as well, since it is not needed either. The fact from the incidents stage
+            // that would cancel it may not have been read yet.
             CancelReason::Acknowledged
             | CancelReason::Resolved
             | CancelReason::Reassigned
@@ -209,12 +210,13 @@ impl Draft {
         self.send_next_event(&page);
     }
 
-    /// Called when a notification has ended, was planned or was deferred. If the page has not reached the user and
-    /// nothing is due or being sent, the user's next contact method is used immediately.
+    /// Moves a page on to the user's next contact method immediately, if the page has not reached the user and no
+    /// notification is due or being sent. Called after a notification has ended, been planned or been deferred.
     ///
-    /// A planned contact method that has not been tried is preferred. The next choice is an unplanned one, but only
-    /// if a message has an unknown outcome, and the last choice is any planned one. If none is left, the page is
-    /// settled. Deferred notifications may still be retried after that, but nothing waits for them.
+    /// The first choice is a planned contact method that has not been tried. The second is an unplanned contact
+    /// method, but only if a message has an unknown outcome. The last choice is any planned contact method. If
+    /// there is no candidate, the page is settled. Deferred notifications may still be retried after that, but the
+    /// escalation does not wait for them.
     pub(super) fn try_next_contact(&mut self, id: PageId) {
         let Some(page) = self.state.pages.get(&id).filter(|page| !page.reached) else { return };
         let is_deferred = |message: &Notification| retry::is_deferred(message, self.now);
@@ -279,7 +281,8 @@ impl Draft {
     }
 }
 
-/// Returns the next contact method that no notification rule uses. These are only used after an unknown outcome.
+/// Returns the next spare contact method, which is one that no notification rule uses. Spare methods are only used
+/// after an unknown outcome.
 fn next_spare(page: &Page) -> Option<PageContact> {
     let untried = |contact: &&PageContact| !page.tried.contains(&contact.id);
     page.spare.iter().filter(|_| page.unknown).find(untried).cloned()

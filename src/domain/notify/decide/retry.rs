@@ -12,7 +12,8 @@ use crate::notification::limits::{
 use crate::notify::queue::Rank;
 use crate::notify::state::Notification;
 
-/// Whether there may be another attempt. `was_tried` is false if the latest claim never reached a provider.
+/// Whether the retry limits allow another attempt. `was_tried` is `false` if the latest claim ended without
+/// contacting a provider.
 pub(super) fn within_budget(message: &Notification, rank: Rank, was_tried: bool, now: Timestamp) -> bool {
     let age = message.first_tried.map_or(Duration::ZERO, |first| now.since(first));
     let attempts = message.attempts.saturating_sub(u32::from(!was_tried));
@@ -26,15 +27,16 @@ pub(super) fn within_budget(message: &Notification, rank: Rank, was_tried: bool,
     attempts < attempts_max && age < RETRY_AGE_MAX
 }
 
-/// Whether the next attempt is so far away that the page does not wait for it.
+/// Whether the notification's next attempt is so far in the future that the page does not wait for it.
 pub(super) fn is_deferred(message: &Notification, now: Timestamp) -> bool {
     let is_far_away =
         message.due.since(now) > BLOCKING_DELAY_MAX && !mutants::is(Mutant::FailingProviderAwaited);
     message.is_planned() && message.first_tried.is_some() && is_far_away
 }
 
-/// Returns the delay before the next attempt. It is the delay that the provider requested, up to a limit, plus full
-/// jitter below a cap that doubles with each attempt. `patient` lets that cap grow higher.
+/// Returns the delay before the next attempt. This is the delay that the provider requested, up to a limit, plus
+/// exponential backoff with full jitter. If `patient` is set, the backoff has the higher cap that is used for
+/// email.
 pub(super) fn pause(attempts: u32, after: Duration, random_bits: Option<u64>, patient: bool) -> Duration {
     let doubled = RETRY_BASE.saturating_mul(1u32.checked_shl(attempts.saturating_sub(1)).unwrap_or(u32::MAX));
     let cap = if patient { EMAIL_RETRY_CAP } else { RETRY_CAP };

@@ -1,5 +1,6 @@
-//! Urgent pages do not wait for an unresponsive provider. The next contact method is used while the first outcome
-//! is still pending. This also applies to messages that are only queued behind others for such a provider.
+//! Keeps urgent pages from waiting for an unresponsive provider, by trying the next contact method while the first
+//! outcome is still pending. This also applies when a message has not been sent yet because it is queued behind
+//! others for such a provider.
 
 use pd_base::time::Timestamp;
 
@@ -31,8 +32,8 @@ impl Draft {
         }
     }
 
-    /// Returns the next notification on a different contact method, and the time at which the page has waited long
-    /// enough to send it early.
+    /// Returns the page's next notification on a different contact method, along with the time at which to stop
+    /// waiting and send it early.
     fn alternative(&self, id: PageId) -> Option<(Timestamp, NotificationId)> {
         let page = self.state.pages.get(&id).filter(|page| !page.settled && page.rank() == Rank::Urgent)?;
         if page.open.len() < 2 {
@@ -65,8 +66,8 @@ impl Draft {
         check_at: Option<Timestamp>,
     ) -> Timestamp {
         match message.first_tried {
-            // Waiting for a bundling window is not the provider's fault, so the check is planned for after the
-            // window.
+            // Time spent waiting for a bundling window is not the provider's fault, so the wait starts when the
+            // window ends.
             None => self.state.held_until(id).unwrap_or(message.due),
             Some(tried) if message.due <= tried => message.due,
             // The notification was postponed, so its original due time can only be derived from the planned check.

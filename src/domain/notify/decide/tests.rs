@@ -100,7 +100,8 @@ fn resolved(n: u64, at: Timestamp) -> IncidentsFact {
 
 /// Formats facts in short form, joined by `; `. IDs are shown without their epoch.
 fn show(facts: &[Fact]) -> String {
-    // Scripts show the effects of timers and limits. Other tests cover the notes for the incidents stage.
+    // Hide bookkeeping facts. Scripts only check the effects of timers and limits, and other tests cover the facts
+    // that are reported to the incidents stage.
     facts
         .iter()
         .filter(|fact| !matches!(fact, Fact::PageCheckPlanned { .. } | Fact::MessageDiscounted { .. }))
@@ -170,7 +171,7 @@ fn step(state: &State, inputs: &[Input], now: Timestamp) -> Decision {
     for fact in &decision.facts {
         crate::notify::evolve(&mut replayed, fact);
     }
-    assert_eq!(replayed, decision.state, "replay differs from decide");
-    assert_eq!(decide(state, inputs, now), decision, "deciding again differs");
+    assert_eq!(replayed, decision.state, "replaying the facts should reproduce the decided state");
+    assert_eq!(decide(state, inputs, now), decision, "the same inputs should produce the same decision");
     decision
 }

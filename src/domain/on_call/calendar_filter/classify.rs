@@ -8,21 +8,22 @@ use super::{
     TimeOffKind,
 };
 
-/// The titles in feeds that publish only availability.
+/// The event titles used by feeds that publish only free/busy information.
 const AVAILABILITY: Phrases = &["busy", "free", "frei", "tentative", "private appointment"];
-/// The titles of working locations.
+/// The event titles that denote a working location.
 const LOCATIONS: Phrases = &["home", "office"];
-/// Google has no property for out-of-office events, but has used this description for them.
+/// The description that Google has used for out-of-office events. Its feeds have no property that identifies them.
 const GOOGLE_OUT_OF_OFFICE: &str = "This is an out-of-office event";
 
 pub(super) struct Classifier<'a> {
     filter: &'a CalendarFilter,
     is_holiday_feed: bool,
-    /// Whether the feed lists the holidays of a single place, which each event may then name.
+    /// Whether the feed lists the holidays of a single place. If so, a place named in an event does not restrict
+    /// that event.
     is_for_one_place: bool,
     /// Whether the feed lists shifts or other work, in which case an unlabeled event may also be work.
     has_work: bool,
-    /// Whether this is someone's everyday calendar, where only marked events are time off.
+    /// Whether the feed is someone's everyday calendar, in which only explicitly marked events are time off.
     pub(super) is_personal: bool,
     pub(super) has_appointments: bool,
 }
@@ -153,7 +154,7 @@ impl<'a> Classifier<'a> {
     /// location, category or description.
     fn is_holiday_of_one_site(&self, event: &CalendarEvent, title: &Title) -> bool {
         let has_site = || {
-            // Unlike the other properties, the location is not searched when a filter selects events.
+            // `include` terms are normally not matched against the location, so check it separately here.
             let is_chosen = contains_term(&event.location, &self.filter.include);
             let site = words(&[&*event.location, &event.categories].join(" "));
             !self.is_for_one_place && !is_chosen && has_place(&site)
@@ -192,13 +193,14 @@ fn is_leave(event: &CalendarEvent, title: &Title) -> bool {
         || (event.length == EventLength::Days && title.has(vocabulary::LEAVE_IF_ALL_DAY))
 }
 
-/// `Overtime` is work, but `Overtime compensation` is leave.
+/// Whether the event describes work. `Overtime` alone is work, but `Overtime compensation` is leave.
 fn is_work(event: &CalendarEvent, title: &Title) -> bool {
     let is_one_on_one = event.title.split_whitespace().any(|word| word == "1:1");
     title.has(vocabulary::WORK) || title.has_segment(&["overtime"]) || is_one_on_one
 }
 
-/// `Ann covers Bob's vacation` and `Ann's last day before PTO` are days on which Ann works.
+/// Whether the title mentions leave that is someone else's or is on other days. `Ann covers Bob's vacation` and
+/// `Ann's last day before PTO` are both days on which Ann works.
 fn is_about_other_leave(title: &Title) -> bool {
     let is_leave_at = |start: &usize| {
         [vocabulary::LEAVE, vocabulary::LEAVE_IF_ALL_DAY]
@@ -259,7 +261,8 @@ pub(super) fn contains_term(text: &str, terms: &[String]) -> bool {
     let normalized = format!(" {}", words(text).join(" "));
     terms.iter().any(|term| {
         let needle = words(term).join(" ");
-        // Emoji are not words, and some scripts do not separate words.
+        // Also match non-ASCII terms as substrings, because emoji are not words and some scripts do not separate
+        // words.
         (!term.is_ascii() && text.contains(term))
             || (!needle.is_empty() && normalized.contains(&format!(" {needle}")))
     })

@@ -13,7 +13,8 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// Adds a user under their full name, their first name and the name in an address such as `ann.lee@example.org`.
+    /// Indexes a user by their full name, their first name, and the name in their email address, as in
+    /// `ann.lee@example.org`.
     pub fn add(&mut self, user: UserId, name: &str, email: &str) {
         let name = words(name);
         let mailbox = mailbox_words(email);

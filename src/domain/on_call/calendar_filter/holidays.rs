@@ -26,7 +26,8 @@ const QUALIFIERS: Phrases = &[
 /// Words that specify which bank or company holiday is meant.
 const SEASONS: Phrases =
     &["may", "june", "august", "october", "spring", "autumn", "fall", "break", "observed", "substitute"];
-/// Words that mark a day as personal time off, unlike `Founders Day`, which may be a holiday.
+/// Words that mark a title of the form `… Day` as personal time off. Without one of them, a title such as
+/// `Founders Day` may be a holiday.
 const PERSONAL_DAYS: Phrases =
     &["half", "full", "personal", "flex", "study", "moving", "wedding", "duvet", "wellness"];
 
@@ -35,12 +36,13 @@ const HOLIDAY_PUBLISHERS: Phrases = &[
     "public holidays", "bank holidays", "national holidays", "federal holidays", "holidays in", "feiertage",
     "jours feries", "festivos", "feriados", "feestdagen", "festivita", "helgdagar", "helligdage",
 ];
-/// Words in a feed's name that suggest it is not a public holiday feed. In British English, `Team holidays` is a
-/// leave calendar, and a company's own list may contain anything.
+/// Words in a feed's name that suggest it is not a public holiday feed. For example, `Team holidays` is a leave
+/// calendar in British English, and a company's own holiday list may contain any kind of event.
 const LEAVE_PUBLISHERS: Phrases =
     &["company", "team", "staff", "employee", "employees", "leave", "absences", "who out"];
 
-/// Countries and regions with many offices. Most cities are recognized from time zone names instead.
+/// Countries and regions where companies commonly have offices. Most cities are not listed, because they are
+/// recognized from time zone names.
 #[rustfmt::skip]
 const PLACES: Phrases = &[
     "only", "us", "usa", "uk", "emea", "apac", "latam", "united states", "united kingdom", "england", "scotland", "wales",
@@ -91,18 +93,18 @@ pub(super) fn has_unexplained_words(title: &Title) -> bool {
 /// The level of confidence that a feed's unlabeled events are holidays for everyone.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum FeedKind {
-    /// The feed says that it lists public holidays.
+    /// The feed identifies itself as a list of public holidays.
     Holidays,
-    /// Most of its titles look like holidays, but others may be names.
+    /// Most of the feed's titles look like holidays, but the rest may be people's names.
     MostlyHolidays,
     Other,
 }
 
-/// Evidence about a feed from its events, other than whether their titles resemble holidays.
+/// Evidence about the kind of a feed, taken from event properties other than whether the titles resemble holidays.
 #[derive(Clone, Copy)]
 pub(super) struct FeedSignals {
-    /// Google marks the observances in its holiday feeds, in any language. A title such as `Halloween` proves nothing,
-    /// because teams add such days to their own calendars.
+    /// Whether the feed has events that are marked as observances, as Google's holiday feeds do in every language.
+    /// A title such as `Halloween` does not count, because teams also add such days to their own calendars.
     pub(super) has_marked_observances: bool,
     pub(super) has_personal_leave: bool,
 }
@@ -114,8 +116,8 @@ impl FeedKind {
         let is_about = |phrases| vocabulary::contains(&publisher, phrases);
         let resembling = titles.iter().filter(|title| resembles_holiday(title)).count();
         let is_mostly_holidays = resembling * 2 > titles.len();
-        // The word `holidays` is not enough. A British team uses it for leave, and `US Holidays` may list working
-        // days.
+        // The word `holidays` in the feed's name is not enough. A British team uses that word for leave, and a feed
+        // called `US Holidays` may list working days.
         let says_public_holidays = is_about(HOLIDAY_PUBLISHERS);
         let says_leave = is_about(LEAVE_PUBLISHERS) || is_about(vocabulary::LEAVE);
         if (signals.has_marked_observances || says_public_holidays)
@@ -124,7 +126,8 @@ impl FeedKind {
         {
             return Self::Holidays;
         }
-        // `Demo Day` and `Release Day` resemble holidays too, so the feed's name or well-known holidays must back them up.
+        // Titles such as `Demo Day` and `Release Day` also resemble holidays. Require further evidence: either the
+        // feed's name mentions holidays, or most of the matching titles are well-known holidays.
         let well_known = titles.iter().filter(|title| is_well_known(title)).count();
         if is_mostly_holidays && (is_about(vocabulary::HOLIDAY) || well_known * 2 > resembling) {
             Self::MostlyHolidays
@@ -141,7 +144,7 @@ impl FeedKind {
                     || title.segments.len() < 2
                     || !title.has_segment(vocabulary::HOLIDAY)
             }
-            // `Good Friday - Yara` names the person on duty.
+            // Reject a title with an extra name, because `Good Friday - Yara` names the person who is on duty.
             Self::MostlyHolidays => {
                 let is_explained = |segment: &Vec<Word>| {
                     is_named_day(segment)
@@ -161,7 +164,8 @@ pub(super) fn resembles_holiday(title: &Title) -> bool {
         || (!title.has_amount() && title.segments.iter().any(|segment| is_named_day(segment)))
 }
 
-/// Whether the title is a holiday in any feed. `Easter` and `Noel` alone could be someone's time off.
+/// Whether the title is a holiday regardless of the kind of feed. A single word such as `Easter` or `Noel` is not
+/// enough, because it could be someone's time off.
 pub(super) fn is_unmistakable_holiday(title: &Title) -> bool {
     title.words.len() > 1 && is_holiday_name(&title.words)
 }

@@ -1,4 +1,4 @@
-//! Decides which events of a calendar feed are time off, and whose.
+//! Decides which events in a calendar feed are time off, and which users they apply to.
 //!
 //! Feeds mix time off with meetings, birthdays and observances, and a company feed holds everyone's leave. An event
 //! takes a user off call only if it is time off (`classify`) and it applies to that user (`assign`) or to everyone
@@ -40,7 +40,7 @@ pub struct CalendarFilter {
     /// Events that match one of these terms are never time off.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub exclude: Vec<String>,
-    /// Like `include`, but if there are any terms, all other events are ignored.
+    /// Like `include`, but if this list is not empty, events that match none of its terms are ignored.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub only: Vec<String>,
     /// Maps names or email addresses used in the feed to users.
@@ -50,19 +50,21 @@ pub struct CalendarFilter {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub all_users: bool,
     /// Whether the calendar's file was imported with [`PeopleMode::Auto`] by 0.5.0 or later. Version 0.4.0 applied
-    /// unassignable events to everyone, and an imported file cannot be read again. Added in format 8.
+    /// an event to everyone if it could not be assigned to a user. An imported file cannot be read again, so this
+    /// flag records which behavior produced the stored time off. Added in format 8.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_read_strictly: bool,
 }
 
 impl CalendarFilter {
-    /// Returns the filter that matches the behavior of calendars imported by earlier releases, which have no
+    /// Returns a filter that reproduces the behavior of earlier releases, which imported calendars without a
     /// filter.
     pub fn unfiltered() -> Self {
         Self { events: EventMode::All, people: PeopleMode::All, ..Self::default() }
     }
 
-    /// Whether the time off selected by this filter reveals no more about a feed's titles than `other` does.
+    /// Whether this filter reveals no more about a feed's event titles than `other` does. A filter can leak the
+    /// text of titles through the events that it selects.
     pub fn reveals_no_more_than(&self, other: &Self) -> bool {
         let has_same_terms =
             self.include == other.include && self.exclude == other.exclude && self.only == other.only;
@@ -71,6 +73,8 @@ impl CalendarFilter {
             && (self.events == other.events || self.events == EventMode::Auto)
     }
 
+    /// Checks the filter against the size limits.
+    ///
     /// # Errors
     /// Returns an error if the filter has too many terms or aliases, or if one of them is too long.
     pub fn check_limits(&self) -> Result<(), String> {
@@ -91,7 +95,7 @@ pub enum EventMode {
     /// Events that look like time off.
     #[default]
     Auto,
-    /// Every event that is not canceled, free or working elsewhere.
+    /// Every event, except those that are canceled or marked as free or as working elsewhere.
     All,
 }
 
@@ -108,12 +112,12 @@ pub enum PeopleMode {
     All,
 }
 
-/// The parts of a feed that the decisions depend on.
+/// The parts of a feed that are needed to classify and assign its events.
 #[derive(Clone, Debug, Default)]
 pub struct FeedContent {
     /// The feed's own name and the product that published it.
     pub publisher: String,
-    /// Past events are included, because they show what kind of feed this is.
+    /// The feed's events. Past events are included, because they help to show what kind of feed it is.
     pub events: Vec<CalendarEvent>,
 }
 
@@ -221,7 +225,7 @@ pub fn is_leave_title(title: &str) -> bool {
 }
 
 /// Classifies and assigns each event in a feed, for a calendar with these `users`. Names are looked up among all
-/// users in `directory`, so that a colleague's leave is never mistaken for that of a listed user.
+/// users in `directory`, so that another colleague's leave is never attributed to one of the calendar's users.
 pub fn decide(
     feed: &FeedContent,
     filter: &CalendarFilter,

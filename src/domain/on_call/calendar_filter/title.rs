@@ -62,7 +62,8 @@ impl Title {
         self.segments.iter().any(|segment| vocabulary::starts_with(segment, phrases) == Some(segment.len()))
     }
 
-    /// Returns the words that directly follow a word for leave and may change its meaning, as in `holiday shift`.
+    /// Returns the words that directly follow a leave term and may change its meaning, such as `shift` in
+    /// `holiday shift`.
     pub(super) fn words_after_leave(&self) -> impl Iterator<Item = &[Word]> {
         self.segments.iter().flat_map(|segment| {
             let segment = &segment[..stand_in_position(segment).unwrap_or(segment.len())];
@@ -77,8 +78,8 @@ impl Title {
         })
     }
 
-    /// Whether the only name may be the stand-in's. In `OOO, Ann is backup` and `OOO Ann covering`, Ann could be
-    /// either the absent person or the stand-in.
+    /// Whether the only name in the title may belong to the stand-in. In `OOO, Ann is backup` and
+    /// `OOO Ann covering`, Ann could be either the absent person or the stand-in.
     pub(super) fn may_name_only_stand_in(&self) -> bool {
         let Some(first) = self.segments.first() else { return false };
         let Some(role) = stand_in_position(first).filter(|role| !first[*role].follows_comma) else {
@@ -134,7 +135,8 @@ fn expand_leave_code(text: &str) -> String {
     }
 }
 
-/// Returns the possible names in a segment, which are the runs of words left after removing words about time off.
+/// Returns the possible names in a segment. These are the runs of words that remain after removing all time-off
+/// vocabulary.
 pub(super) fn possible_names(segment: &[Word]) -> Vec<&[Word]> {
     let mut names = Vec::new();
     let mut start = 0;
@@ -164,7 +166,7 @@ fn is_date(segment: &[Word], position: usize) -> bool {
     let is_one_of = |phrases, position: usize| {
         segment.get(position..).is_some_and(|rest| vocabulary::starts_with(rest, phrases).is_some())
     };
-    // The number in `PTO Jan 3 days` is an amount.
+    // The number in `PTO Jan 3 days` is an amount of leave, not a day of the month.
     let is_day = |position: usize| {
         segment.get(position).is_some_and(|word| is_number(&word.normalized))
             && !is_one_of(vocabulary::UNITS, position + 1)
@@ -190,7 +192,7 @@ pub(super) fn ends_with_other_name(segment: &[Word], names: &[&[Word]]) -> bool 
     is_first_at_start && is_last_at_end && vocabulary::contains(segment, vocabulary::LEAVE)
 }
 
-/// Whether the whole segment could be a name, because it is short and has no word about time off.
+/// Whether the whole segment could be a name, meaning that it is short and contains no time-off vocabulary.
 pub(super) fn is_whole_name(segment: &[Word]) -> bool {
     segment.len() <= 4 && matches!(possible_names(segment)[..], [name] if name.len() == segment.len())
 }
@@ -209,12 +211,12 @@ pub(super) fn as_typed(name: &[Word]) -> String {
     name.iter().map(|word| word.typed.as_str()).collect::<Vec<_>>().join(" ")
 }
 
-/// Splits `text` into lowercase words without accents, apostrophes or a possessive `'s`.
+/// Splits `text` into lowercase words, removing accents, apostrophes and any possessive `'s`.
 pub(super) fn words(text: &str) -> Vec<String> {
     split_words(text).into_iter().map(|word| word.normalized).collect()
 }
 
-/// The words before the `@` of an email address.
+/// Returns the words before the `@` of an email address.
 pub(super) fn mailbox_words(email: &str) -> Vec<String> {
     words(email.split('@').next().unwrap_or_default())
 }

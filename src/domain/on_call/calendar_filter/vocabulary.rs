@@ -15,7 +15,8 @@ pub(super) const LEAVE: Phrases = &[
 /// Abbreviations that mean leave at the end of a title. They match only in uppercase, because Al is also a name.
 pub(super) const LEAVE_CODES: Phrases = &["AL", "LSL", "RDO"];
 
-/// These mean leave on an all-day event, but also occur in "Leave for the airport" and "Drop off the car".
+/// Words that mean leave only on an all-day event. They also occur in appointments such as "Leave for the airport"
+/// and "Drop off the car".
 pub(super) const LEAVE_IF_ALL_DAY: Phrases = &["leave", "away", "off", "out", "unavailable", "frei"];
 
 #[rustfmt::skip]
@@ -64,7 +65,7 @@ pub(super) const UNAPPROVED: Phrases = &[
     "beantragt",
 ];
 pub(super) const COVERING: Phrases = &["cover", "covering", "vertretung fur"];
-/// Holiday feeds list these days, but people work on them.
+/// Observances, which appear in holiday feeds but are working days.
 #[rustfmt::skip]
 pub(super) const OBSERVANCES: Phrases = &[
     "groundhog day", "tax day", "daylight saving", "valentine", "valentines", "halloween", "mother day", "mothers day",
@@ -86,7 +87,7 @@ pub(super) const OFFICIAL_CELEBRATION: Phrases = &[
     "buddha birthday", "prophet birthday", "luther king", "anniversary day", "anniversary of",
 ];
 
-/// Words around a name that are not part of it.
+/// Words that often appear next to a name but are not part of it.
 #[rustfmt::skip]
 pub(super) const FILLER: Phrases = &[
     "is", "on", "for", "of", "the", "my", "all", "half", "first", "last", "day", "days", "hour", "hours", "week", "am",
@@ -101,7 +102,7 @@ pub(super) const MONTHS: Phrases = &[
     "juni", "jul", "july", "juli", "aug", "august", "sep", "sept", "september", "oct", "october", "okt", "oktober", "nov",
     "november", "dec", "december", "dez", "dezember",
 ];
-/// Omits `sun`, which is also a name.
+/// Weekday names and their abbreviations. `sun` is omitted because it is also a person's name.
 #[rustfmt::skip]
 pub(super) const WEEKDAYS: Phrases = &[
     "mon", "monday", "tue", "tues", "tuesday", "wed", "wednesday", "thu", "thur", "thurs", "thursday", "fri", "friday", "sat",
@@ -109,7 +110,7 @@ pub(super) const WEEKDAYS: Phrases = &[
 ];
 pub(super) const UNITS: Phrases = &["day", "days", "hour", "hours"];
 
-/// Words in the email address of a tool or a department.
+/// Words that identify an email address as belonging to a tool or a department rather than a person.
 pub(super) const SHARED_MAILBOXES: Phrases = &[
     "hr",
     "people",
@@ -130,13 +131,14 @@ pub(super) const CONJUNCTIONS: Phrases = &["and", "und", "&", "+"];
 pub(super) const PREPOSITIONS: Phrases =
     &["in", "to", "at", "with", "until", "till", "through", "thru", "from", "back", "ab", "vom", "bis"];
 
-/// Words that, between a name and a word for leave, indicate that the leave is someone else's or is on other days.
+/// Words that indicate that the leave is someone else's or is on other days, when they appear between a name and a
+/// leave term.
 pub(super) const NOT_OWN_LEAVE: Phrases = &[
     "cover", "covers", "covering", "backup", "vertritt", "for", "before", "after", "returns", "approve",
     "approves", "manager", "deputy", "delegate", "no",
 ];
 
-/// Words that begin the part of a title that names the stand-in or the approver.
+/// Words that introduce the stand-in or the approver in a title.
 pub(super) const STAND_IN: Phrases = &[
     "cover",
     "covers",

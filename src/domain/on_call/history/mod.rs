@@ -1,4 +1,5 @@
-//! Earlier versions of schedules, policies, users and time off, so that no edit changes who was on call.
+//! Earlier versions of schedules, policies, users and time off. They are kept so that an edit never changes who was
+//! on call in the past.
 //!
 //! The objects themselves stay exactly as clients wrote them, which keeps Terraform from seeing drift. Versions hold
 //! definitions rather than rendered shifts, because a year of short shifts would not fit into a journal entry.
@@ -22,7 +23,7 @@ pub(crate) use versions::Versions;
 
 /// How long history is kept: three years.
 pub const HISTORY_KEPT_FOR: Duration = Duration::from_hours(1_096 * 24);
-/// Maximum number of past periods of time off per user, so that they fit into one snapshot record.
+/// Maximum number of past periods of time off per user. The limit ensures that they fit into one snapshot record.
 pub(crate) const PAST_TIME_OFF_MAX: usize = 5_000;
 
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -37,7 +38,7 @@ pub struct History {
 pub struct ScheduleVersion {
     /// The schedule, with its layers and overrides clipped to the version's span.
     pub schedule: Schedule,
-    /// See [`State::peer_schedules`].
+    /// The schedules whose on-call users were avoided as stand-ins in this version.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub peers: Vec<ScheduleId>,
     /// The teams that owned the schedule.
@@ -65,13 +66,13 @@ pub struct PastTimeOff {
     pub spans: Vec<Span>,
 }
 
-/// Names the objects that are about to change. Their current state becomes a version that ends at `until`.
+/// The objects that are about to change. The current state of each is saved as a version that ends at `until`.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct NewVersions {
     pub until: Timestamp,
     /// Versions of any object that ended at or before this time are dropped.
     pub expired_before: Timestamp,
-    /// Each schedule is paired with its peer schedules.
+    /// The schedules, each paired with its peer schedules.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub schedules: Vec<(ScheduleId, Vec<ScheduleId>)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

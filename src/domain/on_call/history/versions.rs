@@ -14,7 +14,8 @@ const VERSIONS_MAX: usize = 5_000;
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Version<T> {
     pub until: Timestamp,
-    /// `None` is a placeholder for all expired versions, so that a later version is not applied to their time span.
+    /// The object's value. `None` marks the placeholder for all expired versions, which keeps a later version from
+    /// being applied to their time span.
     pub value: Option<Arc<T>>,
 }
 
@@ -42,13 +43,14 @@ impl<T: Clone> Versions<T> {
         self.0.last()?.value.as_deref()
     }
 
-    /// Returns the version in effect at `at` with its whole span, or `None` if `at` is at or after [`Self::end`].
+    /// Returns the version in effect at `at`, along with its full span. Returns `None` if `at` is at or after
+    /// [`Self::end`].
     pub(crate) fn at(&self, at: Timestamp) -> Option<(Span, Option<&T>)> {
         self.starting_at(at).next()
     }
 
-    /// Returns the unexpired versions that overlap `range`, with their whole spans. An empty range is treated as an
-    /// instant.
+    /// Returns the unexpired versions that overlap `range`, along with their full spans. An empty range is treated
+    /// as a point-in-time query.
     pub(crate) fn during(&self, range: Span) -> impl Iterator<Item = (Span, &T)> {
         self.starting_at(range.start)
             .take_while(move |(span, _)| span.start < range.end || span.contains(range.start))

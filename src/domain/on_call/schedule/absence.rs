@@ -24,7 +24,8 @@ impl Absences {
         }
     }
 
-    /// Returns whether the user is absent at `at`, and the span around `at` during which that stays the same.
+    /// Returns whether the user is absent at `at`, along with the longest span around `at` in which that status
+    /// does not change.
     pub fn around(&self, user: UserId, at: Timestamp) -> (bool, Span) {
         let Some(spans) = self.0.get(&user) else { return (false, Span::ALWAYS) };
         let next = spans.partition_point(|span| span.end <= at);
@@ -69,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_are_merged_and_looked_up_by_time() {
+    fn lookup_returns_merged_span_around_given_time() {
         let at = Timestamp::from_millis;
         let span = |start, end| Span { start: at(start), end: at(end) };
         let user = "PUSER01".parse::<UserId>().expect("an id");

@@ -1,5 +1,5 @@
-//! Time off that applies to only some of a calendar's users, and heuristics that detect a misinterpreted unfiltered
-//! calendar.
+//! Time off that applies to only some of a calendar's users. Also has heuristics that detect when a calendar
+//! without a filter is probably being misinterpreted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,10 +15,11 @@ use crate::span::Span;
 
 /// The maximum number of users in a calendar.
 pub const USERS_MAX: usize = 1_000;
-/// The limit for the [`size`] of a calendar's user absences, which keeps the calendar within one journal entry.
+/// The maximum [`size`] of a calendar's user absences. The limit ensures that the calendar fits in one journal
+/// entry.
 pub const USER_ABSENCES_MAX: usize = 8_000;
 
-/// No country has this many public holidays in a year.
+/// An upper bound on the number of public holidays that any country has in a year.
 const HOLIDAYS_PER_YEAR: usize = 30;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -57,7 +58,8 @@ pub fn filtered(entries: &[UserAbsences], keep: impl Fn(&Span) -> bool) -> Vec<U
 /// Why an unfiltered calendar probably takes people off call who are not on time off.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CalendarWarning {
-    /// The last refresh found this many upcoming events that the default filter would not apply to all users.
+    /// The last refresh found this many upcoming events that the default filter would not treat as time off for all
+    /// users.
     Events(usize),
     /// Several events last only a few hours.
     Meetings,
@@ -70,7 +72,7 @@ pub enum CalendarWarning {
 /// How the stricter event assignment introduced in 0.5.0 affects a calendar that has a filter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Reassignment {
-    /// A refresh has put users back on call during this many events.
+    /// A refresh stopped treating this many events as time off for some users, which put those users back on call.
     Done(usize),
     /// The file was imported by 0.4.0, and all users have upcoming time off that may really belong to one person.
     Pending,
@@ -82,7 +84,7 @@ impl Calendar {
         self.absences.iter().chain(own.flat_map(|entry| &entry.absences)).copied()
     }
 
-    /// Replaces the users, and drops the time off of those who are removed.
+    /// Replaces the calendar's users, and drops the time off of any user who is removed.
     pub fn with_users(mut self, users: impl IntoIterator<Item = UserId>) -> Self {
         let users: BTreeSet<UserId> = users.into_iter().collect();
         for entry in &mut self.user_absences {
@@ -91,8 +93,8 @@ impl Calendar {
         Self { users: users.into_iter().collect(), user_absences: normalize(self.user_absences), ..self }
     }
 
-    /// Returns how the stricter assignment affects this calendar, if at all. Set `is_shared` if the calendar has
-    /// several users, or is one of several that an import created for different time zones.
+    /// Returns how the stricter event assignment of 0.5.0 affects this calendar, if at all. Set `is_shared` if the
+    /// calendar has several users, or if an import split it into one calendar per time zone.
     pub fn reassignment(&self, is_shared: bool, now: Timestamp) -> Option<Reassignment> {
         let filter = self.filter.as_ref()?;
         if let Some(url) = self.url() {
@@ -104,8 +106,8 @@ impl Calendar {
         (is_lenient && is_shared && is_everyone_off).then_some(Reassignment::Pending)
     }
 
-    /// Checks whether an unfiltered calendar appears to be misinterpreted. Titles are not stored, so a calendar
-    /// that came from a file is judged by the times of its events.
+    /// Returns a warning if the calendar has no filter and appears to be misinterpreted. Event titles are not
+    /// stored, so a calendar imported from a file is judged only by the times of its events.
     pub fn warning(&self, now: Timestamp) -> Option<CalendarWarning> {
         if self.filter.is_some() || self.source == Some(CalendarSource::TimeOff) {
             return None;
@@ -171,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn unfiltered_calendars_are_flagged_by_event_length() {
+    fn unfiltered_calendar_with_suspicious_events_triggers_warning() {
         let users = users();
         for (users, hours, expected) in [
             (&users[..], &[24; 12][..], None),
@@ -188,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn shared_file_from_earlier_release_needs_reimport() {
+    fn shared_calendar_file_from_earlier_release_must_be_reimported() {
         let with = |filter| Calendar { filter: Some(filter), ..calendar(&users(), &[24]) };
         let lenient = with(CalendarFilter::default());
         assert_eq!(lenient.reassignment(true, Timestamp::EPOCH), Some(Reassignment::Pending));
@@ -202,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_removed_users_time_off_does_not_pass_to_others() {
+    fn removing_user_drops_their_time_off() {
         let [ann, bob] = users();
         let leave = UserAbsences { users: vec![ann], absences: calendar(&[], &[48]).absences };
         let feed = Calendar { user_absences: vec![leave], ..calendar(&[ann, bob], &[24]) };
@@ -211,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn filter_requires_format_7() {
+    fn calendar_filter_requires_data_format_7() {
         let create =
             |filter| Operation::CreateCalendar(Box::new(CalendarChange { filter, ..Default::default() }));
         assert_eq!(create(None).min_format(), format::PREVIOUS);

@@ -14,15 +14,16 @@ use crate::object::sealed::{Sealed, SealedKey};
 use crate::on_call::calendar_filter::CalendarFilter;
 use crate::span::Span;
 
-/// Users are notified once their calendar has been failing for this long, so that brief provider outages go
-/// unreported.
+/// How long a calendar's refreshes must keep failing before its users are notified. The delay avoids notifications
+/// about brief provider outages.
 const NOTIFY_AFTER: Duration = Duration::from_hours(6);
-/// How long past absences are kept for reports, even though calendar files omit them.
+/// How long past absences are kept for reports, even if the calendar file no longer lists them.
 const ENDED_KEPT_FOR: Duration = Duration::from_hours(400 * 24);
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct CalendarUrl {
-    /// The key that seals the address, because a private calendar's URL is often its only secret.
+    /// The key that encrypts `address`. Anyone who knows a private calendar's URL can often read the calendar, so
+    /// the URL is stored as a secret.
     pub key: SealedKey,
     pub address: Sealed,
     /// The time zone for all-day events.
@@ -52,13 +53,15 @@ impl CalendarUrl {
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ReadingDetails {
-    /// The filter and the users that the feed was read for.
+    /// The filter that was in effect when the feed was read. Likewise, `users` lists the users it was read for.
     pub filter: Option<CalendarFilter>,
     pub users: Vec<UserId>,
     pub user_absences: Vec<UserAbsences>,
-    /// For a calendar without a filter, the number of upcoming events that the default filter would not apply to
-    /// all users. For a calendar with a filter, the number of events that refreshes have stopped applying to
-    /// someone since a user last confirmed the filter.
+    /// For a calendar without a filter, this is the number of upcoming events that the default filter would not
+    /// apply to all users.
+    ///
+    /// For a calendar with a filter, this is the number of events that no longer count as time off for some user,
+    /// as a result of refreshes since the filter was last confirmed.
     pub doubtful_events: Option<usize>,
 }
 
@@ -122,7 +125,8 @@ impl Calendar {
         Some(new).filter(|new| new != self)
     }
 
-    /// Whether the refresh used the current filter and users, which may have changed during the download.
+    /// Whether the refresh used the calendar's current filter and users. Either may have been edited while the feed
+    /// was downloading.
     fn was_read_as_configured(&self, details: Option<&ReadingDetails>) -> bool {
         let Some(details) = details else { return self.filter.is_none() };
         details.filter == self.filter && (self.has_all_users() || details.users == self.users)

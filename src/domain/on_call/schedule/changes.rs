@@ -11,7 +11,7 @@ use super::{CalendarUrl, FeedScope, Restriction};
 use crate::id::{LayerId, TeamId, UserId};
 use crate::span::Span;
 
-/// Maximum number of absences in a calendar, so that it fits into a journal entry.
+/// Maximum number of absences in a calendar. The limit ensures that the calendar fits in one journal entry.
 pub const ABSENCES_MAX: usize = 2_000;
 
 /// Changes to a schedule's settings. `None` leaves a field unchanged, or selects the default for a new schedule.
@@ -24,8 +24,8 @@ pub struct ScheduleChange {
     pub description: Option<Option<Arc<str>>>,
     /// A known IANA time zone.
     pub time_zone: Option<Arc<str>>,
-    /// Ordered from lowest to highest. A layer with the ID of an existing layer is updated in place, and any other
-    /// is added on top. Existing layers that are not listed are kept.
+    /// The layers, from lowest to highest. A layer whose ID already exists is updated in place, and a new layer is
+    /// added on top. Existing layers that are not listed are kept.
     pub layers: Option<Vec<LayerFields>>,
     /// The full list of teams that own the schedule, or `None` to leave it unchanged.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -45,7 +45,8 @@ pub struct LayerFields {
     pub end: Option<Timestamp>,
     /// 1 to 100 users.
     pub users: Vec<UserId>,
-    /// The start of one of the first user's turns.
+    /// A time at which one of the first user's turns starts. All other turns in the rotation are calculated from
+    /// this time.
     pub rotation_virtual_start: Timestamp,
     /// 15 minutes to 366 days, in whole seconds.
     pub turn: Duration,

@@ -25,8 +25,8 @@ pub(crate) struct LayerOnCall {
 }
 
 impl Layer {
-    /// Returns who is on call at `at`, and a span around `at` during which that stays the same. The span is not
-    /// necessarily the longest such span.
+    /// Returns who is on call at `at`, and a span around `at` during which the result stays the same. The span is
+    /// not necessarily the longest such span.
     ///
     /// `busy_users` returns the users who should stand in only if no one else can, and the span for which that list
     /// is valid.
@@ -76,8 +76,8 @@ impl Layer {
         (span, Some(first_present.map_or(nobody_present, stand_in)))
     }
 
-    /// Returns whether the restrictions make the layer active at `at`, and the span around `at` during which that
-    /// stays the same.
+    /// Returns whether the restrictions make the layer active at `at`, and a span around `at` during which the
+    /// result stays the same.
     fn window(&self, zone: &Zone, at: Timestamp) -> (Span, bool) {
         if self.restrictions.is_empty() || self.restrictions.iter().any(|restriction| restriction.is_always())
         {
@@ -87,8 +87,8 @@ impl Layer {
         for restriction in &self.restrictions {
             let (span, inside) = restriction.around(zone, at);
             if inside {
-                // Exclude the windows of earlier restrictions, so that every instant in a span yields that same
-                // span.
+                // Exclude the windows of the restrictions checked so far, so that querying any instant in the
+                // returned span yields the same span.
                 return (span.intersection(outside), true);
             }
             outside = outside.intersection(span);
@@ -96,7 +96,7 @@ impl Layer {
         (outside, false)
     }
 
-    /// Returns the span of the turn at `at`, and the index of its user.
+    /// Returns the span of the rotation turn that contains `at`, and the index of the user who has that turn.
     pub(crate) fn turn(&self, zone: &Zone, at: Timestamp) -> (Span, usize) {
         if self.users.iter().all(|user| *user == self.users[0]) {
             return (Span::ALWAYS, 0);
@@ -104,7 +104,7 @@ impl Layer {
         self.turn_among(self.users.len(), zone, at)
     }
 
-    /// Like `turn`, but as if the layer had `users` users.
+    /// Like `turn`, but takes the number of users in the rotation as a parameter.
     pub(super) fn turn_among(&self, users: usize, zone: &Zone, at: Timestamp) -> (Span, usize) {
         let (span, number) = if self.turn.as_secs().is_multiple_of(DAY) {
             self.whole_day_turn(zone, at)
@@ -155,14 +155,14 @@ impl Layer {
 }
 
 impl Restriction {
-    /// Whether the window lasts until its next occurrence, so that it restricts nothing.
+    /// Whether the window lasts until its next occurrence begins, in which case the restriction has no effect.
     fn is_always(self) -> bool {
         let days = if self.day_of_week.is_some() { 7 } else { 1 };
         u64::from(self.duration_seconds) >= days * DAY
     }
 
-    /// Returns whether `at` is inside the window, and a span around `at` during which that stays the same. The span
-    /// is not necessarily the longest such span.
+    /// Returns whether `at` is inside the window, and a span around `at` during which the result stays the same.
+    /// The span is not necessarily the longest such span.
     fn around(self, zone: &Zone, at: Timestamp) -> (Span, bool) {
         let today = zone.civil(at).date();
         let (period, first) = match self.day_of_week {
@@ -185,7 +185,7 @@ impl Restriction {
                 return (window, true);
             }
             span = span.intersection(Span::around(at, window));
-            // Nothing is known beyond the occurrences that are checked.
+            // Only nearby occurrences are checked, so do not let the span extend past the first or last of them.
             match n {
                 -2 => span.start = span.start.max(window.start.min(at)),
                 2 => span.end = span.end.min(window.start.max(at.plus(Duration::from_millis(1)))),

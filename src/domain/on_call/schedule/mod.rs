@@ -1,7 +1,8 @@
 //! Schedules: who is on call when.
 //!
-//! A [`Schedule`] has [`Layer`]s and, above them, [`Override`]s. [`ResolvedSchedule`] computes who is on call at an
-//! instant, and renders a time range. Where PagerDuty's behavior is unspecified, these rules apply:
+//! A [`Schedule`] consists of [`Layer`]s and of [`Override`]s, which take precedence over the layers.
+//! [`ResolvedSchedule`] computes who is on call at a point in time, and renders the shifts in a time range. Where
+//! PagerDuty's behavior is unspecified, these rules apply:
 //!
 //! - **Order.** Layers are stored from lowest to highest. The highest layer in which someone is on call wins. An
 //!   override takes precedence over all layers, and among overrides the most recently created one wins.
@@ -57,19 +58,20 @@ pub const TIME_MAX: Timestamp = Timestamp::from_millis(7_258_118_400_000);
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Schedule {
     pub id: ScheduleId,
-    /// Unique, at most 255 characters.
+    /// A unique name of at most 255 characters.
     pub name: Arc<str>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<Arc<str>>,
     /// An IANA time zone, for handoffs and restrictions.
     pub time_zone: Arc<str>,
-    /// Ordered from lowest to highest precedence.
+    /// The layers, ordered from lowest to highest precedence.
     pub layers: Vec<Layer>,
-    /// In order of creation.
+    /// The overrides, in order of creation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<Override>,
-    /// The order in which the schedule's teams were last specified, which Terraform compares. If empty, teams are
-    /// ordered by ID. Ownership is recorded only on the teams, so this list may be stale. Added in format 7.
+    /// The order in which a client last listed the schedule's teams. It is preserved because Terraform compares the
+    /// order. If the list is empty, teams are ordered by ID. Ownership itself is recorded only on the teams, so
+    /// this list may be stale. Added in format 7.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub team_order: Vec<TeamId>,
     pub created_at: Timestamp,
@@ -103,8 +105,9 @@ impl Schedule {
         self.layers.iter().find(|layer| layer.id == id)
     }
 
-    /// Estimates the cost of rendering `range`, as the number of pieces times the number of checks per piece. A
-    /// typical schedule with two layers and a restriction for each working day costs about 30,000 for a year.
+    /// Estimates the cost of rendering `range`, as the number of time segments multiplied by the number of checks
+    /// per segment. A typical schedule with two layers and a restriction for each working day costs about 30,000
+    /// for a year.
     pub fn cost(&self, range: Span) -> u64 {
         let days = range.end.since(range.start).as_secs() / 86_400 + 1;
         let pieces =
@@ -140,12 +143,13 @@ pub struct Layer {
     pub id: LayerId,
     pub name: Arc<str>,
     pub start: Timestamp,
-    /// `None` if the layer never ends.
+    /// When the layer ends, or `None` if it never does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<Timestamp>,
     /// The users in rotation order. A user may appear more than once.
     pub users: Vec<UserId>,
-    /// The start of one of the first user's turns. Handoffs happen at this time of day.
+    /// The anchor of the rotation: a time at which a turn of the first user starts. Handoffs happen at this time of
+    /// day.
     pub rotation_virtual_start: Timestamp,
     /// Length of a turn, in whole seconds.
     pub turn: Duration,
@@ -167,9 +171,10 @@ pub struct Restriction {
     /// 1 (Monday) to 7 (Sunday), or `None` for every day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub day_of_week: Option<u8>,
-    /// Seconds after midnight in local time. Less than a day.
+    /// The start time, in seconds after local midnight. It is less than a day.
     pub start_seconds: u32,
-    /// Length by the local clock. At most a day, or a week if `day_of_week` is set.
+    /// The length of the window, measured by the local clock. It is at most a day, or at most a week if
+    /// `day_of_week` is set.
     pub duration_seconds: u32,
 }
 
@@ -205,7 +210,7 @@ pub struct LevelOnCall {
 }
 
 impl LevelOnCall {
-    /// Returns the empty value, which all timelines share.
+    /// Returns the empty value. All timelines share a single allocation for it.
     pub fn none() -> Arc<Self> {
         static NONE: LazyLock<Arc<LevelOnCall>> = LazyLock::new(Arc::default);
         Arc::clone(&NONE)
@@ -234,17 +239,18 @@ pub struct ScheduleOnCall {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Feed {
     pub id: FeedId,
-    /// SHA-256 of the secret, as hex. Compare it in constant time.
+    /// The SHA-256 hash of the secret, as hex. It must be compared in constant time.
     pub sha256: Arc<str>,
     pub of: FeedScope,
     pub created_at: Timestamp,
-    /// `None` if the feed was created before format 7.
+    /// The credential that created the feed, or `None` if the feed was created before format 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
 }
 
 impl Feed {
-    /// Returns when the feed expires, which is when the token that created it does, or `None` if it never expires.
+    /// Returns when the feed expires, or `None` if it never does. A feed expires together with the token that
+    /// created it.
     pub fn expires_at(&self) -> Option<Timestamp> {
         self.origin?.expires_at
     }
@@ -307,10 +313,10 @@ pub struct Calendar {
     /// When `absences` last changed.
     pub read_at: Timestamp,
     pub created_at: Timestamp,
-    /// `None` if the absences came from a file or a list of times.
+    /// The source of the absences, or `None` if they came from a file or a list of times.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<CalendarSource>,
-    /// `None` if every event applies to every user.
+    /// The filter that selects and assigns events, or `None` if every event applies to every user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filter: Option<calendar_filter::CalendarFilter>,
     /// Time off that applies to only some of the users. See [`Self::absences_of`].

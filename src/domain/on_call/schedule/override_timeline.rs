@@ -1,4 +1,5 @@
-//! A schedule's overrides as a timeline, because rendering a range looks them up at every shift boundary.
+//! Indexes a schedule's overrides by time. Rendering a range looks up the active override at every shift boundary,
+//! so lookups must be fast.
 
 use std::collections::BTreeSet;
 
@@ -7,12 +8,12 @@ use pd_base::time::Timestamp;
 use super::{OnCall, OnCallSource, Override};
 use crate::span::Span;
 
-/// The override that applies from each instant until the next.
+/// A sorted list of instants, each paired with the override that applies from that instant until the next one.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct OverrideTimeline(Vec<(Timestamp, Option<OnCall>)>);
 
 impl OverrideTimeline {
-    /// If several overrides apply at an instant, the last one wins.
+    /// Builds the timeline. Where overrides overlap, the last one in `overrides` wins.
     pub(crate) fn new(overrides: &[Override]) -> Self {
         let non_empty = overrides.iter().enumerate().filter(|(_, entry)| entry.start < entry.end);
         let mut edges: Vec<(Timestamp, usize)> =
@@ -22,7 +23,7 @@ impl OverrideTimeline {
         let mut timeline = Vec::with_capacity(edges.len());
         for simultaneous in edges.chunk_by(|one, other| one.0 == other.0) {
             for (_, n) in simultaneous {
-                // The first edge of an override is its start.
+                // Each override has two edges. The first activates it and the second deactivates it.
                 if !active.remove(n) {
                     active.insert(*n);
                 }

@@ -1,7 +1,7 @@
-//! Changes the users in a layer's rotation without changing who has the current turn.
+//! Changes the users in a layer's rotation without changing who has the current shift.
 //!
-//! A turn's user is derived from the turn number and the number of users, so simply appending a user to the list
-//! could put anyone on call.
+//! The user for a shift is derived from the shift number and the number of users, so simply appending a user to the
+//! list could hand the current shift to someone else.
 
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
@@ -15,7 +15,7 @@ use crate::id::UserId;
 pub struct RotationChange {
     /// All users in their new rotation order. If empty, the order is unchanged.
     pub order: Vec<UserId>,
-    /// Users to add. Their first turns come after everyone else's next turn.
+    /// Users to add. They join the end of the rotation, after every existing user's next shift.
     pub add: Vec<UserId>,
     /// Users to remove. The users after them move up.
     pub remove: Vec<UserId>,
@@ -25,8 +25,8 @@ pub struct RotationChange {
 }
 
 impl Layer {
-    /// Returns the layer's users after the change. If the user with the current turn is removed, the next user
-    /// takes the rest of that turn.
+    /// Returns the layer's users after the change. If the user who has the current shift is removed, the next user
+    /// takes over the rest of that shift.
     pub fn users_after(&self, change: &RotationChange, zone: &Zone, now: Timestamp) -> Vec<UserId> {
         let at = now.max(self.start);
         let mut users = self.users.clone();

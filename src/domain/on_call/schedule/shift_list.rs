@@ -58,11 +58,11 @@ pub struct OnCall {
     pub although_absent: bool,
 }
 
-/// What puts a user on call.
+/// The layer or override that puts a user on call.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnCallSource {
-    /// A turn in this layer.
+    /// A regular shift in this layer's rotation.
     Layer(LayerId),
     Override(OverrideId),
 }

@@ -1,4 +1,5 @@
-//! Where sign-in codes may be sent: the account's email, and private contact methods that their user has verified.
+//! Determines where sign-in codes may be sent: to the account's email address, and to private contact methods that
+//! the user has verified.
 
 use pd_base::time::Timestamp;
 
@@ -11,8 +12,8 @@ use crate::user::{ContactMethod, DEFAULT_EMAIL_LABEL, User};
 pub enum Audience {
     /// The owner of the address.
     Private,
-    /// Either one person or a chat room. Only the sealed address or the server's configuration can distinguish
-    /// them, so the channel itself strips the code from messages to a room.
+    /// Either one person or a chat room. Telling them apart requires the decrypted address or the server's
+    /// configuration, so the channel itself is responsible for stripping the code from messages to a room.
     Unknown,
     /// Programs, logs or people that `pd` knows nothing about.
     Shared,
@@ -46,7 +47,8 @@ pub fn may_receive_codes(state: &State, user: &User, method: &ContactMethod, now
     }
     match method.channel {
         Channel::WebPush => has_valid_session(state, user, method, now),
-        // Before 0.4.0, a change of the account's email left the old address behind under this label.
+        // Before 0.4.0, changing the account's email left the old address as a contact method with the default
+        // label. Trust such an address only after a test message was confirmed.
         Channel::Email => &*method.label != DEFAULT_EMAIL_LABEL || method.health.test_answered_at.is_some(),
         _ => true,
     }
@@ -57,8 +59,8 @@ pub fn needs_verification(state: &State, user: &User, method: &ContactMethod) ->
     method.health.unverified || (method.channel.spec().needs_code && is_untrusted(state, user, method))
 }
 
-/// Returns the input from which a verification code is derived. Reporting a lost device changes it, because that
-/// device still shows the old code.
+/// Returns the input from which a verification code is derived. The input changes when the user reports a lost
+/// device, because the old code can still be read on that device.
 pub fn verification_subject(state: &State, user: &User, method: &ContactMethod) -> String {
     let fingerprint = &method.address.fingerprint;
     match state.sign_ins.get(&user.id).and_then(|sign_ins| sign_ins.links_revoked_at) {
@@ -80,7 +82,8 @@ fn is_untrusted(state: &State, user: &User, method: &ContactMethod) -> bool {
 fn is_used_by_others(state: &State, user: &User, method: &ContactMethod) -> bool {
     let fingerprint = &method.address.fingerprint;
     let is_same = |other: &ContactMethod| {
-        // Anyone can enter a colleague's number, so an unverified entry must not lock the colleague out.
+        // Ignore unverified entries. Anyone can enter a colleague's number, and doing so must not lock the
+        // colleague out.
         other.channel == method.channel
             && other.address.fingerprint == *fingerprint
             && !other.health.unverified

@@ -1,4 +1,4 @@
-//! What a credential allows, and what is revoked with it.
+//! Determines which permissions a credential grants, and what else is revoked when the credential is.
 
 pub mod destinations;
 pub mod revocation;
@@ -14,18 +14,19 @@ use crate::id::UserId;
 use crate::state::State;
 use crate::user::{Role, User};
 
-/// A token that expires sooner than this cannot replace an administrator's last token, because it could expire
-/// during a vacation.
+/// The minimum remaining lifetime of a token that replaces the last administrator's token. A shorter-lived token
+/// could expire while its owner is on vacation.
 pub(crate) const ADMIN_TOKEN_LIFETIME_MIN: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 impl Token {
-    /// Returns the token's access under its user's current role. See [`access_as`](Self::access_as).
+    /// Returns the token's access level, given its user's current role. See [`access_as`](Self::access_as).
     pub fn access(&self, state: &State) -> Access {
         let user = self.user.and_then(|id| state.users.get(&id));
         self.access_as(user.map(|user| &**user))
     }
 
-    /// Returns the lowest access allowed by the token's scope, the token's role and its user's role.
+    /// Returns the most restrictive of three access levels: those of the token's scope, the token's role and its
+    /// user's role.
     ///
     /// A token without a role (the first token, or one issued before tokens had roles) has its user's access. A
     /// token without a user is limited by its scope.
@@ -36,7 +37,8 @@ impl Token {
         };
         let by_role = match self.role.map(Role::access) {
             None => Access::Administer,
-            // Whoever finds a lost read-only token must not be able to redirect its user's pages.
+            // A read-only token must not edit its user's settings, or anyone who found the token could redirect
+            // that user's pages.
             Some(Access::ManageSelf) => Access::Observe,
             Some(access) => access,
         };
@@ -49,16 +51,16 @@ impl Token {
     }
 }
 
-/// An owner or admin whose tokens can administer.
+/// An owner or admin who has at least one token with administrative access.
 #[derive(Clone, Copy, Debug)]
 pub struct Administrator<'a> {
     pub user: &'a User,
-    /// When the last of these tokens expires, or [`Timestamp::MAX`] if one never does.
+    /// When the longest-lived of those tokens expires, or [`Timestamp::MAX`] if one of them never expires.
     pub until: Timestamp,
 }
 
-/// Returns the owner or admin whose tokens stay valid the longest, or `None` if no user can administer. Account
-/// tokens do not count because they belong to programs, and sessions do not count because they expire
+/// Returns the owner or admin whose tokens stay valid the longest, or `None` if no user has administrative access.
+/// Account tokens are ignored because they are used by automation, and sessions are ignored because they expire
 /// automatically.
 pub fn last_administrator(state: &State, now: Timestamp) -> Option<Administrator<'_>> {
     let administrators = state.tokens.values().filter(|token| token.session.is_none()).filter_map(|token| {
@@ -94,8 +96,8 @@ impl Identity {
         state.sign_ins.iter().find(|(_, sign_ins)| is_linked(sign_ins)).map(|(user, _)| *user)
     }
 
-    /// Returns the user to demote to observer if this account is in none of the configured groups. Groups never
-    /// change an owner's role.
+    /// Returns the user who should be demoted to observer if this account belongs to none of the configured groups.
+    /// Owners are never demoted based on group membership.
     pub fn user_to_demote(&self, state: &State) -> Option<UserId> {
         let user = state.users.get(&self.linked_user(state)?)?;
         (user.role != Role::Owner && user.role.access() > Access::ManageSelf).then_some(user.id)
@@ -110,7 +112,7 @@ mod tests {
     use crate::decide::tests::world::World;
 
     #[test]
-    fn token_access_is_limited_by_scope_role_and_user() {
+    fn token_access_is_capped_by_scope_token_role_and_user_role() {
         let world = World::new();
         let mut user = (*world.state.users[&world.user("ann")]).clone();
         let mut token = (**world.state.tokens.values().next().unwrap()).clone();

@@ -18,7 +18,7 @@ use crate::user::User;
 pub struct Revocation {
     /// Sessions are revoked together with their push subscriptions.
     pub tokens: Vec<Arc<Token>>,
-    /// Unused codes, invitations and CLI authorizations, each with the user it would sign in.
+    /// Unused codes, invitations and CLI authorizations, each paired with the user that it signs in.
     pub codes: Vec<(UserId, Code)>,
     pub feeds: Vec<Arc<Feed>>,
     /// Tokens that are kept even though the user has seen their secrets, because automation or other people may
@@ -28,7 +28,8 @@ pub struct Revocation {
 }
 
 impl Revocation {
-    /// The lost device's session is unknown, so every session is revoked except `current`, which made the request.
+    /// Plans the revocation for a lost device. There is no way to know which session was on the device, so every
+    /// session is revoked except `current`, which made the request.
     pub fn for_lost_device(state: &State, user: &User, current: Option<TokenId>, now: Timestamp) -> Self {
         let mut plan = Self { codes: unused_codes(state, user.id, now), ..Self::default() };
         for token in state.tokens.values() {
@@ -51,7 +52,8 @@ impl Revocation {
         plan
     }
 
-    /// Credentials without a recorded origin are listed as kept if the user's role could have created them.
+    /// Plans the revocation for a departing user. Credentials with no recorded origin are listed as kept if the
+    /// user's role would have allowed them to create those credentials.
     pub fn for_offboarding(state: &State, user: &User, now: Timestamp) -> Self {
         let mut plan = Self { codes: unused_codes(state, user.id, now), ..Self::default() };
         let access = user.role.access();
@@ -84,8 +86,8 @@ fn is_created_by(origin: Option<Origin>, user: UserId) -> bool {
     origin.is_some_and(|origin| origin.user == Some(user))
 }
 
-/// Whether a credential was created by `user`, either directly or through account tokens that automation may have
-/// used.
+/// Whether a credential was created by `user`, either directly or through a chain of account tokens, which
+/// automation may have used.
 fn derives_from(state: &State, origin: Option<Origin>, user: UserId) -> bool {
     // Each token is older than the tokens it created, so the chain has no cycles.
     let mut chain = std::iter::successors(origin, |origin| state.tokens.get(&origin.token)?.origin);

@@ -64,7 +64,7 @@ impl Incident {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct OwnIncidents {
     user: UserId,
-    /// When the user's current shift began, for each policy that uses the shift's schedule.
+    /// Maps each policy to the start of the user's current shift in a schedule that the policy uses.
     shift_starts: BTreeMap<PolicyId, Timestamp>,
 }
 
@@ -91,7 +91,7 @@ impl OwnIncidents {
         })
     }
 
-    /// Whether the incident is the user's, or is resolved and the user took part in it.
+    /// Whether the incident is open and belongs to the user, or is resolved and the user took part in it.
     pub fn includes(&self, incident: &Incident) -> bool {
         if incident.is_open() {
             return self.involvement(incident).is_some();

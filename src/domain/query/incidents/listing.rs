@@ -13,12 +13,12 @@ use crate::user::Urgency;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum SortBy {
-    /// This is also the order of creation.
+    /// By incident number, which is also the order of creation.
     #[default]
     Number,
-    /// Ties are broken by number.
+    /// By resolution time, with ties broken by number.
     ResolvedAt,
-    /// Ties are broken by number.
+    /// By urgency, with ties broken by number.
     Urgency,
 }
 
@@ -32,7 +32,7 @@ pub struct Sort {
 }
 
 impl Sort {
-    /// Rows with different numbers are never equal.
+    /// Compares two rows. Rows with different incident numbers never compare as equal.
     #[inline]
     pub fn compare(self, a: &Row, b: &Row) -> Ordering {
         let by = |(by, descending): (SortBy, bool)| {
@@ -49,8 +49,8 @@ impl Sort {
     }
 }
 
-/// An incident's sort keys. They allow an archived incident to be merged into a list of open ones without loading
-/// it.
+/// An incident's sort keys. With these, an archived incident can be sorted among the open incidents without being
+/// loaded.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Row {
     pub number: IncidentNumber,
@@ -68,7 +68,7 @@ impl Row {
     }
 }
 
-/// Keeps the first `n` rows, in order.
+/// Sorts `rows` and truncates the list to the first `n`.
 pub fn keep_first(rows: &mut Vec<Row>, n: usize, sort: Sort) {
     if n < rows.len() {
         rows.select_nth_unstable_by(n, |a, b| sort.compare(a, b));
@@ -85,7 +85,8 @@ pub struct IncidentFilter {
     pub urgencies: Vec<Urgency>,
     pub priorities: Vec<Option<PriorityId>>,
     pub users: Vec<UserId>,
-    /// If not empty, replaces `users`, and matches these users' incidents even if they are not assigned to them.
+    /// Matches incidents that these users are involved in, even if they are not assigned. If not empty, `users` is
+    /// ignored.
     pub involved: Vec<OwnIncidents>,
     pub key: Option<DedupKey>,
     pub since: Option<Timestamp>,

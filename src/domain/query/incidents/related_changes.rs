@@ -11,7 +11,7 @@ use crate::state::State;
 
 /// Maximum number of related changes shown for an incident.
 const RELATED_MAX: usize = 3;
-/// How long before an incident a change is still considered related.
+/// How long before an incident a change can occur and still be considered related.
 const RELATED_WITHIN: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Returns the changes that may have caused an incident that opened on this service at `at`, newest first.

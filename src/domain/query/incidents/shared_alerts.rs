@@ -1,5 +1,5 @@
-//! Which alerts and heartbeats an Opsgenie integration's key can access. Other keys can access only their own
-//! alerts.
+//! Determines which alerts and heartbeats an Opsgenie integration's key can access. Keys of other integration types
+//! can access only their own alerts.
 
 use pd_base::integration::settings::KeyScope;
 
@@ -28,8 +28,8 @@ impl State {
         })
     }
 
-    /// Whether two integrations deduplicate against each other's alerts. Both keys must allow it, or another team's
-    /// event could be absorbed into an alert that was meant to be separate.
+    /// Whether two integrations deduplicate against each other's alerts. The scopes of both keys must allow this.
+    /// Otherwise, another team's event could be merged into an alert that was meant to stay separate.
     fn shares_dedup_key(&self, by: IntegrationId, incident: &Incident, other: IntegrationId) -> bool {
         let own_policy = self.scope_of(by).map(|(service, _)| service.escalation_policy);
         self.is_in_scope(by, incident.policy)
@@ -43,7 +43,8 @@ impl State {
         is_own || service.is_some_and(|service| self.is_in_scope(by, service.escalation_policy))
     }
 
-    /// Returns an alert's position after all merges, if the key of integration `by` may access it.
+    /// Follows an alert through any merges and returns its current position, if the key of integration `by` may
+    /// access the alert.
     pub fn shared_alert(&self, by: IntegrationId, at: AlertPosition) -> Option<AlertPosition> {
         let moves = std::iter::successors(Some(at), |at| self.alert(*at)?.1.moved);
         let at = moves.take(self.incidents.len()).last()?;

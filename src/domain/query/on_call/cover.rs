@@ -1,4 +1,4 @@
-//! Who can cover a shift, and which offered shifts are still open.
+//! Determines who can cover a shift, and which offered shifts are still available.
 
 use std::collections::BTreeSet;
 

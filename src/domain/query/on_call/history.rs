@@ -25,7 +25,7 @@ pub struct PolicyLevels<'a> {
 }
 
 impl<'a> PolicyLevels<'a> {
-    /// Returns the policy if it did not change during or after the range.
+    /// Returns the policy, provided that it has not changed since the start of the range.
     pub fn unchanged(&self) -> Option<&'a EscalationPolicy> {
         self.current.filter(|_| self.past.is_empty()).map(|(_, policy)| policy)
     }
@@ -56,7 +56,8 @@ impl<'a> PolicyLevels<'a> {
 }
 
 impl State {
-    /// The existing policies, oldest first, then those that were deleted after the start of `range`.
+    /// Returns the existing policies, oldest first, followed by the policies that were deleted after the start of
+    /// `range`.
     pub fn policies_during(&self, range: Span) -> impl Iterator<Item = PolicyLevels<'_>> {
         let deleted =
             self.history.policies.iter().filter(move |(id, versions)| {
@@ -75,7 +76,7 @@ impl State {
         })
     }
 
-    /// The existing schedules, and those that were deleted after `since`.
+    /// Returns the existing schedules and the schedules that were deleted after `since`.
     pub fn schedules_since(&self, since: Timestamp) -> impl Iterator<Item = ScheduleId> {
         let deleted = self
             .history
@@ -85,7 +86,8 @@ impl State {
         self.schedules.keys().chain(deleted.map(|(id, _)| id)).copied()
     }
 
-    /// The schedules that have or had the user in a layer or an override after `since`, including deleted ones.
+    /// Returns the schedules, including deleted ones, that list the user in a layer or an override at any time
+    /// after `since`.
     pub fn schedules_of(&self, user: UserId, since: Timestamp) -> BTreeSet<ScheduleId> {
         let current = self.schedules.referrers(user).filter(|schedule| schedule.includes_user(user, since));
         let past = self.history.schedules.iter().filter(|(_, versions)| {
@@ -103,7 +105,8 @@ impl State {
         self.schedules.get(&id).map(|schedule| &**schedule).or_else(deleted)
     }
 
-    /// The schedules that the team owns, or owned when they were deleted, and those that its policies used during `range`.
+    /// Returns the team's schedules, including deleted schedules that the team owned at the time of deletion, and
+    /// schedules that the team's policies used during `range`.
     pub fn team_schedules(&self, team: &Team, range: Span) -> BTreeSet<ScheduleId> {
         let mut schedules = BTreeSet::from_iter(team.schedules.iter().copied());
         for (id, versions) in &self.history.schedules {
@@ -150,7 +153,7 @@ impl State {
         name.map_or_else(Zone::utc, |name| Zone::named_or_utc(name))
     }
 
-    /// Splits `range` where the user changed time zones.
+    /// Splits `range` at each change of the user's time zone, and returns each part with its zone.
     pub fn user_zones(&self, id: UserId, range: Span) -> Vec<(Span, Zone)> {
         let versions = self.history.users.get(&id).into_iter().flat_map(Versions::iter);
         let mut start = Timestamp::MIN;

@@ -1,4 +1,4 @@
-//! Resolves a level of a policy at an instant: its users, and the schedules that put them on call.
+//! Resolves an escalation level at a point in time, to find its users and the schedules that put them on call.
 
 use std::collections::BTreeSet;
 
@@ -30,8 +30,8 @@ pub(crate) enum AbsentUsers {
 }
 
 impl AbsentUsers {
-    /// Returns `LeftOut` if these levels have another user who can be paged and is not in `unreached`, and `Paged`
-    /// otherwise.
+    /// Decides how these levels treat users on time off. Returns `LeftOut` if the levels have another user who can
+    /// be paged and is not in `unreached`, and `Paged` otherwise.
     pub(crate) fn in_levels(
         state: &State,
         rules: &[EscalationRule],
@@ -86,8 +86,8 @@ pub(crate) fn pages_user(
     })
 }
 
-/// Returns the users on call for a level at `now`. For a round-robin level this is everyone, regardless of who is
-/// next, because responders keep their incidents while they are on call.
+/// Returns the users on call for a level at `now`. For a round-robin level, this includes the users of every
+/// target, not just the next one, because responders keep their incidents for as long as they are on call.
 pub(crate) fn on_call(state: &State, rule: &EscalationRule, now: Timestamp) -> Vec<UserId> {
     let absent_users = AbsentUsers::in_levels(state, std::slice::from_ref(rule), &[], now);
     resolve_targets(state, state.direct_targets(rule), absent_users, now).users

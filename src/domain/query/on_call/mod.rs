@@ -67,8 +67,8 @@ pub fn on_call_entries(state: &State, query: &OnCallQuery) -> Vec<OnCallEntry> {
 /// Like [`on_call_entries`], but lazy, so that a caller can stop early. Each schedule is rendered once and cached
 /// until it changes, regardless of how many levels use it or how many pages of entries are read.
 ///
-/// Skips the first `skip` entries, without computing them where possible. Afterward, `skip` holds the remaining
-/// count if there were too few entries.
+/// Skips the first `skip` entries, and avoids computing them where possible. If there are fewer entries than that,
+/// `skip` is left holding the number that remain to be skipped.
 pub fn iter_on_call<'a>(
     state: &'a State,
     query: &'a OnCallQuery,
@@ -79,7 +79,7 @@ pub fn iter_on_call<'a>(
     let requested_policies: BTreeSet<PolicyId> = query.policies.iter().copied().collect();
     let schedules: BTreeSet<ScheduleId> = query.schedules.iter().copied().collect();
     let users: BTreeSet<UserId> = query.users.iter().copied().collect();
-    // Only schedules that include a user can put that user on call, so the others need not be rendered.
+    // A schedule can put a user on call only if it includes that user, so other schedules need not be rendered.
     let user_schedules: BTreeSet<ScheduleId> =
         users.iter().flat_map(|user| state.schedules_of(*user, query.range.start)).collect();
     let policies = state
@@ -95,7 +95,7 @@ pub fn iter_on_call<'a>(
         let policy = levels.id;
         let level = u32::try_from(index + 1).unwrap_or(u32::MAX);
         let start = query.range.start;
-        // Unlike a schedule, a direct target cannot be backdated.
+        // A schedule's shifts can be backdated, but a direct target is not on call before its policy was created.
         let existed = levels.created_at().since(query.range.end) <= CLOCK_SKEW_MAX;
         let mut entries: Vec<OnCallEntry> = Vec::new();
         let to_skip = skip.get();
@@ -131,8 +131,9 @@ pub fn iter_on_call<'a>(
         if let Some(policy) = levels.unchanged() {
             entries.retain(|entry| !skips_absent || !is_left_out(state, policy, entry.user, start));
         } else {
-            // Several versions may have the same target. Contact methods have no history, so someone else is assumed to
-            // have been reachable in place of a user on time off.
+            // Several versions of the policy may have the same target, so deduplicate. Past contact methods are not
+            // recorded, so if a user was on time off, assume that someone else was reachable and leave that user
+            // out.
             let mut listed = BTreeSet::new();
             entries.retain(|entry| listed.insert((entry.user, entry.shift)));
             entries.retain(|entry| {
@@ -151,7 +152,7 @@ pub fn iter_on_call<'a>(
 /// Rendered shifts, reused by later queries.
 #[derive(Clone, Debug, Default)]
 pub struct ShiftCache {
-    /// The longest range queried so far. Empty if the cache is for instants.
+    /// The longest range queried so far. A zero-length span means that the cache serves point-in-time queries.
     range: Option<Span>,
     /// The schedules as of the last query, used to detect changes.
     known_schedules: OrdMap<ScheduleId, Arc<Schedule>>,
@@ -167,14 +168,15 @@ struct CachedShifts {
     schedule: Option<Arc<Schedule>>,
     /// Whether the schedule has stand-ins, which also depend on policies and other schedules.
     has_stand_ins: bool,
-    /// The range start times for which these shifts are valid, after filtering out shifts that have ended.
+    /// The query start times for which these shifts can be reused, provided that shifts that have ended are
+    /// filtered out.
     valid_starts: Span,
     shifts: Vec<(Span, UserId)>,
 }
 
 impl ShiftCache {
-    /// Whether the cache can be used for this range. A cache holds either instants or ranges that share the same
-    /// end.
+    /// Whether the cache can serve a query for this range. A cache serves either point-in-time queries, or range
+    /// queries that all have the same end time.
     pub fn may_serve(&self, range: Span) -> bool {
         self.range.is_some_and(|cached| {
             cached.is_empty() == range.is_empty() && (range.is_empty() || cached.end == range.end)
@@ -199,7 +201,7 @@ impl ShiftCache {
         self.renders
     }
 
-    /// Drops shifts that are outdated or do not fit the range.
+    /// Evicts cached shifts that are stale or cannot be reused for `range`.
     fn prepare(&mut self, state: &State, range: Span) {
         if !self.may_serve(range) || !self.absences.ptr_eq(&state.absences) {
             self.cached.clear();

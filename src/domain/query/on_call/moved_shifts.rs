@@ -15,13 +15,13 @@ use crate::span::{Span, clip, merge_spans};
 use crate::state::State;
 
 const DAY: Duration = Duration::from_hours(24);
-/// How far ahead changed layers are compared, unless two full rotations take longer. Two are needed because a new
-/// user comes last in the first rotation, and moves the other users' shifts only in the second.
+/// How far ahead to compare changed layers. The range is extended if two full rotations take longer, because a new
+/// user comes last in the first rotation and displaces the other users' shifts only in the second.
 const LAYERS_AHEAD: Duration = Duration::from_hours(28 * 24);
 /// Upper limit on how far ahead schedules are compared.
 const AHEAD_MAX: Duration = Duration::from_hours(366 * 24);
-/// Maximum cost of one comparison, in the units of [`Schedule::cost`]. Beyond it, only the first day of a change is
-/// compared.
+/// Maximum cost of one comparison, in the units of [`Schedule::cost`]. If the cost is higher, only the first day of
+/// a change is compared.
 const COST_MAX: u64 = 500_000;
 /// The longest acceptable stretch on call: one week, plus an hour in case the clocks change.
 const STRETCH_MAX: Duration = Duration::from_hours(7 * 24 + 1);
@@ -101,7 +101,7 @@ fn changed_ranges(
     if before.layers != after.layers || before.time_zone != after.time_zone {
         for layer in before.layers.iter().chain(&after.layers) {
             let rounds = layer.turn.saturating_mul(u32::try_from(2 * layer.users.len()).unwrap_or(u32::MAX));
-            // Extend the range to a handoff, so that the last shift shown is complete.
+            // Extend the range to the next handoff so that the last shift is not cut off.
             let zone = Zone::named_or_utc(layer.time_zone.as_ref().unwrap_or(&after.time_zone));
             let end =
                 |start: Timestamp| layer.turn(&zone, start.plus(rounds.clamp(LAYERS_AHEAD, AHEAD_MAX))).0.end;
@@ -138,7 +138,7 @@ pub fn long_stretches(old: &State, new: &State, id: ScheduleId, moves: &[Move]) 
             Vec::from_iter(joined.into_iter().map(|span| Span { end: span.end.minus(rest), ..span }))
         });
         let limit = usual.iter().map(length).fold(STRETCH_MAX, Duration::max);
-        // A few short shifts each day are not a long stretch.
+        // A run of days with only short shifts does not count as a long stretch.
         let is_heavy = |stretch: &Span| {
             let own = after.iter().filter(|shift| shift.on_call.user == user);
             let parts = own.filter_map(|shift| clip(shift.span, *stretch));

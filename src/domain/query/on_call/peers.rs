@@ -1,5 +1,5 @@
-//! Finds a schedule's peers, which are the schedules on other levels of a policy that back it up or that it backs
-//! up.
+//! Finds a schedule's peers: the schedules on other levels of the same policy. For example, a primary and a
+//! secondary schedule are peers.
 
 use std::collections::BTreeSet;
 
@@ -15,8 +15,9 @@ use crate::state::State;
 const PEERS_MAX: usize = 4;
 
 impl State {
-    /// Returns the other schedules that are a level's only target, in policies where this schedule is also a
-    /// level's only target. Levels with several targets are ignored, because they still have someone else to page.
+    /// Looks at each policy in which this schedule is the only target of a level, and returns the other schedules
+    /// that are also the only target of a level. Levels with several targets are ignored, because they still have
+    /// someone else to page.
     pub(crate) fn schedules_on_other_levels(&self, id: ScheduleId) -> Vec<(PolicyId, ScheduleId)> {
         let only_schedule = |rule: &EscalationRule| match rule.targets[..] {
             [Target::Schedule(schedule)] => Some(schedule),
@@ -32,8 +33,8 @@ impl State {
         found
     }
 
-    /// Returns the schedules whose on-call users are avoided when choosing a stand-in for this one. Empty before
-    /// format 7, so that all servers page the same person during a rolling upgrade.
+    /// Returns the schedules whose on-call users are avoided when choosing a stand-in for schedule `id`. The list
+    /// is empty before format 7, so that all servers page the same person during a rolling upgrade.
     pub fn peer_schedules(&self, id: ScheduleId) -> Vec<ScheduleId> {
         if !self.has_format_7() {
             return Vec::new();
@@ -42,7 +43,8 @@ impl State {
         BTreeSet::from_iter(peers).into_iter().take(PEERS_MAX).collect()
     }
 
-    /// Extends `schedules` with the schedules whose stand-ins may depend on them.
+    /// Adds the peers of `schedules` to the set, because a peer's choice of stand-ins may depend on those
+    /// schedules.
     pub(crate) fn add_peers(&self, schedules: &mut BTreeSet<ScheduleId>) {
         if !self.absences.is_empty() {
             let peers: Vec<_> = schedules.iter().flat_map(|id| self.schedules_on_other_levels(*id)).collect();
@@ -50,8 +52,7 @@ impl State {
         }
     }
 
-    /// Whether the schedule needs stand-ins after `now` that may differ from those in `old` because its peers
-    /// changed.
+    /// Whether the schedule's stand-ins after `now` may differ from those in `old` because its peers have changed.
     pub(crate) fn stand_ins_may_differ(&self, old: &State, schedule: &Schedule, now: Timestamp) -> bool {
         if !schedule.has_absences(&self.absences, Span { start: now, end: Timestamp::MAX }) {
             return false;

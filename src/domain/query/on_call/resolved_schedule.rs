@@ -1,4 +1,4 @@
-//! Who is on call in a schedule, at an instant and over a range.
+//! Computes who is on call in a schedule, at a point in time or over a range.
 
 use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
@@ -16,10 +16,11 @@ use crate::on_call::schedule::{Layer, Override, Schedule, TIME_MAX, TIME_MIN};
 use crate::span::{Span, merge_spans};
 use crate::state::State;
 
-/// Maximum number of pieces to scan when searching for the true start or end of a shift.
+/// Maximum number of pieces to scan when searching for the true start or end of a shift. A piece is a span in which
+/// the on-call assignment is known not to change.
 const EXTENT_MAX: usize = 200;
 
-/// Placeholder for a deleted schedule that has only earlier versions left.
+/// An empty placeholder for the current version of a deleted schedule, which has only past versions.
 static DELETED: LazyLock<Schedule> =
     LazyLock::new(|| Schedule::empty(ObjectId::FIRST.into(), Timestamp::EPOCH));
 
@@ -34,14 +35,14 @@ pub struct ResolvedSchedule<'a> {
     layer_zones: Vec<(LayerId, Zone)>,
     past: Option<&'a Versions<ScheduleVersion>>,
     peers: Peers<'a>,
-    /// Resolved when the first stand-in is needed.
+    /// The peer schedules, resolved lazily the first time that a stand-in is needed.
     resolved_peers: OnceLock<Vec<(ScheduleId, ResolvedSchedule<'a>)>>,
 }
 
 /// The schedules whose on-call users are avoided as stand-ins.
 #[derive(Clone, Copy, Debug)]
 enum Peers<'a> {
-    /// A peer ignores its own peers, which keeps the rule free of cycles.
+    /// Used when resolving a peer. A peer's own peers are ignored, which prevents infinite recursion.
     Ignored,
     Current(&'a State),
     Past(&'a State, &'a [ScheduleId]),
@@ -118,18 +119,18 @@ impl<'a> ResolvedSchedule<'a> {
         self.at(bounded(at)).0
     }
 
-    /// Returns the shift at `at`, from when its user goes on call until they go off call, across layers and
-    /// overrides. The search covers at most 200 pieces in each direction. A shift that never ends has
-    /// [`Timestamp::MAX`] as its end.
+    /// Returns the whole shift that contains `at`, from when its user goes on call until they go off call, across
+    /// layers and overrides. The search for each end stops after 200 pieces (spans in which the assignment does not
+    /// change). A shift that never ends has [`Timestamp::MAX`] as its end.
     pub fn shift(&self, at: Timestamp) -> Option<Shift> {
         let at = bounded(at);
         let (span, on_call) = self.at(at);
         Some(self.extended(Shift { span, on_call: on_call? }))
     }
 
-    /// Returns the user's first shift in `range`, together with the other shifts in the same turn. A turn has
-    /// several shifts if its layer has restrictions. The result is empty if there is no such shift or it never
-    /// ends.
+    /// Returns the user's first shift in `range`, together with the other shifts in the same rotation turn. A turn
+    /// consists of several shifts if its layer has restrictions. The result is empty if the user has no shift in
+    /// `range`, or if the shift never ends.
     pub fn turn_of(&self, user: UserId, range: Span) -> Vec<Span> {
         let Some(first) = self.shifts(range).into_iter().find(|shift| shift.on_call.user == user) else {
             return Vec::new();
@@ -147,8 +148,8 @@ impl<'a> ResolvedSchedule<'a> {
         merge_spans(spans)
     }
 
-    /// Returns when the on-call user next changes after `at`, or `None` if that never happens. After 200 pieces
-    /// without a change, returns the end of the last piece so that callers can continue from there.
+    /// Returns when the on-call user next changes after `at`, or `None` if the user never changes. If no change is
+    /// found within 200 pieces, returns the end of the last piece so that the caller can resume the search there.
     pub(crate) fn next_change(&self, at: Timestamp) -> Option<Timestamp> {
         let user = |on_call: Option<OnCall>| on_call.map(|on_call| on_call.user);
         let (span, now) = self.at(bounded(at));
@@ -187,7 +188,7 @@ impl<'a> ResolvedSchedule<'a> {
         })
     }
 
-    /// The shifts of this layer alone.
+    /// Returns the shifts of a single layer, ignoring other layers and overrides.
     pub fn layer_shifts(&self, layer: &Layer, range: Span) -> Vec<Shift> {
         self.by_version(range, |version, range| {
             let Some(layer) = version.schedule.layer(layer.id) else { return Vec::new() };
@@ -212,7 +213,7 @@ impl<'a> ResolvedSchedule<'a> {
         rota.unclipped(self.layer_shifts(layer, range), range)
     }
 
-    /// The shifts of the overrides alone.
+    /// Returns the shifts that come from overrides, ignoring the layers.
     pub fn override_shifts(&self, range: Span) -> Vec<Shift> {
         self.by_version(range, |version, range| {
             let overriding = version.override_timeline();
@@ -263,7 +264,7 @@ impl<'a> ResolvedSchedule<'a> {
         end
     }
 
-    /// The overrides, prepared for many queries.
+    /// Builds an index of the overrides for repeated lookups.
     pub(super) fn override_timeline(&self) -> OverrideTimeline {
         OverrideTimeline::new(&self.schedule.overrides)
     }
@@ -286,7 +287,7 @@ impl<'a> ResolvedSchedule<'a> {
         Self { peers, ..Self::new(&version.schedule, self.absences) }
     }
 
-    /// Renders each part of `range` with the version that applied then.
+    /// Renders each part of `range` with the version of the schedule that was in effect at the time.
     fn by_version(&self, range: Span, render: impl Fn(&Self, Span) -> Vec<Shift>) -> Vec<Shift> {
         let current = self.current_span();
         let Some(past) = self.past.filter(|_| range.start < current.start) else {
@@ -302,8 +303,8 @@ impl<'a> ResolvedSchedule<'a> {
         shifts
     }
 
-    /// Returns who is on call at `at`, and a span around `at` during which that stays the same. The span is not
-    /// necessarily the longest such span.
+    /// Returns who is on call at `at`, and a span around `at` during which the result stays the same. The span is
+    /// not necessarily the longest such span.
     fn at(&self, at: Timestamp) -> (Span, Option<OnCall>) {
         let current = self.current_span();
         if current.contains(at) {
@@ -324,15 +325,16 @@ impl<'a> ResolvedSchedule<'a> {
         layer.at(self.zone_of(layer), self.absences, at, || self.on_call_in_peers(at))
     }
 
-    /// Returns who is on call in the peer schedules at `at`, and a span around `at` during which that stays the
-    /// same.
+    /// Returns who is on call in the peer schedules at `at`, and a span around `at` during which the result stays
+    /// the same.
     fn on_call_in_peers(&self, at: Timestamp) -> (Span, Vec<UserId>) {
         let mut span = Span::ALWAYS;
         let mut users = Vec::new();
         for (id, peer) in self.resolved_peers.get_or_init(|| self.resolve_peers()) {
             let (unchanged, on_call) = peer.at(at);
             span = span.intersection(unchanged);
-            // If both need a stand-in, the lower ID chooses first. Otherwise both would move on to the same person.
+            // If both schedules need a stand-in, the one with the lower ID chooses first. Otherwise, each would
+            // avoid the other's first choice and both would end up with the same person.
             let is_settled = |on_call: &OnCall| on_call.instead_of.is_none() || *id < self.schedule.id;
             users.extend(on_call.filter(is_settled).map(|on_call| on_call.user));
         }
@@ -349,8 +351,8 @@ impl<'a> ResolvedSchedule<'a> {
         ids.into_iter().filter_map(resolve).collect()
     }
 
-    /// Like `at`, but takes the already resolved override. Also returns the highest layer that would apply if its
-    /// users were not all absent.
+    /// Like `at`, but takes the result of the override lookup as an argument. Also returns the highest layer that
+    /// was skipped because all of its users are absent.
     pub(super) fn resolve_layers(
         &self,
         (mut span, overriding): (Span, Option<OnCall>),

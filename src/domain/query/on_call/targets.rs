@@ -12,8 +12,8 @@ use crate::query::on_call::cover::may_respond;
 use crate::state::State;
 
 impl State {
-    /// Returns a level's targets in order, with teams expanded. A team contributes only the responders that the
-    /// level does not already have, so that each gets one turn in a round robin.
+    /// Returns a level's targets in order, with each team expanded into its responders. Responders who are already
+    /// in the level are not added again, so that each is paged only once per round-robin cycle.
     pub fn direct_targets(&self, rule: &EscalationRule) -> impl Iterator<Item = DirectTarget> {
         let mut members = BTreeSet::new();
         rule.targets.iter().flat_map(move |target| {
@@ -27,7 +27,8 @@ impl State {
         })
     }
 
-    /// The policies that page the user regardless of any schedule, each with the index of the first such level.
+    /// Returns the policies that page the user directly or through a team, rather than through a schedule. Each is
+    /// paired with the index of the first level that does so.
     pub fn permanent_levels(&self, user: UserId) -> impl Iterator<Item = (&Arc<EscalationPolicy>, usize)> {
         let by_team = self.teams.referrers(user).flat_map(|team| self.policies.referrers(team.id));
         let policies: BTreeMap<PolicyId, _> =
@@ -42,9 +43,9 @@ impl State {
 }
 
 impl State {
-    /// Returns the users who are paged when a level targets the team. The account role does not matter, because
-    /// anyone who is paged may respond. Before format 8, users with a read-only role are excluded, so that all
-    /// servers agree during a rolling upgrade.
+    /// Returns the users who are paged when a level targets the team. A user's account role does not matter,
+    /// because anyone who is paged may respond. Before format 8, however, users with a read-only role are excluded,
+    /// so that all servers page the same users during a rolling upgrade.
     pub fn team_responders(&self, team: TeamId) -> impl Iterator<Item = UserId> {
         let members = self.teams.get(&team).into_iter().flat_map(|team| team.active_members());
         members.filter(|user| self.has_format_8() || may_respond(self, *user))
@@ -57,15 +58,15 @@ impl State {
 }
 
 impl State {
-    /// Returns the incident's level in the current version of its policy, or 0 if the first level has not been
-    /// paged. The level after this one is paged next.
+    /// Returns the incident's current level in the latest version of its policy, or 0 if the first level has not
+    /// been paged. The next escalation pages the following level.
     pub fn escalation_level(&self, incident: &Incident) -> u8 {
         let escalation = &incident.escalation;
         match self.policies.get(&incident.policy).filter(|_| !mutants::is(Mutant::LevelByPosition)) {
             Some(policy) if incident.is_open() && !escalation.by_hand && !escalation.paged.is_empty() => {
                 escalation.paged.count_leading(&policy.rules)
             }
-            // Before format 7, only the position was stored.
+            // Before format 7, only the level number was stored.
             _ => escalation.level,
         }
     }

@@ -11,25 +11,27 @@ use crate::id::ObjectId;
 use crate::state::State;
 
 const KEY_LEN: usize = 32;
-/// Grafana OnCall's keys are shorter, and alert sources keep using them unchanged.
+/// The length of a Grafana OnCall key. These keys are shorter than pd's, and migrated alert sources keep using them
+/// unchanged.
 const SHORT_KEY_LEN: usize = 25;
-/// Minimum length at which a truncated key is hidden. A shorter prefix is useless, and could match the end of any
-/// word.
+/// Minimum length at which a truncated key is hidden. A shorter prefix is useless to an attacker, and could match
+/// the end of an ordinary word by accident.
 const TRUNCATED_KEY_LEN_MIN: usize = 12;
 /// Maximum length of an email address's local part, and of a key including hyphens.
 const MATCH_LEN_MAX: usize = 64;
-/// Number of candidates per response that are looked up directly. Beyond this, a filter is built, which requires
-/// reading every key in the account. Most responses and stream chunks have few candidates.
+/// How many candidate keys per response are looked up directly. After that many, a prefilter is built, which
+/// requires reading every key in the account. Most responses and stream chunks have too few candidates to justify
+/// that cost.
 const DIRECT_LOOKUPS_MAX: usize = 100;
 
 /// Byte ranges in a text, in order, each with the object that owns the secret found there.
 type Matches = Vec<(Range<usize>, ObjectId)>;
 
-/// Hides all of the account's keys and integration email addresses in `text`, in every form that is accepted. They
-/// are hidden wherever they occur, because monitoring tools also send them in event details. Returns `None` if
-/// there is nothing to hide.
+/// Hides all of the account's keys and integration email addresses in `text`, in every form that pd accepts. The
+/// whole text is searched, because monitoring tools also include keys and addresses in event details. Returns
+/// `None` if there is nothing to hide.
 pub fn hide_keys(state: &State, text: &[u8]) -> Option<Vec<u8>> {
-    // Addresses come first, since one may contain a key.
+    // Hide addresses first, because an address may contain a key.
     let without_addresses = with_placeholders(text, find_addresses(state, text));
     let text = without_addresses.as_deref().unwrap_or(text);
     let without_whole_keys = with_placeholders(text, find_keys(state, text));
@@ -37,7 +39,7 @@ pub fn hide_keys(state: &State, text: &[u8]) -> Option<Vec<u8>> {
     with_placeholders(text, find_truncated_keys(state, text)).or(without_whole_keys).or(without_addresses)
 }
 
-/// [`hide_keys`] for a string.
+/// Like [`hide_keys`], but for a string.
 pub fn without_keys<'t>(state: &State, text: &'t str) -> Cow<'t, str> {
     hide_keys(state, text.as_bytes())
         .map_or(Cow::Borrowed(text), |hidden| String::from_utf8_lossy(&hidden).into_owned().into())
@@ -64,7 +66,8 @@ fn find_keys(state: &State, text: &[u8]) -> Matches {
     let mut looked_up = 0;
     let mut filter = None;
     while let Some(window) = text.get(at..at + SHORT_KEY_LEN) {
-        // Search from the end of the window. Most words are too short, and this skips them in one step.
+        // Search backward from the end of the window. Most words are too short to be keys, and this skips past them
+        // in one step.
         if let Some(gap) = window.iter().rposition(|byte| !byte.is_ascii_alphanumeric() && *byte != b'-') {
             at += gap + 1;
             continue;
@@ -77,7 +80,8 @@ fn find_keys(state: &State, text: &[u8]) -> Matches {
                 found.push((at..at + length, id));
                 at += length;
             }
-            // A key may follow `\n` or `%2F` without a gap.
+            // Advance by one byte rather than one word, because a key may directly follow an escape such as `\n` or
+            // `%2F`.
             None => at += 1,
         }
     }
@@ -142,7 +146,7 @@ fn find_addresses(state: &State, text: &[u8]) -> Matches {
     if state.email_addresses.is_empty() {
         return found;
     }
-    // An address cannot start before the end of the previous `@` or the previous match.
+    // An address cannot overlap the previous `@` or the previous match, so earlier text need not be searched again.
     let mut searched = 0;
     for at in 0..text.len() {
         let domain_at = match text[at..] {
@@ -191,11 +195,13 @@ fn address_owner(state: &State, name: &[u8], rest: &[u8]) -> Option<(usize, Obje
     })
 }
 
-/// Rules out most non-keys by their first bytes, because a long text is checked at every position.
+/// A bitmap that rules out most candidates by their first bytes. It saves lookups, which matters because a long
+/// text is checked for a key at every position.
 struct KeyFilter(Vec<u64>);
 
 impl KeyFilter {
-    /// With 10,000 keys, about one candidate in seven still has to be looked up.
+    /// The size of the bitmap. With 10,000 keys, about one candidate in seven is a false positive that must be
+    /// looked up.
     const BITS: usize = 1 << 16;
 
     fn of(state: &State) -> Self {
@@ -228,7 +234,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_hidden_anywhere_in_text() {
+    fn routing_and_heartbeat_keys_are_hidden_anywhere_in_text() {
         let key = RoutingKey::from_random([0xa7; 16]);
         let beat = RoutingKey::from_random([0x5c; 16]);
         let id = |text: &str| text.parse::<ObjectId>().unwrap();
@@ -265,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn every_accepted_form_of_key_or_address_is_hidden() {
+    fn routing_key_and_email_address_are_hidden_in_every_accepted_form() {
         let mut state = State::default();
         for (key, id, address) in [
             ("eb243592faa24ba2a551a1afdf565c88", "PINT001", "shop-3fa9c1@pd.example.org"),

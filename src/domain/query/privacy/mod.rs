@@ -1,4 +1,4 @@
-//! Who can see keys and private data, and what others see instead.
+//! Decides who can see keys and private data, and provides the placeholders that everyone else sees.
 //!
 //! A hidden value is shown as `(hidden PXXXXXX)`, with the ID of the object that it belongs to. Sending that
 //! placeholder back in an update leaves the value unchanged.
@@ -27,12 +27,13 @@ pub use self::keys::{hide_keys, without_keys};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Relation {
     SameUser,
-    /// Currently on call together, in an account that lets such users see each other's contact data.
+    /// The viewer and the owner are currently on call together, and the account lets such users see each other's
+    /// contact data.
     Colleague,
     Other,
 }
 
-/// Whether a viewer with this access can see the data. There are no other conditions.
+/// Whether a viewer with this access level and relation can see the data. Visibility depends on nothing else.
 pub fn is_visible(data: PrivateData, access: Access, relation: Relation) -> bool {
     match data {
         PrivateData::Key => access >= Access::Configure,
@@ -43,7 +44,8 @@ pub fn is_visible(data: PrivateData, access: Access, relation: Relation) -> bool
     }
 }
 
-/// Returns how a contact method's address is protected, or `None` if it is public.
+/// Returns the category of private data that a contact method's address belongs to, or `None` if the address is
+/// public.
 pub(crate) fn contact_privacy(user: &User, method: &ContactMethod) -> Option<PrivateData> {
     // A user's primary email address is visible to everyone.
     method.channel.spec().privacy.filter(|_| method.address.fingerprint != user.email.fingerprint)
@@ -71,7 +73,7 @@ impl<'a> Viewer<'a> {
         Self::new(Access::Observe, None, None)
     }
 
-    /// Returns a contact method's address, redacted if the viewer may not see it. `plain` is the unsealed address.
+    /// Returns a contact method's address, redacted if the viewer may not see it. `plain` is the decrypted address.
     pub fn address(&self, user: &User, method: &ContactMethod, plain: String) -> String {
         match contact_privacy(user, method) {
             Some(data) if !self.can_see(data, user.id) => address_placeholder(method, &plain),
@@ -85,7 +87,7 @@ impl<'a> Viewer<'a> {
         if is_visible { plain } else { url_placeholder(&plain, id) }
     }
 
-    /// Whether the viewer may see a feed's titles, or anything that depends on them.
+    /// Whether the viewer may see the calendar's event titles, or anything derived from them.
     pub fn sees_calendar_details(&self, calendar: &Calendar) -> bool {
         // Being a feed's only user does not prove ownership, because a manager can set anyone as that user.
         let is_own = self.user.is_some_and(|user| match calendar.url() {
@@ -174,7 +176,7 @@ mod tests {
     use Relation::{Colleague, Other, SameUser};
 
     #[test]
-    fn visibility_depends_on_access_and_relation() {
+    fn visibility_depends_on_access_level_and_relationship_to_owner() {
         for (data, access, expected) in [
             // The results are for the same user, an on-call colleague, and anyone else.
             (PrivateData::Key, Observe, [false, false, false]),

@@ -24,7 +24,7 @@ impl ReplyGrant {
     }
 
     /// Recreates the grant for a message that was sent earlier in this epoch. Any revocation since `sent_at`
-    /// invalidates it.
+    /// invalidates the grant.
     pub fn for_sent_message(
         state: &State,
         contact_method: ContactMethodId,
@@ -51,7 +51,8 @@ impl ReplyGrant {
         }
         let user = self.recipient(state).ok_or(ReplyRejection::Removed)?;
         let revoked_at = state.sign_ins.get(&user.id).and_then(|sign_ins| sign_ins.links_revoked_at);
-        // A page sent right after the revocation must work, and `sent_at` is truncated to whole seconds.
+        // Compare in whole seconds, because `sent_at` is truncated to whole seconds and a page sent right after the
+        // revocation must still work.
         if revoked_at.is_some_and(|at| self.sent_at < at.whole_second()) {
             return Err(ReplyRejection::Expired);
         }

@@ -1,7 +1,7 @@
 //! Translates the choice in a reply into operations on its incidents.
 //!
-//! A reply may arrive late, so it does not touch resolved incidents and does not undo acknowledgments that others
-//! have made in the meantime.
+//! A reply may arrive late, so it never changes the status of a resolved incident and never undoes acknowledgments
+//! that other users have made in the meantime.
 
 use std::collections::BTreeSet;
 
@@ -36,8 +36,8 @@ pub fn is_involved(user: UserId, incident: &Incident) -> bool {
         || incident.status_changed_by == Agent::User(user)
 }
 
-/// Whether the user may snooze or escalate an open incident. They may not if only others have acknowledged it,
-/// because that would cancel those acknowledgments.
+/// Whether the user may snooze or escalate an open incident. This is not allowed if the incident was acknowledged
+/// only by other users, because it would cancel their acknowledgments.
 pub fn may_defer(user: UserId, incident: &Incident) -> bool {
     incident.status == Status::Triggered || has_acknowledged(user, incident)
 }

@@ -1,7 +1,7 @@
 //! Interprets a reply: who wrote it, which incidents it is about, and whether it gets a confirmation.
 //!
-//! A reply refers only to messages that were sent to its author before it was written. Its target is the first of
-//! these that applies:
+//! A reply can refer only to messages that were sent to its author before the reply was written. Its target is the
+//! first of the following that applies:
 //!
 //! 1. The message that it replies to.
 //! 2. The incidents that it names.
@@ -31,11 +31,11 @@ use crate::notification::reply::{
 use crate::state::State;
 use crate::system::activity::{Disruption, DisruptionKind};
 
-/// Maximum number of incidents that `all` changes, the same limit as for any command. The confirmation lists the
-/// rest.
+/// Maximum number of incidents that a reply of `all` changes, which is the same limit as for any command. The
+/// confirmation lists the incidents that were left unchanged.
 pub const ALL_MAX: usize = 500;
-/// Maximum number of no-op text replies that get a confirmation. The limit applies per user since their latest
-/// message, and to all unknown numbers combined.
+/// Maximum number of no-op text replies that get a confirmation. Each user's count restarts when that user is sent
+/// a new message. All unknown numbers share a single count.
 pub const NOOP_REPLIES_MAX: usize = 5;
 /// Only no-op replies within this window count toward the limit.
 const NOOP_REPLIES_WINDOW: Duration = Duration::from_secs(3600);
@@ -43,11 +43,12 @@ const NOOP_REPLIES_WINDOW: Duration = Duration::from_secs(3600);
 /// How to handle a reply.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Plan {
-    /// The [`Operation::Answer`] to execute as the result's user, or `None` if there is nothing to execute.
+    /// The [`Operation::Answer`] to execute on behalf of the user in `result`, or `None` if there is nothing to
+    /// execute.
     pub operation: Option<Operation>,
     /// The result, provided that the operation is not rejected.
     pub result: ReplyResult,
-    /// Whether this reply has not been decided before.
+    /// Whether the reply is new, rather than a duplicate of one that was already decided.
     pub is_new: bool,
 }
 
@@ -60,8 +61,8 @@ struct Context<'a> {
     now: Timestamp,
 }
 
-/// The user who wrote a reply and the incidents that it applies to. If there are no incidents, it is a reply to a
-/// test page.
+/// The user who wrote a reply, and the incidents that the reply applies to. An empty list means that the user is
+/// replying to a test page.
 struct ReplyTarget {
     user: UserId,
     incidents: Vec<IncidentNumber>,
@@ -103,7 +104,8 @@ impl<'a> Context<'a> {
     fn earlier_result(&self) -> Option<ReplyResult> {
         let id = self.reply.id.as_ref().filter(|_| !mutants::is(Mutant::ReplyDecidedAgain))?;
         let user = self.methods.first().map(|(user, _)| *user);
-        // The token may have been valid when the reply was first decided, for example before a restore.
+        // The token is invalid now, but it may have been valid when the reply was first decided, for example before
+        // a restore. Look for a duplicate under the token's original recipient as well.
         let former = match &self.reply.from {
             Author::Token(grant) if user.is_none() => grant.recipient(self.state).map(|user| user.id),
             Author::Token(_) | Author::Address { .. } => None,
@@ -230,17 +232,20 @@ impl<'a> Context<'a> {
             }
             return narrow(named.target(), &words.target);
         }
-        // Users who share a phone must not reply to each other's emails.
+        // If several users share this phone, consider only messages sent to it. Otherwise, one user could reply to
+        // an email that was sent to another.
         let is_shared = self.methods.windows(2).any(|pair| pair[0].0 != pair[1].0);
         let all = if is_shared { &to_this_address } else { &sent };
         match &words.target {
             Target::Incidents(named) => named_incidents(all, named),
             Target::All => self.all_incidents(all, &words.choice),
-            // The reply refers to an unknown message, or its note may name the intended incident.
+            // The target is ambiguous if the reply refers to an unknown message, or if its note seems to mention an
+            // incident.
             Target::Unnamed if reply_to.is_some() || words.note.as_deref().is_some_and(mentions_incident) => {
                 Err(self.ambiguous(&to_this_address))
             }
-            // Someone who got a phone call, perhaps because the SMS did not arrive, can add a note only by SMS.
+            // A note may also refer to a phone call. A user who was called, perhaps because the SMS did not arrive,
+            // can add a note only by SMS.
             Target::Unnamed if matches!(words.choice, Choice::Note(_)) => {
                 let is_call =
                     |sent: &Sent<'_>| sent.message.channel.spec().rings && sent.message.is_accepted();
@@ -256,7 +261,7 @@ impl<'a> Context<'a> {
         self.methods.contains(&(sent.user, sent.message.contact_method))
     }
 
-    /// Returns the messages that this address's users may have received on any channel before the reply was
+    /// Returns the messages, on any channel, that the users of this address may have received before the reply was
     /// written, newest first.
     fn sent_before(&self) -> Vec<Sent<'a>> {
         let users: BTreeSet<_> = self.methods.iter().map(|(user, _)| *user).collect();
@@ -294,8 +299,8 @@ impl<'a> Context<'a> {
         Ok(ReplyTarget { user, incidents: actionable.take(ALL_MAX).collect() })
     }
 
-    /// Drops messages sent in the same second as the reply, which may have arrived after it, unless there are no
-    /// others.
+    /// Drops messages that were sent in the same second as the reply, because they may have arrived after the reply
+    /// was written. If that would leave no messages, they are all kept.
     fn definitely_before<'m>(&self, mut sent: Vec<Sent<'m>>) -> Vec<Sent<'m>> {
         let is_before = |candidate: &Sent<'_>| candidate.message.at <= self.reply.written_at;
         if sent.iter().any(is_before) {
@@ -312,8 +317,8 @@ impl<'a> Context<'a> {
 
     fn latest_message(&self, sent: Vec<Sent<'_>>, choice: &Choice) -> Result<ReplyTarget, ReplyRejection> {
         let sent = self.definitely_before(sent);
-        // A test page asks for the same key as a real page, so replying to it must not stop an earlier page's
-        // escalation.
+        // A test page is acknowledged with the same reply as a real page. If the latest message is a test, apply
+        // the reply to the test, so that it does not stop the escalation of an earlier real page.
         if let Some(test) =
             sent.first().filter(|latest| *choice == Choice::Acknowledge && self.is_open_test(**latest))
         {
@@ -326,8 +331,9 @@ impl<'a> Context<'a> {
         let accepted =
             sent.iter().position(|candidate| candidate.message.is_accepted() && needs_action(candidate));
         let Some(at) = accepted.or_else(|| sent.iter().position(needs_action)) else {
-            // Someone else may have acknowledged the incident. Confirming that would suggest that the outage page
-            // has been handled.
+            // No message needs action, perhaps because someone else acknowledged the incident. If the author may
+            // have meant a later outage page, a confirmation would wrongly suggest that the outage page has been
+            // handled.
             let is_misleading = |latest: &Sent<'_>| {
                 latest.message.asks().iter().any(|number| self.is_open(*number))
                     && self.could_mean_outage_page(latest.message)
@@ -339,8 +345,8 @@ impl<'a> Context<'a> {
         };
         let is_unclear = match choice {
             Choice::Resolve => self.could_mean_another(&sent, at),
-            // The author may not know that the latest page needs no more action, and would snooze or escalate an
-            // earlier one by mistake.
+            // The author may not know that the latest page has already been handled. Applying the reply to an
+            // earlier page would snooze or escalate the wrong incident.
             Choice::Snooze(_) | Choice::Escalate => skips_later_page(&sent, at),
             _ => false,
         };
@@ -355,8 +361,8 @@ impl<'a> Context<'a> {
     }
 
     /// Whether a plain `resolve` could refer to a message other than the one at index `at`. This is the case if
-    /// another message has other open incidents, or if there is a later message whose incidents the author has not
-    /// already resolved.
+    /// another message is about different open incidents, or if a later message is about incidents that the author
+    /// has not already resolved.
     fn could_mean_another(&self, sent: &[Sent<'_>], at: usize) -> bool {
         let Sent { user, message } = sent[at];
         sent.iter().enumerate().any(|(index, other)| {
@@ -379,8 +385,8 @@ impl<'a> Context<'a> {
         })
     }
 
-    /// Whether the author may have received an outage page after this message. Outage pages are sent without the
-    /// database and their alerts have no numbers yet, so they are not among the known messages.
+    /// Whether the author may have received an outage page after this message. Outage pages are not among the known
+    /// messages, because they are sent while the database is down and their alerts have no incident numbers yet.
     fn could_mean_outage_page(&self, message: &SentMessage) -> bool {
         let has_paged_since = |disruption: &Disruption| {
             matches!(disruption.kind, DisruptionKind::Buffered { outage_pages: 1.., .. })
@@ -396,8 +402,8 @@ impl<'a> Context<'a> {
         ReplyRejection::Ambiguous(numbers.into_iter().rev().filter(|number| self.is_open(*number)).collect())
     }
 
-    /// Picks a target when no message needs action. The reply still applies to the latest message, so that the
-    /// confirmation reports its current status.
+    /// Picks a target when no message needs action. The reply is still applied to the latest message, so that the
+    /// confirmation can report the current status of that message's incidents.
     fn fallback_target(&self, sent: &[Sent<'_>]) -> Result<ReplyTarget, ReplyRejection> {
         let tested = self.methods.iter().find(|(user, _)| self.state.unanswered_test(*user).is_some());
         if let Some((user, _)) = tested {

@@ -1,5 +1,5 @@
-//! Tests who alerts page after an import. The expected results are model-labelled, based on Opsgenie's
-//! documentation.
+//! Tests which users are paged for an alert after an import. The expected results are model-labelled, based on
+//! Opsgenie's documentation.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ fn team(name: &str) -> Value {
 }
 
 #[test]
-fn alerts_page_the_same_users_as_in_opsgenie() {
+fn same_users_are_paged_as_in_opsgenie() {
     let imported = import(account());
     let plain = || json!({});
     let p1 = || json!({"priority": "P1"});
@@ -92,7 +92,7 @@ fn alerts_page_the_same_users_as_in_opsgenie() {
         ("global", to(&[team("core"), reference("user", "eve")], p1()), "ann eve"),
         ("also", plain(), "bob"),
         ("also", to(&[team("core")], p1()), "ann bob"),
-        // Escalations.
+        // Cases that depend on how escalations are translated.
         ("holiday", plain(), "ida"),
         ("relay", plain(), "cy"),
         ("relay", json!({"tags": ["it's", "BÜRO 1/Ä"]}), "hal"),
@@ -107,7 +107,7 @@ fn alerts_page_the_same_users_as_in_opsgenie() {
 }
 
 #[test]
-fn unsupported_rules_still_page_and_are_reported() {
+fn unsupported_rule_is_reported_and_its_alerts_are_not_suppressed() {
     let imported = import(account());
     for (integration, body, in_opsgenie, in_pd, line) in [
         (
@@ -171,7 +171,7 @@ fn unsupported_rules_still_page_and_are_reported() {
 }
 
 #[test]
-fn suppression_is_dropped_after_unreadable_settings() {
+fn unreadable_settings_disable_suppression() {
     let mutations: [fn(&mut Value); 4] = [
         |account| account["refused"] = json!(["policies"]),
         |account| account["integrations"][0]["details"] = Value::Null,

@@ -1,4 +1,4 @@
-//! Imports a fictional account and runs alerts through the real rules to see what would happen.
+//! Tests that import a fictional account and run alerts through the real rules to check the outcome.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod account;
@@ -69,6 +69,6 @@ impl Imported {
 
     #[track_caller]
     fn assert_lists(&self, parts: &[&str]) {
-        assert!(self.lists(parts), "no {parts:?} in {:#?}", self.account.skipped);
+        assert!(self.lists(parts), "expected {parts:?} among the skipped items: {:#?}", self.account.skipped);
     }
 }

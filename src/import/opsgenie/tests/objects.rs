@@ -36,7 +36,7 @@ fn rotating(name: &str, participants: &[Value]) -> Value {
     })
 }
 
-/// Returns the account with these schedules. The `holiday` team pages the first one.
+/// Returns the test account with these schedules added. The `holiday` team pages the first schedule.
 fn with_schedules(schedules: &[Value]) -> Value {
     let mut account = account();
     let paging = account["escalations"]
@@ -61,7 +61,7 @@ impl Imported {
 }
 
 #[test]
-fn teams_and_escalations_in_rotations_expand_to_users() {
+fn rotation_participants_expand_to_individual_users() {
     let participants = [reference("team", "core"), reference("user", "ann"), reference("escalation", "cy")];
     let imported = import(with_schedules(&[rotating("mixed", &participants)]));
     assert_eq!(imported.paged_on(&[3, 8, 15, 211]), ["hal ida", "ann", "cy", "hal ida"]);
@@ -79,7 +79,7 @@ fn teams_and_escalations_in_rotations_expand_to_users() {
 }
 
 #[test]
-fn timeline_takes_precedence_over_layers_that_disagree() {
+fn fetched_timeline_takes_precedence_over_conflicting_layers() {
     let ann = || reference("user", "ann");
     let bob = || reference("user", "bob");
     let once =
@@ -109,7 +109,7 @@ fn timeline_takes_precedence_over_layers_that_disagree() {
 }
 
 #[test]
-fn overrides_beyond_the_timeline_are_kept_or_reported() {
+fn overrides_beyond_fetched_timeline_are_imported_or_reported() {
     let later = |user: Value, from| json!({"alias": "a", "user": user, "startDate": day(from), "endDate": day(from + 1), "rotations": [{"id": "r"}]});
     let overrides =
         json!({"overrides": [later(reference("user", "bob"), 200), later(reference("team", "core"), 210)]});
@@ -129,7 +129,7 @@ fn overrides_beyond_the_timeline_are_kept_or_reported() {
 }
 
 #[test]
-fn notification_rule_matching_p1_is_used_for_high_urgency() {
+fn notification_rule_for_p1_becomes_high_urgency_rule() {
     let rule = |when: &str, method: &str| json!({"criteria": filter(when), "steps": [{"contact": {"method": method, "to": "49-3023125000"}, "sendAfter": minutes(0), "enabled": true}]});
     for (first, high, low, line) in [
         ("not priority equals P1 & not priority equals P2", "phone", "sms", "depend on priority"),
@@ -157,7 +157,7 @@ fn notification_rule_matching_p1_is_used_for_high_urgency() {
 }
 
 #[test]
-fn escalation_repeats_keep_opsgenie_timing() {
+fn repeating_escalation_keeps_its_opsgenie_timing() {
     for (first, wait, last_level) in [(0, 20, 20), (5, 20, 25), (0, 0, 1)] {
         let steps =
             [step(first, reference("user", "ann"), "default"), step(10, reference("user", "ann"), "default")];
@@ -170,7 +170,7 @@ fn escalation_repeats_keep_opsgenie_timing() {
 }
 
 #[test]
-fn heartbeat_uses_the_policy_its_alert_is_routed_to() {
+fn heartbeat_gets_escalation_policy_from_team_routing_rules() {
     for (team, extra, policy, is_listed) in [
         ("core", json!({"alertPriority": "P1"}), "ann", false),
         ("core", json!({"alertTags": ["Page"]}), "bob", false),
@@ -201,7 +201,7 @@ fn heartbeat_uses_the_policy_its_alert_is_routed_to() {
 }
 
 #[test]
-fn policy_toggled_by_maintenance_does_not_suppress() {
+fn policy_toggled_by_maintenance_does_not_suppress_alerts() {
     let rules = json!([{"state": "enabled", "entity": {"id": "tests", "type": "policy"}}]);
     let window = json!({"id": "m", "status": "active", "time": {"type": "schedule", "endDate": day(3)}, "rules": rules});
     let imported = import(with(account(), json!({"maintenance": [window]})));
@@ -210,7 +210,7 @@ fn policy_toggled_by_maintenance_does_not_suppress() {
 }
 
 #[test]
-fn auto_close_is_dropped_after_a_skipped_route() {
+fn auto_close_is_not_imported_after_unsupported_route() {
     let mut account = account();
     account["teams"][2]["routes"][0]["criteria"] = filter("entity matches db.+");
     let imported = import(account);

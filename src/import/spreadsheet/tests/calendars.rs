@@ -10,7 +10,7 @@ fn calendar(events: &[&str]) -> String {
 const WEEK: &str = "DTSTART;VALUE=DATE:20270111\nDTEND;VALUE=DATE:20270118";
 
 #[test]
-fn titles_and_attendees_name_the_person() {
+fn person_is_read_from_event_title_or_attendee() {
     let titles = [
         "Ann",
         "On call: Ann Sample (ops)",
@@ -28,7 +28,7 @@ fn titles_and_attendees_name_the_person() {
 }
 
 #[test]
-fn recurring_and_free_events_count_but_canceled_ones_do_not() {
+fn recurring_and_free_events_are_imported_but_canceled_ones_are_not() {
     let file = calendar(&[
         &format!("{WEEK}\nRRULE:FREQ=WEEKLY;INTERVAL=2;COUNT=2\nSUMMARY:ops: Ann"),
         "DTSTART:20270119T000000Z\nDTEND:20270120T000000Z\nTRANSP:TRANSPARENT\nSUMMARY:On call: Jörg (ops)",
@@ -43,7 +43,7 @@ fn recurring_and_free_events_count_but_canceled_ones_do_not() {
 }
 
 #[test]
-fn other_events_are_rejected_unless_filtered_out() {
+fn non_shift_events_are_rejected_unless_filtered_out() {
     let events =
         ["Ann on call", "Team lunch", "Jörg: vacation"].map(|title| format!("{WEEK}\nSUMMARY:{title}"));
     let file = calendar(&events.each_ref().map(String::as_str));

@@ -4,8 +4,9 @@ use super::xlsx::{Cell, workbook};
 use super::*;
 use crate::spreadsheet::{EndDate, Hours, RowLength};
 
-/// Checks `(file, flags, expected)` cases, where `flags` mimics the options of `pd import rota`. An expected value
-/// that starts with `ops` must match exactly. Any other is an error, which only has to contain the text.
+/// Checks `(file, flags, expected)` cases, where `flags` mimics the options of `pd import rota`. If `expected`
+/// starts with `ops`, the output must match it exactly. Otherwise, `expected` is part of an error message, and the
+/// output only has to contain it.
 #[track_caller]
 fn check(cases: &[(&str, &str, &str)]) {
     check_all(cases.iter().map(|(file, flags, expected)| {
@@ -90,7 +91,7 @@ fn hours_are_parsed_unless_ambiguous() {
 }
 
 #[test]
-fn header_remarks_are_applied_or_rejected() {
+fn note_in_column_header_is_applied_or_rejected() {
     let file = |remark: &str| format!("Start {remark},End,Name\n2027-01-04 09:00,2027-01-05 09:00,Ann");
     let tokyo = "ops 27-01-04 01:00 27-01-05 01:00 ann";
     check(&[
@@ -150,7 +151,7 @@ fn midnight_added_by_spreadsheet_is_not_an_explicit_time() {
 }
 
 #[test]
-fn weekdays_and_named_shifts_subdivide_a_row() {
+fn row_is_split_by_weekday_or_shift_name() {
     let day_and_night = "ops 27-01-04 08:00 27-01-04 20:00 ann\nops 27-01-04 20:00 27-01-05 08:00 joerg";
     let hours = "--hours Day=8-20 --hours night=8pm-8am";
     check(&[
@@ -186,7 +187,7 @@ fn weekdays_and_named_shifts_subdivide_a_row() {
 }
 
 #[test]
-fn a_column_that_may_change_the_result_is_never_ignored() {
+fn unused_column_that_may_affect_shifts_is_rejected() {
     let file = |header: &str, value: &str| format!("Date,Name,{header}\n2027-01-04,Ann,{value}");
     let day = "ops 27-01-04 00:00 27-01-05 00:00 ann";
     check(&[
@@ -211,7 +212,7 @@ fn a_column_that_may_change_the_result_is_never_ignored() {
 }
 
 #[test]
-fn rota_with_no_upcoming_or_distant_shifts_is_rejected() {
+fn schedule_with_implausible_dates_is_rejected() {
     check(&[
         ("Date,Name\n2010-02-04,Ann", "", "all shifts have ended, the last on Fri 5 Feb 2010"),
         ("Date,Name\n2027-02-04,TBD", "", "no upcoming shift names a person"),
@@ -231,7 +232,7 @@ fn rota_with_no_upcoming_or_distant_shifts_is_rejected() {
 }
 
 #[test]
-fn workbook_reports_oversized_sheet_and_crossed_out_names() {
+fn workbook_with_oversized_sheet_or_crossed_out_name_is_rejected() {
     let rota = |name: Cell| {
         [vec!["Date".into(), "Name".into()], vec![Cell::Date(jiff::civil::date(2027, 1, 4)), name]]
     };
@@ -247,7 +248,7 @@ fn workbook_reports_oversized_sheet_and_crossed_out_names() {
 }
 
 #[test]
-fn header_restrictions_are_fully_parsed_or_rejected() {
+fn time_restriction_in_header_is_fully_parsed_or_rejected() {
     let weekend = "ops 27-01-09 00:00 27-01-11 00:00 ann";
     check(&[
         (
@@ -292,7 +293,7 @@ fn header_restrictions_are_fully_parsed_or_rejected() {
 }
 
 #[test]
-fn typos_are_reported_instead_of_reinterpreting_other_rows() {
+fn typo_is_reported_rather_than_changing_how_other_rows_are_read() {
     check(&[
         (
             "Date,Name\n2027-01-04,Ann\n2027-01-11,Jörg\n2027-01-19,Ann\n2027-01-25,Jörg",
@@ -311,7 +312,7 @@ fn typos_are_reported_instead_of_reinterpreting_other_rows() {
 }
 
 #[test]
-fn weekends_are_not_business_hours() {
+fn weekend_days_are_excluded_from_weekday_shifts() {
     let hours = "--hours business hours=09:00-17:00 --hours out of hours=17:00-09:00";
     check(&[
         (
@@ -343,7 +344,7 @@ fn weekends_are_not_business_hours() {
 }
 
 #[test]
-fn a_note_that_changes_its_shift_is_not_ignored() {
+fn row_is_rejected_if_its_note_might_alter_the_shift() {
     let file = |note| format!("Week,Name,Notes\n2027-01-04,Ann,{note}");
     let shift = "ops 27-01-04 00:00 27-01-11 00:00 ann";
     check(&[
@@ -360,7 +361,7 @@ fn a_note_that_changes_its_shift_is_not_ignored() {
 }
 
 #[test]
-fn a_row_with_a_mistyped_month_is_rejected() {
+fn row_with_mistyped_month_is_rejected() {
     let file = |third| format!("Week,Name\n2027-02-01,Ann\n2027-02-08,Jörg\n{third},Ann\n2027-02-22,Jörg");
     let error = "row 4, column B: the date is out of order";
     check(&[(&file("2027-01-11"), "--per week", error), (&file("2027-03-15"), "--per week", error)]);
@@ -370,7 +371,7 @@ fn a_row_with_a_mistyped_month_is_rejected() {
 }
 
 #[test]
-fn a_weekday_grid_can_have_a_row_for_each_schedule() {
+fn weekday_grid_supports_one_row_per_schedule() {
     let file =
         "Week,Role,Mon,Tue,Wed,Thu,Fri\n2027-01-04,Primary,Ann,Jörg,,,\n2027-01-04,Secondary,Jörg,,Ann,,";
     let expected = [
@@ -384,7 +385,7 @@ fn a_weekday_grid_can_have_a_row_for_each_schedule() {
 }
 
 #[test]
-fn a_month_column_is_not_a_schedule() {
+fn month_column_is_not_treated_as_schedule() {
     let mut account = account();
     account.users[0].name = "April Sample".to_owned();
     let now = Timestamp::parse("2027-01-01T12:00:00Z").unwrap();

@@ -1,4 +1,4 @@
-//! Tests that read realistic files, in the forms that people save them.
+//! Tests that read realistic files in the formats that people commonly use.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod calendars;

@@ -41,7 +41,7 @@ fn weekly_layouts_produce_the_same_shifts() {
 }
 
 #[test]
-fn time_formats_produce_the_same_shift() {
+fn equivalent_time_formats_produce_the_same_shift() {
     all_read_as(
         "ops 27-01-13 17:30 27-01-14 09:00 ann",
         &[
@@ -74,7 +74,7 @@ fn all_encodings_produce_the_same_shifts() {
 }
 
 #[test]
-fn columns_become_schedules_and_handoffs_keep_their_local_time() {
+fn handoff_stays_at_same_local_time_across_dst() {
     let file = "Date,Day,Primary,Secondary,Ticket\n2026-12-01,Tue,Left Long Ago,,\n2027-03-27,Sat,Ann,Jörg,X-1\n2027-03-28,Sun,Jörg,-,";
     let mut options = Options { handoff: Some(9 * 3600), ..Options::default() };
     options.table.renames.push(("primary".to_owned(), "ops".to_owned()));
@@ -86,7 +86,7 @@ fn columns_become_schedules_and_handoffs_keep_their_local_time() {
 }
 
 #[test]
-fn a_column_is_renamed_only_once() {
+fn column_renames_are_not_chained() {
     let mut options = Options::default();
     options.table.renames =
         [("a", "b"), ("b", "a")].map(|(from, to)| (from.to_owned(), to.to_owned())).to_vec();
@@ -97,7 +97,7 @@ fn a_column_is_renamed_only_once() {
 }
 
 #[test]
-fn weekday_or_option_resolves_ambiguous_date_order() {
+fn ambiguous_date_order_is_resolved_by_weekday_or_option() {
     let april = "ops 27-04-03 00:00 27-04-04 00:00 ann";
     assert_eq!(read("Day,Date,Name\nSat,03/04/2027,Ann", &into_ops()), april);
     let options =
@@ -186,14 +186,14 @@ proptest! {
     }
 
     #[test]
-    fn no_cell_causes_a_panic(start in "[0-9a-zäé:./ +–-]{0,24}", end in "[0-9apmt:./ +-]{0,12}") {
+    fn arbitrary_cells_do_not_panic(start in "[0-9a-zäé:./ +–-]{0,24}", end in "[0-9apmt:./ +-]{0,12}") {
         let report = read(format!("Start,End,Name\n{start},{end},Ann"), &into_ops());
         prop_assert!(!report.is_empty());
     }
 }
 
 #[test]
-fn contradictions_and_mistyped_years_are_rejected() {
+fn name_email_mismatch_or_mistyped_year_is_rejected() {
     let mismatch =
         read("Date,Name,Email\n2027-01-11,Jörg,ann@example.org\n2027-01-12,Ann,ann@example.org", &into_ops());
     assert_eq!(

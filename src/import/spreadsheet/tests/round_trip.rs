@@ -130,8 +130,8 @@ fn rotation(dice: &mut Dice, first: Date) -> Sample {
     sample
 }
 
-/// Date range formats. Each has two halves for a range within one month, then two for a range that spans two
-/// months.
+/// Date range formats. In each entry, the first two strings format the start and end of a range within one month,
+/// and the last two format a range that spans two months.
 const RANGES: [[&str; 4]; 6] = [
     ["%b %-d-", "%-d", "%b %-d-", "%b %-d"],
     ["%b %-d-", "%-d, %Y", "%b %-d - ", "%b %-d, %Y"],
@@ -253,10 +253,10 @@ fn imports(file: &[u8], sample: &Sample, options: &Options, shown: &str) -> bool
 }
 
 #[test]
-fn generated_files_import_exactly_or_are_rejected() {
+fn generated_file_is_imported_correctly_or_rejected() {
     let mut dice = Dice(TestRunner::default());
-    // For CSV and xlsx, the number of files that import on the first try, and with the options that the errors ask
-    // for.
+    // For CSV and for xlsx, counts the files that import on the first try, and the files that import once the
+    // options suggested by the errors are added.
     let mut counts = [[0; 2]; 2];
     for _ in 0..FILES {
         let first = jiff::civil::date(2026, 11, 2) + i64::try_from(dice.below(280)).unwrap().days();

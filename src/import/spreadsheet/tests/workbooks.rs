@@ -11,7 +11,7 @@ fn sample(name: &str) -> Vec<u8> {
 
 /// The rota has a merged title, date and time cells, dates from formulas, a merged name, and a second sheet.
 #[test]
-fn files_from_different_programs_produce_the_same_rota() {
+fn files_from_different_spreadsheet_apps_produce_the_same_shifts() {
     let expected = "ops 27-01-12 17:30 27-01-13 09:00 ann\nops 27-01-13 17:30 27-01-14 09:00 ann\n\
                     ops 27-01-14 17:30 27-01-15 09:00 joerg";
     for name in ["rota-xlsxwriter-1904.xlsx", "rota-libreoffice.xlsx"] {
@@ -25,7 +25,7 @@ fn files_from_different_programs_produce_the_same_rota() {
 }
 
 #[test]
-fn a_phone_number_in_a_number_cell_is_rejected() {
+fn phone_number_in_numeric_cell_is_rejected() {
     let lines =
         people::read(&sample("people-libreoffice.xlsx"), &people::Options::default()).unwrap_err().lines();
     assert!(
@@ -49,7 +49,7 @@ fn with_sheet(xml: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn declared_sheet_size_is_not_allocated() {
+fn huge_declared_sheet_size_does_not_exhaust_memory() {
     let cell =
         |place: &str, text: &str| format!(r#"<c r="{place}" t="inlineStr"><is><t>{text}</t></is></c>"#);
     let sheet = |last_cell: &str| {

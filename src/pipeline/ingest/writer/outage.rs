@@ -39,8 +39,8 @@ impl Task {
                     (reason, self.intake.map(|intake| Slot { intake, seq: self.next }))
                 }
             };
-        // Abandon the intake. Replay closes its journal to find out whether that slot was written, so nothing else
-        // may be appended to it.
+        // Abandon the intake. The replay closes the intake's journal to find out whether the unconfirmed slot was
+        // written, so nothing else may be appended to that journal.
         self.intake = None;
         self.first_intake = None;
         self.admission.intake_abandoned();
@@ -65,7 +65,8 @@ impl Task {
         }
     }
 
-    /// Writes inputs to the outage buffer. `unconfirmed` is the slot in which the store may already have them.
+    /// Writes inputs to the outage buffer. `unconfirmed` is the slot in the shared store that may already contain
+    /// these inputs.
     async fn buffer(&self, waiting: Vec<Input>, unconfirmed: Option<Slot>, buffer: &Buffer) {
         let rejection = |error: IngestError| if unconfirmed.is_some() { IngestError::Unknown } else { error };
         let (mut waiting, mut others): (Vec<_>, Vec<_>) =

@@ -11,8 +11,8 @@ use pd_domain::user::channel::{Channel, Provider};
 use super::Task;
 use crate::notify::destinations::{Destination, Reaction};
 
-/// Minimum delay while a shared provider's circuit is open. It is longer than a page is willing to wait for its
-/// next attempt, so the page moves on to the next contact method or level.
+/// Minimum retry delay while a shared provider's circuit is open. This is longer than a page will wait for its next
+/// attempt, so the page moves on to the next contact method or escalation level.
 const HELD_BACK_MIN: Duration = Duration::from_secs(6);
 
 /// Minimum interval between log lines about the errors of one channel.
@@ -47,7 +47,8 @@ impl ErrorLog {
 }
 
 impl Task {
-    /// Returns the outcome for a claim that is blocked by a circuit that stays open for another `wait`.
+    /// Returns the outcome for a claim that is blocked by an open circuit. `wait` is how much longer the circuit
+    /// stays open.
     pub(super) fn held_back(
         &self,
         channel: Channel,
@@ -138,7 +139,7 @@ fn has_responded(channel: Channel, outcome: &AttemptOutcome) -> bool {
         AttemptOutcome::Sent { .. } | AttemptOutcome::Deferred { .. } | AttemptOutcome::Permanent { .. } => {
             true
         }
-        // A shared provider that defers one message may accept the others.
+        // If a shared provider asks to retry one message later, it is still up and may accept other messages.
         AttemptOutcome::Retry { after, .. } => after.is_some() && has_one_provider(channel),
         AttemptOutcome::Unknown { .. }
         | AttemptOutcome::NotTried { .. }

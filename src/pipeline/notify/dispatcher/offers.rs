@@ -1,9 +1,9 @@
 //! Computes the sending capacity that this process offers. On channels where the address determines the provider,
-//! each provider has a separate claim limit, so that one that hangs leaves room for the others.
+//! each provider has a separate claim limit, so that a hanging provider cannot use up the capacity of the others.
 //!
-//! Addresses are encrypted, so the domain rules cannot tell providers apart. While every provider has plenty of
-//! room, the offer is simply capped at the room that the busiest one has left. Otherwise the offer lists the
-//! contact methods whose provider has room.
+//! Addresses are encrypted, so the domain rules cannot tell providers apart. While every provider is well below its
+//! limit, the offer is simply capped at the remaining capacity of the busiest provider. Otherwise, the offer lists
+//! the contact methods whose provider has spare capacity.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,13 +35,13 @@ enum Room {
     },
 }
 
-/// Maximum number of lookups when filling reserved capacity. A busy channel is often full, and each lookup decrypts
-/// an address.
+/// Maximum number of destination lookups when filling reserved capacity. The limit bounds the cost, because a busy
+/// channel is often full and each lookup decrypts an address.
 const RESERVE_LOOKUPS_MAX: usize = 256;
 
 impl Dispatcher {
-    /// Returns the capacity that this process currently has on these channels. These inputs must be part of every
-    /// batch that is decided.
+    /// Returns inputs that describe this process's current capacity on these channels. The inputs must be included
+    /// in every batch that is decided.
     pub(crate) fn offers(
         &self,
         state: &State,
@@ -150,7 +150,7 @@ impl Dispatcher {
         }
     }
 
-    /// Returns what may still be claimed when the channel's regular capacity is exhausted, or its circuit is open.
+    /// Returns the capacity that remains when the channel's regular capacity is exhausted, or its circuit is open.
     fn room_when_full(&self, channel: Channel) -> Room {
         let urgent = self.capacity.free_while_open(channel, self.clock.monotonic());
         if urgent > 0 {

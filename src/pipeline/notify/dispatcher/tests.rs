@@ -1,5 +1,4 @@
-//! Tests the dispatcher's task against misbehaving transports, together with the real decision rules, in paused
-//! time.
+//! Tests the dispatcher's task against misbehaving transports, using the real decision rules and a paused clock.
 
 #![expect(clippy::unwrap_used, reason = "a test")]
 
@@ -306,7 +305,7 @@ impl Harness {
 }
 
 #[tokio::test(start_paused = true)]
-async fn claimed_message_is_sent_with_address_secret_and_links() {
+async fn sent_message_includes_address_and_secret_and_incident_links() {
     let hook = fake(Channel::Webhook, Box::new(|_| after(20, sent())));
     let mut harness = Harness::new(&[Arc::clone(&hook)]);
     harness.page(1, &[Channel::Webhook]);
@@ -356,7 +355,7 @@ async fn recheck_before_sending_cancels_unneeded_notifications() {
     let notified: Vec<Vec<u64>> = (email.seen.lock().unwrap().iter())
         .map(|message| message.about().iter().map(|about| about.incident.number.get()).collect())
         .collect();
-    assert_eq!(notified, [vec![4, 2, 5]], "high urgency first, then the newest");
+    assert_eq!(notified, [vec![4, 2, 5]], "notifications should be ordered by urgency, then newest first");
     let cancelled: Vec<_> = (harness.facts.iter())
         .filter_map(|fact| match fact {
             Fact::NotificationsCancelled { number: Some(number), reason, .. } => {
@@ -370,7 +369,7 @@ async fn recheck_before_sending_cancels_unneeded_notifications() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn send_waits_for_lagging_state() {
+async fn message_is_held_until_incident_state_catches_up() {
     let hook = fake(Channel::Webhook, Box::new(|_| after(20, sent())));
     let mut harness = Harness::new(&[Arc::clone(&hook)]);
     harness.page(1, &[Channel::Webhook]);
@@ -389,7 +388,7 @@ async fn send_waits_for_lagging_state() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn claim_is_not_sent_after_its_deadline() {
+async fn message_is_not_sent_after_its_claim_expires() {
     let hook = fake(Channel::Webhook, Box::new(|_| after(20, sent())));
     let mut harness = Harness::new(&[Arc::clone(&hook)]);
     harness.page(1, &[Channel::Webhook]);
@@ -424,7 +423,7 @@ async fn hanging_transport_times_out_with_unknown_outcome() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn channel_without_a_provider_fails() {
+async fn notification_fails_if_its_channel_has_no_provider() {
     let mut harness = Harness::new(&[]);
     harness.page(1, &[Channel::Sms]);
     harness.drain().await;
@@ -432,7 +431,7 @@ async fn channel_without_a_provider_fails() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unreachable_relay_is_paused_and_probed() {
+async fn unreachable_smtp_relay_is_retried_with_backoff() {
     let down = Arc::new(std::sync::atomic::AtomicBool::new(true));
     let is_down = Arc::clone(&down);
     let respond =
@@ -462,7 +461,7 @@ async fn receiver_outage_does_not_exhaust_all_retry_attempts() {
     harness.page(300, &[Channel::Webhook]);
     harness.drain().await;
     let counts = harness.counts(Channel::Webhook);
-    // All are sent, except for a few that used up their attempts as probes.
+    // All notifications are sent, except for a few that used up their attempts as probes.
     assert!(counts.sent > 290, "{counts:?}");
     assert_eq!(counts.sent + counts.failed, 300);
     let failed_attempts = hook.seen.lock().unwrap().iter().filter(|message| message.at < up_at).count();
@@ -490,5 +489,9 @@ async fn retries_of_simultaneous_failures_are_spread_out() {
         retries.iter().filter(|retry| retry.at >= at && retry.at.since(at) < Duration::from_secs(1)).count()
     };
     let peak = retries.iter().map(|message| concurrent_with(message.at)).max().unwrap();
-    assert!((1..=6).contains(&peak), "{peak} at once, {} in all", retries.len());
+    assert!(
+        (1..=6).contains(&peak),
+        "expected 1 to 6 concurrent retries, got {peak} ({} retries in total)",
+        retries.len()
+    );
 }

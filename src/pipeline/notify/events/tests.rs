@@ -45,7 +45,7 @@ fn positions(about: &AboutIncident) -> Vec<u64> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn slow_events_are_omitted_and_loading_pauses_after_timeout() {
+async fn loader_omits_slow_events_and_backs_off_after_timeout() {
     let source = Arc::new(EvenOnlySource::default());
     let clock = VirtualClock::new(Timestamp::from_millis(0));
     let events = EventLoader::new(Arc::clone(&source) as Arc<dyn EventSource>);
@@ -67,7 +67,7 @@ async fn slow_events_are_omitted_and_loading_pauses_after_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn event_reads_are_capped_and_skipped_for_status_updates() {
+async fn loader_caps_events_per_message_and_skips_status_updates() {
     let source = Arc::new(EvenOnlySource::default());
     let clock = VirtualClock::new(Timestamp::from_millis(0));
     let events = EventLoader::new(Arc::clone(&source) as Arc<dyn EventSource>);

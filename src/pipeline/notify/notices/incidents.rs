@@ -59,7 +59,7 @@ impl Writer<'_> {
         };
         let by = explanation::agent_name(self.state, update.by);
         let subject = if update.subject.is_empty() { String::new() } else { format!(": {}", update.subject) };
-        // Put the message in the headline, because that is all that an SMS includes.
+        // Put the update's text in the headline, because an SMS includes only the headline.
         let headline = format!(
             "[#{}] Update: {}: {}",
             update.number,

@@ -65,7 +65,8 @@ impl Writer<'_> {
     fn push_failed(&self, id: ContactMethodId) -> NoticeText {
         let method =
             self.to.recipient.user().and_then(|user| self.state.users.get(&user)?.contact_method(id));
-        // A subscription that no longer exists is deleted before this notice is sent.
+        // If the contact method is missing, it was deleted before this notice was sent because its push
+        // subscription no longer exists.
         let reason = method.map_or(Some(PUSH_SUBSCRIPTION_GONE), |method| method.health.failure.as_deref());
         let reason_line = reason.map(|reason| format!("Reason: {reason}."));
         NoticeText {

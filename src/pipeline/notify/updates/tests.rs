@@ -1,4 +1,4 @@
-//! Tests which changes make messages outdated, and what the updated messages say.
+//! Tests for detecting outdated messages, and for the content of updated messages.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use serde_json::{Value, json};
@@ -33,7 +33,7 @@ fn state(incidents: &[&Arc<Incident>]) -> State {
 }
 
 #[test]
-fn messages_are_outdated_when_their_incident_looks_different() {
+fn visible_incident_change_marks_its_messages_outdated() {
     let triggered = json!("triggered");
     let acknowledged = json!("acknowledged");
     let ann = json!({"user": USER});
@@ -60,7 +60,7 @@ fn messages_are_outdated_when_their_incident_looks_different() {
 }
 
 #[test]
-fn startup_repeats_only_recent_updates() {
+fn only_recent_message_updates_are_resent_at_startup() {
     let triggered = json!("triggered");
     let account = json!("account");
     let latest = incident(1, &triggered, &account, &["d:1"]);

@@ -87,7 +87,7 @@ fn load_within_capacity_is_never_rejected() {
 fn excess_load_is_rejected_and_delay_stays_bounded() {
     for (per_step, capacity) in [(1000, 300), (300, 100), (3000, 1500)] {
         let mut bench = Bench::new();
-        // Two sources are needed, because a single one may fill only two thirds of the backlog.
+        // Two sources are needed, because a single source may fill only two thirds of the backlog.
         let sources = [(1, per_step / 2), (2, per_step / 2)];
         let accepted: usize = bench.run(60, &sources, capacity).iter().sum();
         assert!(accepted.abs_diff(4 * capacity) <= capacity, "{per_step}: {accepted}");
@@ -126,11 +126,14 @@ fn noisy_source_does_not_starve_others() {
     let mut bench = Bench::new();
     bench.run(60, &[(1, 2000), (2, 3)], 300);
     let [noisy, quiet] = bench.run(20, &[(1, 2000), (2, 3)], 300)[..] else { unreachable!() };
-    assert!(quiet == 12 && noisy > 900, "{noisy} and {quiet} of 12");
+    assert!(
+        quiet == 12 && noisy > 900,
+        "expected over 900 noisy events and all 12 quiet ones, got {noisy} and {quiet}"
+    );
 }
 
 #[test]
-fn inputs_during_stage_outage_are_accepted_and_not_counted() {
+fn inputs_during_stage_outage_are_accepted_regardless_of_backlog_limit() {
     let mut bench = Bench::new();
     bench.run(20, &[(1, 200)], 250);
     // The stages are down for five minutes.
@@ -139,14 +142,14 @@ fn inputs_during_stage_outage_are_accepted_and_not_counted() {
     // The stages recover and drain the backlog. Inputs that arrive in the meantime are accepted.
     assert_eq!(bench.run(600, &[(1, 200)], 250), [800]);
     assert!(bench.backlog.inputs() <= 200, "{}", bench.backlog.inputs());
-    // Load beyond capacity is rejected even while inputs from the outage are pending, because the backlog would
-    // grow.
+    // Load beyond the stages' capacity is still rejected while inputs from the outage are pending, because
+    // accepting it would make the backlog grow.
     let accepted: usize = bench.run(60, &[(1, 1000), (2, 1000)], 250).iter().sum();
     assert!(accepted < 1250, "{accepted}");
 }
 
 #[test]
-fn estimates_time_to_drain_half_the_backlog() {
+fn backlog_estimates_how_long_it_takes_to_halve() {
     let mut bench = Bench::new();
     assert_eq!(bench.backlog.seconds_to_halve(), None);
     bench.run(90, &[(1, 500), (2, 500)], 100);
@@ -156,7 +159,7 @@ fn estimates_time_to_drain_half_the_backlog() {
 }
 
 #[test]
-fn normal_traffic_is_accepted_while_the_stages_barely_move_for_half_a_minute() {
+fn normal_traffic_is_accepted_during_thirty_second_near_stall() {
     let mut bench = Bench::new();
     let sources: Vec<_> = (1..=32).map(|source| (source, 2)).collect();
     bench.run(60, &sources, 90);
@@ -166,7 +169,7 @@ fn normal_traffic_is_accepted_while_the_stages_barely_move_for_half_a_minute() {
 }
 
 #[test]
-fn quiet_source_is_accepted_when_backlog_exceeds_limit() {
+fn low_volume_source_is_accepted_when_backlog_exceeds_limit() {
     let mut bench = Bench::new();
     let flood: Vec<_> = (1..=32).map(|source| (source, 20)).collect();
     bench.run(8, &flood, 50);
@@ -177,7 +180,7 @@ fn quiet_source_is_accepted_when_backlog_exceeds_limit() {
 }
 
 #[test]
-fn flood_from_many_quiet_sources_is_bounded() {
+fn backlog_stays_bounded_with_many_low_volume_sources() {
     let mut backlog = Backlog::new(1024);
     let mut accepted = 0;
     for number in 0..10_000_u128 {

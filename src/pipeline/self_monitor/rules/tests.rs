@@ -1,4 +1,4 @@
-//! Tests which health samples open and resolve incidents.
+//! Tests for the rules that open and resolve incidents based on health samples.
 
 use super::*;
 
@@ -63,7 +63,7 @@ fn behind(seconds: u64) -> HealthSample {
 }
 
 #[test]
-fn late_work_opens_one_incident_and_resolves_it() {
+fn stage_lag_keeps_one_incident_open_until_stage_catches_up() {
     let mut sim = Simulation::new(1);
     sim.run(100, |_, _| behind(0));
     sim.run(100, |_, _| behind(60));
@@ -109,7 +109,7 @@ fn shared_incident_resolves_after_reporting_process_dies() {
 }
 
 #[test]
-fn provider_incident_opens_on_failures_and_resolves_on_successes() {
+fn provider_incident_stays_open_until_deliveries_succeed() {
     let provider = |accepted, failed| HealthSample {
         providers: vec![(Channel::Email, accepted, failed)],
         ..HealthSample::default()
@@ -139,13 +139,13 @@ fn retry_backoff_does_not_count_as_provider_recovery() {
     assert_eq!(sim.history.len(), 1, "{:?}", sim.history);
     sim.processes = Simulation::new(1).processes;
     sim.run(300, |_, _| provider(0, 0));
-    assert_eq!(sim.history.len(), 1, "after a restart: {:?}", sim.history);
+    assert_eq!(sim.history.len(), 1, "a restart should not add to the history: {:?}", sim.history);
     sim.run(300, |_, _| provider(1, 0));
     assert!(sim.history[1].ends_with("is resolved"), "{:?}", sim.history);
 }
 
 #[test]
-fn rejecting_relay_is_reported_until_it_accepts_email() {
+fn relay_incident_stays_open_until_relay_accepts_email() {
     let sample = |problem: Option<&str>| HealthSample {
         relays: vec![("smtp://mx:25".to_owned(), problem.map(str::to_owned))],
         ..HealthSample::default()
@@ -191,7 +191,7 @@ fn blocked_provider_opens_one_incident() {
 }
 
 #[test]
-fn low_store_margin_and_clock_skew_open_and_resolve_incidents() {
+fn quorum_risk_and_clock_skew_open_separate_incidents() {
     let store = |margin, skew| HealthSample {
         store: StoreHealth { margin: Some(margin), skew: Some(Duration::from_millis(skew)) },
         ..HealthSample::default()
@@ -213,7 +213,7 @@ fn low_store_margin_and_clock_skew_open_and_resolve_incidents() {
 }
 
 #[test]
-fn rejected_events_are_retried_and_failing_store_is_probed() {
+fn retries_and_probes_are_sent_every_ten_seconds() {
     let mut rules = ProblemTracker::new(BOUNDS, "pd-1");
     let wall = Timestamp::from_millis(0);
     let mut sent_at = Vec::new();

@@ -15,7 +15,7 @@ use super::{CheckStatus, Error, StoreChecks};
 const APPENDS: u64 = 20;
 /// Size of each measured append, roughly that of a batch with one event.
 const BODY_BYTES: usize = 1 << 10;
-/// A median latency above this is a warning.
+/// A median latency above this threshold produces a warning.
 const SLOW_APPEND: Duration = Duration::from_secs(1);
 
 /// Measures appends to a temporary journal.

@@ -11,7 +11,7 @@ use serde_json::json;
 use super::{CheckStatus, StoreChecks};
 use crate::offline::stores::block_on;
 
-/// Free space below this many bytes is a warning.
+/// Free space below this many bytes produces a warning.
 const LOW_SPACE: u64 = 1 << 30;
 
 pub(super) fn check(results: &mut StoreChecks, path: &Path) {

@@ -20,7 +20,7 @@ use crate::{archive_path, journal_path};
 #[serde(rename_all = "lowercase")]
 pub enum CheckStatus {
     Ok,
-    /// Works, but could be better.
+    /// The store works, but something should be improved.
     Warning,
     /// The store must not be relied on until this is fixed.
     Bad,
@@ -92,7 +92,7 @@ pub fn key_check(installation: &super::Installation) -> Option<Check> {
     })
 }
 
-/// Checks every store once. An unreachable store is a failed check, not an error.
+/// Checks every store once. An unreachable store is reported as a failed check rather than returned as an error.
 ///
 /// # Errors
 /// Returns an error if a store's path cannot be determined.

@@ -97,8 +97,8 @@ impl Migration<'_> {
         reads.buffered(CONCURRENT_READS).try_collect().await
     }
 
-    /// Loads the state from the copied journal. The source is not used, because a live one may have advanced since
-    /// the copy.
+    /// Loads the state from the copied journal. The source journal is not used, because a running server may have
+    /// appended to it since the copy.
     pub(super) async fn state(&self) -> Result<Arc<State>, Error> {
         let log = JournalName::incidents();
         let replica = Incidents::load(self.to.store_for(&log).journal()).await?;

@@ -1,4 +1,4 @@
-//! Copies a store that has no snapshot isolation while servers are writing to it.
+//! Copies a store while servers are writing to it, without relying on snapshot isolation.
 //!
 //! Journals are append-only, so making a consistent copy comes down to choosing where each one ends: no cursor may
 //! point past the end of the journal that it reads. These cut points are chosen first, which takes only a few
@@ -64,8 +64,8 @@ impl Migration<'_> {
 
     /// Returns the first notify slot at or after `slot` that depends on incident entries beyond the cut.
     ///
-    /// Every notify entry that the incidents stage had read by its cut was written before that cut, and is
-    /// therefore included.
+    /// The incidents stage's cursor cannot point past this slot. Any notify entry that the stage had read by its
+    /// cut was written before that cut, so it cannot depend on later incident entries.
     async fn notify_end(&self, mut slot: Seq, incidents_end: Seq) -> Result<Seq, Error> {
         let journal = JournalName::notify();
         let source = self.from.store_for(&journal).journal();

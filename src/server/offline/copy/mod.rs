@@ -35,7 +35,7 @@ pub struct MoveRequest {
     pub to: Stores,
     /// The directory that relative file paths are resolved against.
     pub data: PathBuf,
-    /// Move even if a process on a cluster has reported its status recently.
+    /// Whether to move even if a process on a cluster has recently reported its status.
     pub force: bool,
 }
 
@@ -51,7 +51,7 @@ pub enum Phase {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Progress {
     pub phase: Phase,
-    /// Number of entries and incidents processed so far, or of journals while sealing.
+    /// Number of entries and incidents processed so far. During sealing, it counts journals instead.
     pub done: u64,
     pub total: u64,
 }
@@ -73,11 +73,12 @@ pub type ProgressCallback<'a> = &'a (dyn Fn(Progress) + Send + Sync);
 /// Moves an installation.
 ///
 /// # Errors
-/// Returns an error if the move cannot be completed. Unless the source was already marked as moved, it is left
-/// unchanged. Repeating the call resumes where this one stopped.
+/// Returns an error if the move cannot be completed. The source is left unchanged unless it was already marked as
+/// moved. Calling this function again resumes the move.
 pub fn copy<'a>(request: &'a MoveRequest, report: ProgressCallback<'a>) -> super::Work<'a, MoveSummary> {
     Box::pin(async move {
-        // Replaying the outage buffer resolves unconfirmed writes against the old store, so it should finish first.
+        // The outage buffer should be replayed before the move, because the replay checks unconfirmed writes
+        // against the old store.
         if !request.force
             && let events @ 1.. = super::buffered_events(&request.data)?
         {
@@ -177,8 +178,8 @@ impl<'a> Migration<'a> {
         meter
     }
 
-    /// Returns the marker that an earlier run of this same move left on the source, if any, in which case only
-    /// sealing remains. Any other marker is an error.
+    /// Returns the marker that an earlier run of this same move left on the source, if any. If there is such a
+    /// marker, only sealing remains to be done. Any other marker is an error.
     async fn check_source(&self) -> Result<Option<StoreUnusable>, Error> {
         let mut own_marker = None;
         for store in &self.from.stores {

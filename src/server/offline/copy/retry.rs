@@ -9,7 +9,7 @@ use super::Migration;
 
 /// Maximum number of attempts per operation, on top of the store's own internal retries.
 const ATTEMPTS_MAX: u32 = 6;
-/// Maximum delay before the second attempt. It doubles with each further attempt.
+/// Maximum delay before the second attempt. The delay doubles with each further attempt.
 const PAUSE: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(8);
 

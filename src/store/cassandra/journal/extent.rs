@@ -15,7 +15,7 @@ impl CassandraJournalStore {
         loop {
             match self.end(log, first / SEGMENT_SLOTS).await? {
                 Some(SegmentEnd::Truncated) => first += SEGMENT_SLOTS,
-                // The tail is in this same segment, so looking again would never end.
+                // Stop here. The tail is in this same segment, so continuing the search would loop forever.
                 Some(SegmentEnd::Dropped { tail }) => {
                     first = tail;
                     break;
@@ -61,8 +61,8 @@ impl CassandraJournalStore {
         Ok(Extent { first: Seq(first), next: Seq(next), bytes, closed })
     }
 
-    /// Finds the last segment that has entries, or the one that the first entry will go to. Uses exponential search
-    /// to skip full segments, then binary search.
+    /// Finds the last segment that has entries or, if there are none, the segment that will hold the first entry.
+    /// Uses exponential search to skip full segments, then binary search.
     async fn last_segment(&self, log: &JournalName, first: u64) -> Result<(u64, SegmentTail), Error> {
         let mut low = first.max(self.extents.bounds(log).next.saturating_sub(1) / SEGMENT_SLOTS);
         let mut found = self.last(log, low).await?;

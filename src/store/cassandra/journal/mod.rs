@@ -2,20 +2,22 @@
 //!
 //! # How the guarantees are met
 //!
-//! - **A slot is written once.** An append is an update on the condition that both the slot and the segment's seal
-//!   are empty. If it is rejected, the response contains the existing entry.
-//! - **There are no gaps.** From its reads, appends and rejected appends, a handle knows a slot in each journal
-//!   below which all slots are written. It queries the store only for an append beyond that slot.
+//! - **A slot is written once.** An append is a conditional update that requires both the slot and the segment's
+//!   seal to be empty. If the append is rejected, the response contains the existing entry.
+//! - **There are no gaps.** For each journal, a handle tracks a slot below which all slots are known to be written,
+//!   based on its own reads, appends and rejected appends. It needs to check with the store only before appending
+//!   beyond that slot.
 //! - **Truncating and closing** seal a segment in the same conditional batch that deletes its rows, and leave an
-//!   end marker row after its last slot. The statement with which a follower reads new entries therefore also shows
+//!   end marker row after its last slot. The query that a follower uses to read new entries therefore also shows
 //!   whether the journal is closed or the entries were truncated. A follower never mistakes a truncated segment for
 //!   an idle one, and never scans tombstones, because it starts in the segment that is being written.
-//! - **`first`** is the first segment that is not marked as truncated. The `journals` table holds a lower bound for
-//!   it, written after the segments are sealed, so that few segments have to be checked. The markers are kept
-//!   forever, at about 100 bytes per 256 entries, because an expired marker would let a late append write to a
-//!   truncated slot.
-//! - **Reads use a quorum and read repair**, so an entry never disappears once it has been seen. An append that was
-//!   decided but not completed stays invisible until the next conditional write in its segment completes it.
+//! - **`first`** is the first segment that is not marked as truncated. To limit the number of segments that must be
+//!   checked, the `journals` table holds a lower bound for `first`, which is written after the segments are sealed.
+//!   The markers are kept forever, at about 100 bytes per 256 entries, because an expired marker would let a late
+//!   append write to a truncated slot.
+//! - **Reads use a quorum and read repair**, so an entry never disappears once it has been seen. An append that
+//!   Paxos accepted but did not commit stays invisible until the next conditional write in its segment completes
+//!   it.
 
 mod append;
 mod extent;

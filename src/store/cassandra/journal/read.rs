@@ -56,8 +56,8 @@ impl CassandraJournalStore {
                     return Ok(ReadResult::Truncated { first: Seq(tail) });
                 }
                 Stop::Ended(SegmentEnd::Truncated) => break false,
-                // The segment was full, so continue with the next one. If the journal ends here, that one has the
-                // end marker.
+                // The segment was full, so continue with the next segment. If the journal ends exactly here, the
+                // end marker is in the next segment.
                 Stop::Ended(_) | Stop::Open if run.at / SEGMENT_SLOTS > segment => {}
                 Stop::Ended(_) => break true,
                 Stop::Open => break false,
@@ -116,8 +116,8 @@ impl CassandraJournalStore {
             known => known.max(BODY_MIN),
         };
         let left = run.bytes_max.saturating_sub(run.bytes) as u64;
-        // Fetch one extra row, because only the following row shows whether an entry was the last. Small bodies are
-        // read a whole segment at a time.
+        // Fetch one extra row, because the row after an entry is what shows whether that entry is the last. If
+        // bodies are small, read a whole segment at a time.
         let rows_max = if body * SEGMENT_SLOTS <= 1 << 20 { SEGMENT_SLOTS } else { PAGE_MAX };
         i32::try_from((left / body + 2).min(rows_max + 1)).expect("a page is short")
     }

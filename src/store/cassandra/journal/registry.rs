@@ -1,5 +1,5 @@
-//! The journal registry: one row per journal, all in one partition, with its name and a lower bound on how far it
-//! is truncated.
+//! The journal registry, which has one row per journal, all in one partition. Each row holds the journal's name and
+//! a lower bound on how far the journal is truncated.
 //!
 //! A row is written when a journal is created, truncated or ended. Regular appends never write to it.
 

@@ -21,7 +21,7 @@ pub(super) enum SegmentEnd {
     Closed,
     /// All of the segment's slots were written and then deleted.
     Truncated,
-    /// The journal was dropped when it ended at `tail`.
+    /// The journal was dropped. `tail` is the slot at which it ended.
     Dropped { tail: u64 },
 }
 
@@ -104,8 +104,8 @@ pub(super) fn slot(at: u64) -> i32 {
     i32::try_from(at % SEGMENT_SLOTS).expect("a segment is short")
 }
 
-/// Extracts the existing entry from the row returned by a rejected append, with the running total of body sizes
-/// including its own. Returns `None` if the slot is empty.
+/// Extracts the existing entry from the row that a rejected append returned, along with the running total of body
+/// sizes up to and including that entry. Returns `None` if the slot is empty.
 pub(super) fn existing_entry(row: &Columns) -> Result<Option<(Entry, u64)>, Failure> {
     if row.get("entry").is_none() {
         return Ok(None);
@@ -158,8 +158,8 @@ impl CassandraJournalStore {
         Ok(self.store.read(&self.statements.slot, values).await?.first()?)
     }
 
-    /// Seals a segment if its current seal is `from`, and deletes its entries unless the journal is only being
-    /// closed. Returns the current seal if it differs from `from`.
+    /// Seals a segment with a compare-and-set that expects the current seal to be `from`. Also deletes the
+    /// segment's entries, unless the journal is only being closed. Returns the current seal if it did not match.
     pub(super) async fn seal(
         &self,
         log: &JournalName,

@@ -1,7 +1,8 @@
 //! Snapshot storage. Each part has its own row, and one row per journal lists the snapshots.
 //!
-//! The list is overwritten instead of deleted from, so reading it scans no tombstones. Parts are listed before they
-//! are written and stay listed until they are deleted, so a crash cannot leave orphaned parts.
+//! The list is overwritten as a whole rather than having items deleted from it, so reading it scans no tombstones.
+//! Parts are listed before they are written and stay listed until they are deleted, so a crash cannot leave
+//! orphaned parts.
 
 use std::collections::BTreeMap;
 
@@ -152,8 +153,8 @@ impl CassandraJournalStore {
         Ok((Some(version), list))
     }
 
-    /// Updates the list with compare-and-set, retrying on conflicts. If an update was applied but its response was
-    /// lost, the retry finds nothing left to change.
+    /// Updates the list with compare-and-set, retrying on conflicts. Retrying is safe even if an update was applied
+    /// but its response was lost, because the retry then finds nothing to change.
     async fn change(
         &self,
         log: &JournalName,

@@ -52,8 +52,8 @@ impl CassandraJournalStore {
         Ok(())
     }
 
-    /// Marks all segments below `first` as truncated. They are marked concurrently, so the journal must not be in
-    /// use yet.
+    /// Marks all segments below `first` as truncated. The segments are marked concurrently and in no particular
+    /// order, so the journal must not be in use yet.
     pub(super) async fn start_at(&self, log: &JournalName, first: Seq) -> Result<(), Error> {
         let extent = self.find_extent(log).await?;
         if extent.first == first {

@@ -63,7 +63,7 @@ pub(super) struct DocumentVersion {
     seq: Seq,
 }
 
-/// An index entry that still refers to the current document of at least one incident.
+/// An index entry that is still needed, because it refers to the current document of at least one incident.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Put {
     id: Uuid,
@@ -89,7 +89,8 @@ impl Catalog {
         Self { next, ..Self::default() }
     }
 
-    /// Whether `facets` has a higher revision than the archived incident, or the incident is not archived yet.
+    /// Whether `facets` is newer than the archived version of its incident, which means that it has a higher
+    /// revision or that the incident is not archived yet.
     pub(super) fn is_newer(&self, facets: &Facets) -> bool {
         self.documents.get(&facets.number).is_none_or(|version| version.revision < facets.revision)
     }
@@ -191,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn highest_revision_wins_and_superseded_entries_can_be_truncated() {
+    fn highest_revision_supersedes_earlier_index_entries() {
         let kept = |revisions: &[(u64, u32)]| Change {
             kept: revisions.iter().map(|(number, revision)| facets(*number, *revision)).collect(),
             ..Change::default()
@@ -212,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_that_locate_events_are_not_truncated() {
+    fn entries_needed_for_event_expiry_are_not_truncated() {
         let days = |days: &[i32], past: &[i32]| Change {
             days: days.to_vec(),
             past_days: past.to_vec(),

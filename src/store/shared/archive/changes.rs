@@ -94,7 +94,8 @@ impl SharedArchive {
         Err(Error::unavailable(reason, FailureKind::NotDone))
     }
 
-    /// Generates an ID for an entry and for the documents that are written before it.
+    /// Generates the ID for a new index entry. The entry's documents, which are written first, are stored under the
+    /// same ID.
     pub(super) fn id(&self) -> Uuid {
         self.ids.uuid(self.clock.now())
     }

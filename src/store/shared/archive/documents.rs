@@ -13,8 +13,8 @@ use crate::archive::facets::Facets;
 use crate::compression::{pack, unpack};
 use crate::journal::Error;
 
-/// Maximum size of a document when reading. The limits on an incident's contents keep written documents far below
-/// this.
+/// Maximum size of a document that can be read. The limits on an incident's contents keep actual documents far
+/// below this size.
 const DOCUMENT_MAX: usize = 64 << 20;
 /// Maximum number of incidents per index entry. At about 300 bytes each, they stay far below the entry size limit.
 const INCIDENTS_PER_ENTRY_MAX: usize = 1024;
@@ -57,7 +57,8 @@ impl SharedArchive {
                 (!kept.is_empty()).then(|| Change { kept, ..Change::default() })
             })
             .await?;
-        // Delete the documents that were replaced, and our new ones if another process archived the incident first.
+        // Delete the documents that were replaced. If another process archived an incident first, delete the
+        // document that this process just wrote instead.
         let numbers = batch.iter().map(|(facets, _)| facets.number);
         let obsolete: Vec<DocumentKey> = match &changed {
             None => numbers.map(|number| (id, number)).collect(),

@@ -47,8 +47,8 @@ impl SharedArchive {
         let required_change = |catalog: &Catalog| {
             let days: BTreeSet<i32> = events.iter().map(|event| day(event.accepted_at.as_millis())).collect();
             let days: Vec<i32> = days.into_iter().filter(|day| !catalog.has_day(*day)).collect();
-            // If an event is stored after others from the same time have expired, move the mark back so that expiry
-            // revisits it.
+            // If expiry has already passed an event's position by the time the event is stored, move the expiry
+            // mark back so that the event is not skipped.
             let late = events.iter().map(event_position).filter(|event| *event <= catalog.mark()).min();
             let mark = late.map(|event| EventPosition::before(event.accepted_at));
             (!days.is_empty() || mark.is_some()).then(|| Change { days, mark, ..Change::default() })

@@ -24,8 +24,8 @@ impl SharedArchive {
         let max = max.min(MAX);
         let catalog = self.newest_catalog().await?;
         let expired = self.expired(&catalog, before, max).await?;
-        // Delete the rows before moving the mark. After a crash in between, the deletion is simply repeated and
-        // counted again.
+        // Delete the rows before advancing the expiry mark. If the process crashes in between, the same rows are
+        // simply deleted and counted again.
         self.tables.delete_events(&expired.events).await?;
         let mut mark = expired.events.last().copied();
         let past_days = expired.past_days;

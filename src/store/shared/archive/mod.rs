@@ -45,7 +45,7 @@ use crate::archive::query::Query;
 use crate::archive::{Archive, Filter, Row, Sort};
 use crate::journal::{Error, JournalStore};
 
-/// Maximum age of the index. An older one is refreshed before a query.
+/// Maximum age of the in-memory index. If it is older, it is refreshed before a query runs.
 pub(crate) const FRESH: Duration = Duration::from_secs(1);
 
 pub struct SharedArchive {
@@ -78,7 +78,7 @@ impl SharedArchive {
         Ok(archive)
     }
 
-    /// Runs `run` on a query for the incidents that match `filter`.
+    /// Builds a query for the incidents that match `filter`, and passes it to `run`.
     async fn query<T>(&self, filter: &Filter, run: impl FnOnce(&Query<'_>) -> T) -> Result<T, Error> {
         let catalog = self.recent_catalog().await?;
         let keyed = match &filter.key {

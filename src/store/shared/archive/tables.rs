@@ -12,7 +12,7 @@ use super::EventPosition;
 use crate::archive::facets::Facets;
 use crate::journal::Error;
 
-/// The ID of the index entry that refers to a document, and the incident's number.
+/// Identifies a document by the ID of the index entry that refers to it and by the incident's number.
 pub(crate) type DocumentKey = (Uuid, IncidentNumber);
 
 pub(crate) trait ArchiveTables: Send + Sync {
@@ -36,7 +36,8 @@ pub(crate) trait ArchiveTables: Send + Sync {
         is_current: &'a (dyn Fn(DocumentKey) -> bool + Sync),
     ) -> BoxFuture<'a, Result<Vec<IncidentNumber>, Error>>;
 
-    /// Returns the addresses of the durably stored events in `entries`, each of which is an intake ID and a slot.
+    /// Returns the addresses of the durably stored events that came from `entries`. Each entry is identified by an
+    /// intake ID and a slot.
     fn stored_events(
         &self,
         entries: BTreeSet<(Uuid, u64)>,

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sqlite_error_codes_are_classified() {
+    fn sqlite_error_code_maps_to_no_space_damaged_or_unavailable() {
         let classify = |code| {
             from_sqlite(&rusqlite::Error::SqliteFailure(ffi::Error::new(code), None), FailureKind::NotDone)
         };

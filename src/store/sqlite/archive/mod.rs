@@ -64,8 +64,8 @@ struct Senders {
 }
 
 impl SqliteArchive {
-    /// Opens or creates the file and loads its index. This blocks, for a few hundred milliseconds with a million
-    /// incidents.
+    /// Opens or creates the file and loads its index. This blocks the calling thread, for a few hundred
+    /// milliseconds if there are a million incidents.
     pub fn open(path: &Path, clock: SharedClock) -> Result<Self, OpenError> {
         Self::open_with(path, clock, Arc::new(|_| ()))
     }
@@ -117,7 +117,7 @@ impl SqliteArchive {
         within(self.clock.as_ref(), CALL_MAX, call).await.ok_or_else(|| timed_out(CALL_MAX))?
     }
 
-    /// Runs `run` on a query for the incidents that match `filter`.
+    /// Builds a query for the incidents that match `filter`, and passes it to `run`.
     async fn query<T: Send + 'static>(
         &self,
         filter: &Filter,
@@ -248,8 +248,8 @@ fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<JoinHandle<(
     std::thread::Builder::new().name(name.to_owned()).spawn(run).map_err(OpenError::Thread)
 }
 
-/// Copies a consistent snapshot of the archive at `from`, which may be in use, to the new file `to`, and syncs it.
-/// This blocks.
+/// Copies a consistent snapshot of the archive at `from` to the new file `to`, and syncs the copy. The archive may
+/// be in use. This blocks the calling thread.
 pub fn copy_file(from: &Path, to: &Path) -> Result<(), Error> {
     if to.exists() {
         return Err(Error::Invalid(format!("`{}` already exists", to.display())));

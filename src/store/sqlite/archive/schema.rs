@@ -8,7 +8,7 @@ use rusqlite_migration::{M, MigrationDefinitionError, Migrations};
 use super::OpenError;
 use crate::sqlite::shrink;
 
-/// Schema migrations. Never change one that has been released. Add a new one instead.
+/// Schema migrations. Never change a migration that has been released; add a new one instead.
 ///
 /// The `incident` table is narrow so that it loads quickly at startup. The documents are in a separate table.
 const MIGRATIONS: &[M<'_>] = &[M::up(

@@ -33,7 +33,7 @@ pub(super) enum Work {
     ReleaseSpace,
 }
 
-/// A write, with a channel for the number of rows written or removed.
+/// A write request, with a channel that receives the number of rows written or removed.
 #[derive(Debug)]
 pub(super) struct Job {
     pub(super) work: Work,
@@ -50,8 +50,8 @@ enum Change {
 pub(super) struct Writer {
     connection: Connection,
     published: watch::Sender<Arc<Index>>,
-    /// Set when a commit has failed and the state of the disk is unknown. A later sync could succeed without
-    /// writing the data of the failed one, so all writes fail until the file is reopened.
+    /// Set when a commit has failed and the state of the disk is unknown. All writes then fail until the file is
+    /// reopened, because a later sync could succeed without persisting the data from the failed sync.
     broken: Option<Error>,
     /// Called when `broken` is set.
     on_fatal: OnFatal,
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn full_disk_rejects_the_batch_until_space_is_available() {
+    fn batch_is_rejected_on_full_disk_until_space_is_available() {
         let folder = tempfile::tempdir().unwrap();
         let (mut writer, index) = writer(folder.path());
         let pages = |writer: &Writer, max: u32| {

@@ -31,14 +31,16 @@ pub enum BackupError {
 }
 
 /// Copies a consistent snapshot of the store at `from` to the new file `to`. The copy is synced and checked before
-/// it appears under that name. This blocks. A server may keep writing meanwhile, but its WAL cannot be reset until
-/// the copy is done.
+/// it gets its final name.
+///
+/// This blocks the calling thread. A server may keep writing to the store in the meantime, but its WAL cannot be
+/// reset until the copy is done.
 pub fn copy_file(from: &Path, to: &Path) -> Result<(), BackupError> {
     let failed = |source| BackupError::Sqlite { path: to.to_owned(), source };
     let source = open::read_only(from).map_err(failed)?;
     // Run all steps in one transaction. Otherwise, every commit by the writer would restart the copy.
     let transaction = source.unchecked_transaction().map_err(failed)?;
-    // The transaction only takes its snapshot at the first read.
+    // Run a query now, because a transaction does not take its snapshot until its first read.
     transaction.query_row("SELECT count(*) FROM log", [], |_| Ok(())).map_err(failed)?;
     copy_connection(&transaction, to)
 }
@@ -51,7 +53,7 @@ pub(super) fn copy_connection(transaction: &Connection, to: &Path) -> Result<(),
     let part = disk::with_suffix(to, ".part");
     let copied = copy_pages(transaction, &part).and_then(|()| publish(&part, to));
     if copied.is_err() {
-        // Remove the partial file. If that fails as well, the original error is the more useful one.
+        // Remove the partial file. Ignore a failure to do so, because the original error is more useful.
         drop(std::fs::remove_file(&part));
     }
     copied

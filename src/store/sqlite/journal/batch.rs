@@ -9,7 +9,7 @@ use crate::journal::validation::{
 use crate::journal::{AppendResult, Entry, Error, Extent, JournalName, SEGMENT_SLOTS, Seq, Snapshot};
 use crate::sqlite::shrink;
 
-/// Number of rows deleted per step. At up to 1 MiB each, this costs about as much as one large append.
+/// Number of rows deleted per step. Rows are up to 1 MiB each, so one step costs about as much as one large append.
 const SWEEP_ROWS: u32 = 8;
 
 /// Why an operation failed.

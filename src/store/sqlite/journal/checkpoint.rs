@@ -1,8 +1,8 @@
 //! Checkpoints the write-ahead log (WAL) while the writer keeps running, so that the WAL stays small.
 //!
 //! Only passive checkpoints are used, which never wait for readers or the writer. A dedicated thread checkpoints
-//! most of the WAL. The writer does the rest between two transactions ([`Op::FinishCheckpoint`]), because the WAL
-//! is reset only once all of it has been checkpointed. An idle store is never touched.
+//! most of the WAL. The WAL is reset only once all of it has been checkpointed, so the writer checkpoints the
+//! remainder between two transactions ([`Op::FinishCheckpoint`]). An idle store is never touched.
 
 use std::sync::mpsc::Receiver;
 
@@ -20,8 +20,9 @@ const PAGES_SETTLED: u32 = (1 << 20) / super::PAGE_BYTES;
 /// Maximum number of background checkpoint attempts before the writer has to do the rest.
 const ROUNDS: usize = 4;
 
-/// Decides after which commits a checkpoint is due. A reader such as a backup can keep the WAL from being reset for
-/// a while, so the next checkpoint is due only after the WAL has grown by the same amount again.
+/// Decides which commits trigger a checkpoint. A reader such as a backup can prevent the WAL from being reset for a
+/// while. To avoid checkpointing after every commit during that time, the next checkpoint is due only once the WAL
+/// has grown by another `PAGES_DUE` pages.
 #[derive(Debug, Default)]
 pub(super) struct CheckpointSchedule {
     woken_at: u32,
@@ -90,11 +91,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn checkpoint_is_due_each_time_the_wal_grows_enough() {
+    fn checkpoint_is_due_each_time_wal_grows_by_threshold() {
         let mut schedule = CheckpointSchedule::default();
         let mut due = |pages: &[u32]| pages.iter().map(|pages| schedule.is_due(*pages)).collect::<Vec<_>>();
         assert_eq!(due(&[PAGES_DUE - 1, PAGES_DUE, PAGES_DUE + 1]), [false, true, false]);
-        assert_eq!(due(&[2 * PAGES_DUE, 2 * PAGES_DUE + 1]), [true, false], "a reader kept the log");
-        assert_eq!(due(&[3, PAGES_DUE - 1, PAGES_DUE]), [false, false, true], "the log was started anew");
+        assert_eq!(
+            due(&[2 * PAGES_DUE, 2 * PAGES_DUE + 1]),
+            [true, false],
+            "a checkpoint should be due again when a reader prevents the WAL from resetting"
+        );
+        assert_eq!(
+            due(&[3, PAGES_DUE - 1, PAGES_DUE]),
+            [false, false, true],
+            "the threshold should reset when the WAL restarts"
+        );
     }
 }

@@ -63,7 +63,8 @@ impl OpenError {
 pub(super) enum CommitFailure {
     /// The transaction was rolled back, and the store can be used again immediately.
     Transient(Error),
-    /// The state of the disk is unknown. The process must exit, and learns the outcome when it reopens the store.
+    /// The state of the disk is unknown. The process must exit. The commit's outcome becomes known only when the
+    /// store is reopened.
     Fatal(String),
 }
 
@@ -78,7 +79,8 @@ impl CommitFailure {
             Some((ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked, _)) => {
                 Self::Transient(Error::unavailable(reason, FailureKind::NotDone))
             }
-            // The WAL index could not grow. The commit may already be on disk, which the next startup will show.
+            // The WAL index could not grow. The commit may already be on disk, but that will not be known until the
+            // next startup.
             Some((_, ffi::SQLITE_IOERR_SHMSIZE)) => {
                 Self::Transient(Error::unavailable(reason, FailureKind::Unknown))
             }
@@ -118,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn only_known_transient_errors_are_not_fatal() {
+    fn commit_errors_are_fatal_unless_known_to_be_transient() {
         let unavailable = |outcome| {
             CommitFailure::Transient(Error::Unavailable { reason: "said".to_owned(), kind: outcome })
         };

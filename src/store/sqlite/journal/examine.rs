@@ -19,7 +19,7 @@ pub struct Examined {
     pub read_only: bool,
 }
 
-/// Checks the store by reading the whole file once, without modifying it. This blocks.
+/// Checks the store by reading the whole file once, without modifying it. This blocks the calling thread.
 pub fn examine(path: &Path) -> Result<Examined, OpenError> {
     let io = |source| OpenError::Io { path: path.to_owned(), source };
     let log = std::fs::metadata(disk::with_suffix(path, "-wal")).map_or(0, |log| log.len());

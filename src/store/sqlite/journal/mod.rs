@@ -68,8 +68,9 @@ pub struct Options {
     /// Maximum size of the file. Writes beyond it fail with [`Error::NoSpace`].
     pub bytes_max: Option<u64>,
     /// Called with the reason when a commit failed and the state of the disk is unknown. After a failed sync,
-    /// reading the data back proves nothing, so the callback should terminate the process, as the default does. If
-    /// it returns, all writes fail with [`Error::Unavailable`] until the store is reopened.
+    /// reading the data back does not prove that it is durable, so the callback should terminate the process, as
+    /// the default callback does. If the callback returns, all writes fail with [`Error::Unavailable`] until the
+    /// store is reopened.
     pub on_fatal: OnFatal,
 }
 
@@ -88,7 +89,7 @@ impl fmt::Debug for Options {
 #[derive(Debug, Default)]
 struct Counters {
     commits: AtomicU64,
-    /// Why the disk rejected the last commit, or `None` if it did not.
+    /// The reason why the disk rejected the last commit, or `None` if the commit was not rejected.
     rejected: Mutex<Option<String>>,
 }
 
@@ -118,7 +119,7 @@ struct WorkerQueues {
 impl SqliteStore {
     /// Opens or creates the store in the file `path`. The parent directory must exist.
     ///
-    /// Blocks while it reads the journals' extents, and while it recovers from an earlier crash.
+    /// Blocks the calling thread while reading the journals' extents and recovering from any earlier crash.
     pub fn open(path: impl AsRef<Path>, options: Options, clock: SharedClock) -> Result<Self, OpenError> {
         let path = path.as_ref().to_owned();
         let opened = open::open(&path, options.bytes_max)?;
@@ -181,8 +182,8 @@ impl SqliteStore {
         self.counters.commits.load(Ordering::Relaxed)
     }
 
-    /// Returns the reason, if any, why the disk rejects writes. This is free while commits succeed. After a
-    /// rejected commit, each call tests whether the disk is writable again.
+    /// Returns the reason, if any, why the disk rejects writes. This does no I/O as long as commits succeed. After
+    /// a rejected commit, each call tests whether the disk is writable again.
     pub async fn rejection(&self) -> Result<Option<String>, Error> {
         let Some(reason) = self.counters.rejected.lock().clone() else { return Ok(None) };
         let folder = disk::parent_dir(&self.path).to_owned();
@@ -228,7 +229,7 @@ impl SqliteStore {
         self.journals.borrow().get(name).copied()
     }
 
-    /// Returns the entries starting at `from` that are in the tail cache.
+    /// Returns the consecutive entries starting at `from` that are in the cache of recent appends.
     fn run_in_tail(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Vec<Entry> {
         let tail = self.tail.lock();
         let mut run = Vec::new();
@@ -283,7 +284,7 @@ impl JournalStore for SqliteStore {
         entry: Entry,
     ) -> BoxFuture<'a, Result<AppendResult, Error>> {
         Box::pin(async move {
-            // Compress here instead of in the writer, which all journals wait for.
+            // Compress here rather than on the writer thread, which is shared by all journals.
             let packed = self.packs.load(Ordering::Relaxed).then(|| pack(&entry.body));
             let packed = packed.filter(|packed| packed.len() < entry.body.len());
             // Do not cache a retried append of an old entry, because the entries after it may no longer be in the

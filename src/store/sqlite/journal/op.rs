@@ -22,8 +22,8 @@ pub(super) struct Write {
     pub(super) apply: Apply,
 }
 
-/// Applies the operation, unless the transaction has already failed. The second argument is the transaction's
-/// status, and is set to any error that fails the whole transaction.
+/// Applies the operation, unless the transaction has already failed. The second argument holds the transaction's
+/// status. If the operation hits an error that fails the whole transaction, it stores the error there.
 type Apply = Box<dyn FnOnce(&mut Batch<'_>, &mut Result<(), rusqlite::Error>) -> Responder + Send>;
 
 /// Sends an operation's result to its caller, given the result of the transaction.

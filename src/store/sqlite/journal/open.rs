@@ -45,7 +45,8 @@ pub(super) fn open(path: &Path, bytes_max: Option<u64>) -> Result<Opened, OpenEr
     let logs = logs.map_err(|reason| OpenError::Damaged { path: path.to_owned(), reason })?;
     sweep(&writer, &logs).map_err(failed)?;
     shrink::rewrite_if_old(&writer);
-    // Write a transaction's pages only when it commits. This is set after the rewrite, which may not fit in memory.
+    // Keep a transaction's pages in memory until it commits. This is set after the rewrite, because the rewrite's
+    // pages may not fit in memory.
     writer.pragma_update(None, "cache_spill", false).map_err(failed)?;
     Ok(Opened { lock, writer, journals: logs })
 }
@@ -82,7 +83,8 @@ fn connect(path: &Path, flags: OpenFlags) -> Result<Connection, rusqlite::Error>
     conn.pragma_update(None, "synchronous", "FULL")?;
     conn.pragma_update(None, "fullfsync", true)?;
     conn.pragma_update(None, "checkpoint_fullfsync", true)?;
-    // Each body is read only once, so keep SQLite's cache small (1 MiB) and rely on the operating system's.
+    // Each body is read only once, so keep SQLite's cache small (1 MiB) and rely on the operating system's page
+    // cache.
     conn.pragma_update(None, "cache_size", -1024)?;
     conn.set_prepared_statement_cache_capacity(32);
     Ok(conn)

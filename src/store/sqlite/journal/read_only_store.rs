@@ -15,8 +15,8 @@ use crate::journal::{
     AppendResult, Entry, Error, Extent, JournalName, JournalStore, ReadResult, Seq, Snapshot,
 };
 
-/// A view of a store as of the time it was opened. It takes no lock, and every write fails with [`Error::Invalid`].
-/// The store's WAL keeps growing until this is dropped.
+/// A point-in-time view of a store, as of when the view was opened. It takes no lock, and every write fails with
+/// [`Error::Invalid`]. The store's WAL keeps growing until the view is dropped.
 #[derive(Debug)]
 pub struct ReadOnlyStore {
     journals: JournalStates,
@@ -25,7 +25,7 @@ pub struct ReadOnlyStore {
 }
 
 impl ReadOnlyStore {
-    /// Opens the store in the file `path`, which must exist. This blocks.
+    /// Opens the store in the file `path`, which must exist. This blocks the calling thread.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
         let failed = |error| OpenError::of(path, error);
         let conn = open::read_only(path).map_err(failed)?;
@@ -36,7 +36,8 @@ impl ReadOnlyStore {
         Ok(Self { journals: logs, conn: Mutex::new(conn) })
     }
 
-    /// Copies this view of the store to the new file `to`, then syncs and checks the copy. This blocks.
+    /// Copies this view of the store to the new file `to`, then syncs and checks the copy. This blocks the calling
+    /// thread.
     pub fn copy_to(&self, to: &Path) -> Result<(), BackupError> {
         backup::copy_connection(&self.conn.lock(), to)
     }

@@ -1,17 +1,19 @@
-//! Consistent reads of journal entries. Each reads only one small page, so that it does not hold up WAL checkpoints
-//! for long.
+//! Consistent reads of journal entries. Each read fetches only a small batch, so that it does not hold up WAL
+//! checkpoints for long.
 
 use rusqlite::Connection;
 
 use super::tables;
 use crate::journal::{Entry, Error, JournalName, Seq};
 
-/// Maximum total size of the bodies in one page. A caller that requests more gets a shorter run and must read
+/// Maximum total size of the bodies in one read. A caller that requests more gets a shorter run and must read
 /// again.
 const PAGE_BYTES_MAX: usize = 4 << 20;
 
-/// Returns the first slot that is not truncated and the run starting at `from`, both read in one transaction.
-/// Otherwise, a run read after a truncation and paired with an older bound would look like "nothing new".
+/// Returns the first slot that is not truncated, and the run of entries starting at `from`.
+///
+/// Both are read in one transaction. Otherwise, a truncation between the two reads would produce an empty run with
+/// an outdated first slot, which the caller would mistake for "nothing new".
 pub(super) fn run_of(
     conn: &Connection,
     log: i64,
@@ -45,7 +47,7 @@ mod tests {
 
     /// A query whose slots were truncated while it was queued must not return "nothing new".
     #[test]
-    fn read_reports_the_current_truncation_point() {
+    fn read_result_includes_current_truncation_point() {
         let mut conn = Connection::open_in_memory().unwrap();
         schema::migrate(&mut conn).unwrap();
         let log = tables::create_journal(&conn, &"a".parse().unwrap()).unwrap();
@@ -61,7 +63,7 @@ mod tests {
         };
         assert_eq!(read(0), (0, 3));
         conn.execute("UPDATE log SET first = 2", []).unwrap();
-        assert_eq!(read(0), (2, 0), "truncated, and not deleted yet");
+        assert_eq!(read(0), (2, 0), "truncated entries should not be returned even before they are deleted");
         tables::sweep_entries(&conn, log, Seq(2), 9).unwrap();
         assert_eq!(read(1), (2, 0), "deleted");
         assert_eq!(read(2), (2, 1));

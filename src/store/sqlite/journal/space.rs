@@ -30,8 +30,8 @@ impl SqliteStore {
         self.space_with(pages.saturating_mul(u64::from(PAGE_BYTES)))
     }
 
-    /// Like `space`, but with a known amount of `reusable` space inside the file. That amount only changes when
-    /// something is committed.
+    /// Like `space`, but the caller supplies the amount of `reusable` space inside the file. That amount can be
+    /// cached, because it changes only when a transaction is committed.
     pub fn space_with(&self, reusable: u64) -> Result<Space, Error> {
         let found = FileSystem::of(&self.path);
         let FileSystem { free_bytes: disk_free, read_only, .. } =

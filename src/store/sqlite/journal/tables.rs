@@ -17,16 +17,16 @@ pub(super) const SLOTS_MAX: u64 = 1 << SLOT_BITS;
 
 /// SQL expression for the uncompressed size of an entry's body.
 ///
-/// For a compressed body, the size is stored in `format`, above the 16 bits of the format itself. A new column
-/// would come after the body, so reading it would mean reading the body. This way, a release that cannot decompress
-/// the body also sees an invalid format.
+/// For a compressed body, the size is stored in the `format` column, above the 16 bits of the format itself. A
+/// separate column would have to come after the body, so SQLite could not read it without reading the body. Using
+/// `format` also means that a release that cannot decompress the body sees an invalid format.
 macro_rules! size {
     () => {
         "coalesce(nullif(format >> 16, 0), length(body))"
     };
 }
 
-/// The state of a journal that is known without reading its entries.
+/// The part of a journal's state that is known without reading its entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct JournalState {
     /// The journal's row ID in the `log` table.
@@ -157,8 +157,8 @@ pub(super) fn run_from(
 ) -> Result<Vec<Entry>, rusqlite::Error> {
     let first = row_key(log, from);
     let after = row_key(log + 1, Seq(0));
-    // Query the lengths first, because SQLite reads a body as soon as it steps to the row, even if the body no
-    // longer fits.
+    // Query the lengths first, because SQLite reads a body as soon as it steps to the row, even if that body would
+    // exceed `bytes_max`.
     let mut lengths = conn.prepare_cached(concat!(
         "SELECT slot, ",
         size!(),
@@ -192,7 +192,7 @@ pub(super) fn bytes_between(conn: &Connection, log: i64, from: Seq, to: Seq) -> 
     .query_row([row_key(log, from), row_key(log, to)], |row| Ok(row.get::<_, i64>(0)?.unsigned_abs()))
 }
 
-/// Deletes at most `rows` entries below `below`. Returns how many it deleted.
+/// Deletes at most `rows` entries before slot `below`. Returns the number deleted.
 pub(super) fn sweep_entries(
     conn: &Connection,
     log: i64,
@@ -290,8 +290,8 @@ pub(super) fn snapshots(conn: &Connection, log: i64) -> Result<Vec<Snapshot>, ru
     .collect()
 }
 
-/// Hides the snapshots below `below`, and deletes at most `rows` of their parts. Returns the number of parts
-/// deleted.
+/// Hides the snapshots whose position is before `below`, and deletes at most `rows` of their parts. Returns the
+/// number of parts deleted.
 pub(super) fn sweep_snapshots(
     conn: &Connection,
     log: i64,

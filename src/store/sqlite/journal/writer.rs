@@ -95,7 +95,7 @@ impl Writer {
         (writes, checkpoints)
     }
 
-    /// Runs one transaction. Returns an error with the reason if its outcome is unknown.
+    /// Runs one transaction. Returns an error, containing the reason, only if the transaction's outcome is unknown.
     fn commit_batch(&mut self, writes: Vec<Write>) -> Result<(), String> {
         if writes.is_empty() {
             return Ok(());

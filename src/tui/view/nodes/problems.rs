@@ -7,7 +7,7 @@ use crate::text::fine_span;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Problem {
     pub(super) text: String,
-    /// Whether it is an error, not a hint.
+    /// Whether the problem is an error rather than a hint.
     pub(super) is_error: bool,
 }
 
@@ -57,7 +57,7 @@ pub(super) fn collect(status: &Status) -> Vec<Problem> {
         };
         add(&mut problems, false, text);
     }
-    // The sort is stable, so errors and hints each keep their order.
+    // The sort is stable, so it preserves the order within the errors and within the hints.
     problems.sort_by_key(|problem| !problem.is_error);
     problems
 }

@@ -76,7 +76,8 @@ pub(super) fn axis(model: &Model, chart: &Chart<'_>, buffer: &mut Buffer, area: 
         let style = if label.is_day { theme.title } else { theme.faint };
         buffer.set_stringn(area.x + label.columns.start, area.y, &label.text, label.columns.len(), style);
     }
-    // Skip the marker if it would overwrite a label. The rows still show the current time.
+    // Skip the marker if it would overwrite a label. The vertical line through the rows still marks the current
+    // time.
     let is_covered =
         |now: &u16| labels.iter().any(|label| label.columns.start < *now && label.columns.contains(now));
     if let Some(column) = now.filter(|now| !is_covered(now)) {

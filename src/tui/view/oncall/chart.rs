@@ -153,7 +153,7 @@ fn track<'a>(model: &Model, shifts: &'a [Shift], overrides: &'a [Shift]) -> Trac
 
 /// Returns the track for the final schedule, where any time with no one on call is a gap.
 fn final_track<'a>(model: &Model, schedule: &'a Schedule) -> Track<'a> {
-    // If the first layer starts in the future, the time until then still counts as a gap.
+    // Gaps are counted from the start of the first layer, or from now if that layer starts in the future.
     let since = schedule.since.map_or(Timestamp::MIN, |since| since.min(model.now));
     Track { gaps_since: Some(since), ..track(model, &schedule.final_shifts, &schedule.overrides) }
 }

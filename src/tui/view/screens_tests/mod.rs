@@ -22,7 +22,7 @@ use crate::tests::{draw, event, row, script, wire};
 use crate::theme::{Theme, ThemeName};
 use crate::update::update;
 
-/// A Monday night.
+/// The current time in these tests, which is in the early hours of a Monday.
 const NOW: &str = "2026-01-05T03:12:44Z";
 
 fn at(text: &str) -> Timestamp {
@@ -30,7 +30,7 @@ fn at(text: &str) -> Timestamp {
 }
 
 #[test]
-fn unreached_banner_shows_until_someone_is_reached() {
+fn warning_banner_is_shown_until_a_responder_is_reached() {
     let mut model = model(Screen::Nodes);
     for unreached in [true, false] {
         let incident =
@@ -102,7 +102,7 @@ fn incident(number: u64, service: &str, status: &str, created_at: &str) -> Chang
 }
 
 #[test]
-fn every_screen_is_drawn_at_every_size_in_every_theme() {
+fn every_screen_renders_at_every_size_in_every_theme() {
     for &screen in Screen::ALL {
         for (name, icons, is_online) in
             ThemeName::ALL.iter().flat_map(|name| [(*name, true, true), (*name, false, false)])

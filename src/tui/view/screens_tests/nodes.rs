@@ -85,24 +85,21 @@ pub(super) fn fill(model: &mut Model) {
 fn problems_are_listed_first() {
     let mut model = model(Screen::Nodes);
     fill(&mut model);
-    insta::assert_snapshot!("what_is_wrong_is_first_40x12", body(&mut model, 40, 12));
-    insta::assert_snapshot!("what_is_wrong_is_first_80x24", body(&mut model, 80, 24));
-    insta::assert_snapshot!("what_is_wrong_is_first_160x50", body(&mut model, 160, 50));
+    insta::assert_snapshot!("problems_first_40x12", body(&mut model, 40, 12));
+    insta::assert_snapshot!("problems_first_80x24", body(&mut model, 80, 24));
+    insta::assert_snapshot!("problems_first_160x50", body(&mut model, 160, 50));
 }
 
 #[test]
 fn healthy_single_node_reports_no_problems() {
     let mut model = model(Screen::Nodes);
     apply_change(&mut model, event("status", &json!({"status": single_node()})));
-    insta::assert_snapshot!("one_that_is_well_says_so_80x24", body(&mut model, 80, 24));
+    insta::assert_snapshot!("healthy_server_80x24", body(&mut model, 80, 24));
 }
 
 #[test]
-fn shows_placeholder_until_status_arrives() {
-    insta::assert_snapshot!(
-        "before_the_server_told_it_is_not_known_40x12",
-        body(&mut model(Screen::Nodes), 40, 12)
-    );
+fn placeholder_is_shown_until_status_arrives() {
+    insta::assert_snapshot!("before_first_response_40x12", body(&mut model(Screen::Nodes), 40, 12));
 }
 
 #[test]

@@ -44,22 +44,19 @@ pub(super) fn fill(model: &mut Model) {
 fn failed_notifications_are_highlighted() {
     let mut model = model(Screen::Notifications);
     fill(&mut model);
-    insta::assert_snapshot!("what_went_wrong_stands_out_40x12", body(&mut model, 40, 12));
-    insta::assert_snapshot!("what_went_wrong_stands_out_80x24", body(&mut model, 80, 24));
-    insta::assert_snapshot!("what_went_wrong_stands_out_160x50", body(&mut model, 160, 50));
+    insta::assert_snapshot!("failures_highlighted_40x12", body(&mut model, 40, 12));
+    insta::assert_snapshot!("failures_highlighted_80x24", body(&mut model, 80, 24));
+    insta::assert_snapshot!("failures_highlighted_160x50", body(&mut model, 160, 50));
     assert!(screen_text(&mut model, 80, 24).contains("2 messages failed or unconfirmed"));
 }
 
 #[test]
 fn empty_list_shows_when_tracking_started() {
-    insta::assert_snapshot!(
-        "nothing_sent_says_since_when_40x12",
-        body(&mut model(Screen::Notifications), 40, 12)
-    );
+    insta::assert_snapshot!("no_notifications_40x12", body(&mut model(Screen::Notifications), 40, 12));
 }
 
 #[test]
-fn new_outcome_replaces_existing_row() {
+fn new_delivery_status_replaces_existing_row() {
     let mut model = model(Screen::Notifications);
     fill(&mut model);
     apply_change(&mut model, line(3, 3, "notify", 7, &sent("push_notification", "success", "", "ann")));
@@ -68,7 +65,7 @@ fn new_outcome_replaces_existing_row() {
 }
 
 #[test]
-fn frozen_list_counts_new_rows_until_unfrozen() {
+fn frozen_list_shows_count_of_new_rows_until_unfrozen() {
     let mut model = model(Screen::Notifications);
     fill(&mut model);
     press(&mut model, "f");
@@ -100,7 +97,7 @@ fn cursor_follows_newest_row_until_moved() {
 }
 
 #[test]
-fn enter_jumps_to_the_incident() {
+fn enter_jumps_to_incident() {
     let mut model = model(Screen::Notifications);
     fill(&mut model);
     press(&mut model, "<enter>");
@@ -119,7 +116,7 @@ fn enter_jumps_to_the_incident() {
 }
 
 #[test]
-fn filter_matches_notifications() {
+fn filter_narrows_notification_list() {
     let mut model = model(Screen::Notifications);
     fill(&mut model);
     for (filter, rows) in [("bob", 2), ("failed", 1), ("!sent", 3), ("#9", 1), ("email", 1)] {

@@ -108,12 +108,12 @@ fn requested_range(commands: &[Command]) -> Option<TimeRange> {
 fn chart_renders_overnight_shifts() {
     let mut model = model(Screen::Oncall);
     fill(&mut model);
-    insta::assert_snapshot!("a_night_is_a_chart_40x12", body(&mut model, 40, 12));
-    insta::assert_snapshot!("a_night_is_a_chart_80x24", body(&mut model, 80, 24));
-    insta::assert_snapshot!("a_night_is_a_chart_160x50", body(&mut model, 160, 50));
+    insta::assert_snapshot!("night_chart_40x12", body(&mut model, 40, 12));
+    insta::assert_snapshot!("night_chart_80x24", body(&mut model, 80, 24));
+    insta::assert_snapshot!("night_chart_160x50", body(&mut model, 160, 50));
     model.settings.icons = false;
     model.settings.zone = TimeZone::get("Asia/Kolkata").unwrap();
-    insta::assert_snapshot!("a_night_is_a_chart_80x18", body(&mut model, 80, 18));
+    insta::assert_snapshot!("night_chart_80x18", body(&mut model, 80, 18));
 }
 
 #[test]
@@ -141,14 +141,14 @@ fn chart_zooms_out_and_in() {
     let mut model = model(Screen::Oncall);
     fill(&mut model);
     press(&mut model, "--");
-    insta::assert_snapshot!("longer_and_shorter_times_are_shown_80x14", body(&mut model, 80, 14));
+    insta::assert_snapshot!("zoom_80x14", body(&mut model, 80, 14));
     press(&mut model, "++++");
     assert_eq!(model.oncall_data.zoom, Zoom::Hours);
-    insta::assert_snapshot!("longer_and_shorter_times_are_shown_80x14_2", body(&mut model, 80, 14));
+    insta::assert_snapshot!("zoom_80x14_2", body(&mut model, 80, 14));
 }
 
 #[test]
-fn chart_scrolls_forward_and_esc_returns_to_now() {
+fn escape_key_scrolls_chart_back_to_current_time() {
     let mut model = model(Screen::Oncall);
     fill(&mut model);
     let now = body(&mut model, 80, 24);
@@ -168,15 +168,15 @@ fn enter_opens_schedule_details() {
     press(&mut model, "<enter>");
     assert!(model.notice.as_ref().unwrap().text.contains("no schedule selected"));
     press(&mut model, "j<enter>");
-    insta::assert_snapshot!("a_schedule_is_shown_whole_80x24", body(&mut model, 80, 24));
-    insta::assert_snapshot!("a_schedule_is_shown_whole_40x12", body(&mut model, 40, 12));
+    insta::assert_snapshot!("single_schedule_80x24", body(&mut model, 80, 24));
+    insta::assert_snapshot!("single_schedule_40x12", body(&mut model, 40, 12));
     press(&mut model, "<esc>");
     assert!(body(&mut model, 80, 24).contains("overrides"), "the chart again");
     assert_eq!(model.screen, Screen::Oncall);
 }
 
 #[test]
-fn gaps_use_reverse_video_and_overrides_are_marked() {
+fn gaps_and_overrides_are_visible_without_color() {
     let mut model = model(Screen::Oncall);
     fill(&mut model);
     model.settings.theme = Theme::of(ThemeName::Mono);
@@ -190,7 +190,7 @@ fn gaps_use_reverse_video_and_overrides_are_marked() {
 }
 
 #[test]
-fn shifts_are_requested_when_viewed_or_changed() {
+fn shifts_are_fetched_only_when_screen_is_open_and_data_is_stale() {
     let mut model = model(Screen::Incidents);
     assert_eq!(requested_range(&oncalls(&mut model)), None, "nobody looks");
     let window = requested_range(&press(&mut model, "2")).unwrap();
@@ -212,7 +212,7 @@ fn failed_request_is_reported_and_retried() {
     let retry_delay = std::time::Duration::from_secs(5);
     let failed = Message::OnCallData { window, result: Err(("the server is down".to_owned(), retry_delay)) };
     assert_eq!(requested_range(&update(&mut model, failed.clone())), None);
-    insta::assert_snapshot!("a_failure_is_said_and_asked_again_later_80x12", body(&mut model, 80, 12));
+    insta::assert_snapshot!("request_failed_80x12", body(&mut model, 80, 12));
     let now = model.now;
     assert_eq!(requested_range(&update(&mut model, Message::Tick(now.plus(retry_delay / 2)))), None);
     let commands = update(&mut model, Message::Tick(now.plus(retry_delay)));
@@ -244,11 +244,11 @@ fn empty_chart_shows_setup_hint() {
     let window = TimeRange { from: at("2026-01-01T00:00:00Z"), until: at("2026-01-20T00:00:00Z") };
     let empty = OnCallResponse { schedules: Vec::new(), policies: Vec::new(), more: false };
     update(&mut model, Message::OnCallData { window, result: Ok(empty) });
-    insta::assert_snapshot!("no_schedules_say_what_to_do_40x12", body(&mut model, 40, 12));
+    insta::assert_snapshot!("no_schedules_40x12", body(&mut model, 40, 12));
 }
 
 #[test]
-fn axis_labels_days_across_dst_changes() {
+fn axis_day_labels_are_correct_across_dst_changes() {
     for (now, night) in [("2026-03-28T22:00:00Z", "Sun 29"), ("2026-10-24T22:00:00Z", "Sun 25")] {
         let mut model = model(Screen::Oncall);
         model.settings.zone = TimeZone::get("Europe/Berlin").unwrap();
@@ -260,7 +260,7 @@ fn axis_labels_days_across_dst_changes() {
 }
 
 #[test]
-fn filter_matches_policies_and_schedules() {
+fn filter_hides_rows_that_do_not_match() {
     let mut model = model(Screen::Oncall);
     fill(&mut model);
     press(&mut model, "/secondary, of<enter>");

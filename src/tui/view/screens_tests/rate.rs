@@ -14,19 +14,16 @@ fn chart_renders_the_last_hour() {
     let mut model = model(Screen::Rate);
     fill(&mut model);
     super::services::fill(&mut model);
-    insta::assert_snapshot!("an_hour_is_a_chart_40x12", body(&mut model, 40, 12));
-    insta::assert_snapshot!("an_hour_is_a_chart_80x24", body(&mut model, 80, 24));
-    insta::assert_snapshot!("an_hour_is_a_chart_160x50", body(&mut model, 160, 50));
+    insta::assert_snapshot!("hour_chart_40x12", body(&mut model, 40, 12));
+    insta::assert_snapshot!("hour_chart_80x24", body(&mut model, 80, 24));
+    insta::assert_snapshot!("hour_chart_160x50", body(&mut model, 160, 50));
     model.settings.icons = false;
-    insta::assert_snapshot!("an_hour_is_a_chart_80x16", body(&mut model, 80, 16));
+    insta::assert_snapshot!("hour_chart_80x16", body(&mut model, 80, 16));
 }
 
 #[test]
-fn shows_placeholder_until_traffic_data_arrives() {
-    insta::assert_snapshot!(
-        "before_the_server_told_it_is_not_known_40x12",
-        body(&mut model(Screen::Rate), 40, 12)
-    );
+fn placeholder_is_shown_until_traffic_data_arrives() {
+    insta::assert_snapshot!("before_first_response_40x12", body(&mut model(Screen::Rate), 40, 12));
 }
 
 #[test]
@@ -37,7 +34,7 @@ fn single_event_stays_visible_next_to_a_spike() {
     apply_change(&mut model, event("traffic", &json!({"events": events})));
     let drawn = body(&mut model, 80, 24);
     assert_eq!(drawn.matches('▁').count(), 1, "{drawn}");
-    // The second bar represents the incident.
+    // The incident adds a second small bar.
     apply_change(&mut model, incident(1, "DB", "triggered", NOW));
     assert_eq!(body(&mut model, 80, 24).matches('▁').count(), 2);
 }

@@ -40,9 +40,9 @@ pub(super) fn fill(model: &mut Model) {
 fn services_are_sorted_worst_first() {
     let mut model = model(Screen::Services);
     fill(&mut model);
-    insta::assert_snapshot!("the_worst_is_first_40x12", body(&mut model, 40, 12));
-    insta::assert_snapshot!("the_worst_is_first_80x24", body(&mut model, 80, 24));
-    insta::assert_snapshot!("the_worst_is_first_160x50", body(&mut model, 160, 50));
+    insta::assert_snapshot!("worst_first_40x12", body(&mut model, 40, 12));
+    insta::assert_snapshot!("worst_first_80x24", body(&mut model, 80, 24));
+    insta::assert_snapshot!("worst_first_160x50", body(&mut model, 160, 50));
     assert!(
         screen_text(&mut model, 80, 24)
             .contains("6 services: 2 critical, 1 warning, 1 maintenance, 1 disabled")
@@ -51,16 +51,16 @@ fn services_are_sorted_worst_first() {
 
 #[test]
 fn empty_list_shows_setup_hint() {
-    insta::assert_snapshot!("no_services_say_what_to_do_40x12", body(&mut model(Screen::Services), 40, 12));
+    insta::assert_snapshot!("no_services_40x12", body(&mut model(Screen::Services), 40, 12));
 }
 
 #[test]
-fn enter_shows_the_incidents_of_this_service_only() {
+fn enter_filters_incident_list_by_selected_service() {
     let mut model = model(Screen::Services);
     fill(&mut model);
     press(&mut model, "<enter>");
     assert_eq!(model.screen, Screen::Incidents);
-    // The other service must not match, even though its name contains this service's name.
+    // The filter must not match the other service with an overlapping name.
     assert_eq!(model.list.rows, [2, 1, 3]);
     assert_eq!(model.list.filter.text(), "-l service=db, the large one");
     press(&mut model, "<esc>");
@@ -68,13 +68,13 @@ fn enter_shows_the_incidents_of_this_service_only() {
 }
 
 #[test]
-fn the_cursor_stays_on_its_service() {
+fn cursor_stays_on_its_service_when_order_changes() {
     let mut model = model(Screen::Services);
     fill(&mut model);
     press(&mut model, "jj");
     let selected_id = |model: &Model| super::super::services::sorted(model)[model.services.at].id.clone();
     assert_eq!(selected_id(&model), "QUEUE");
-    // The service becomes the worst and moves to the top. The cursor follows it.
+    // The service now has the most triggered incidents, so it moves to the top. The cursor follows it.
     for number in 10..20 {
         apply_change(&mut model, incident(number, "QUEUE", "triggered", "2026-01-05T03:12:00Z"));
     }
@@ -84,7 +84,7 @@ fn the_cursor_stays_on_its_service() {
 }
 
 #[test]
-fn open_incident_counts_track_changes() {
+fn open_incident_count_is_updated_when_incident_changes() {
     let mut model = model(Screen::Services);
     fill(&mut model);
     let counts = |model: &Model| {
@@ -104,11 +104,11 @@ fn open_incident_counts_track_changes() {
 }
 
 #[test]
-fn filter_matches_services() {
+fn filter_narrows_service_list() {
     let mut model = model(Screen::Services);
     fill(&mut model);
     press(&mut model, "/warn<enter>");
-    insta::assert_snapshot!("the_filter_is_of_services_80x24", body(&mut model, 80, 24));
+    insta::assert_snapshot!("filtered_80x24", body(&mut model, 80, 24));
     press(&mut model, "/nothing such<enter>");
     assert!(body(&mut model, 80, 24).contains("nothing matches the filter"));
 }

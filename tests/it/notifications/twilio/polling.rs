@@ -1,5 +1,5 @@
-//! Polling Twilio for replies and delivery reports when the server has no public URL, and for reports whose
-//! callback was lost.
+//! Polling Twilio for replies and delivery reports. The server polls for both when it has no public URL, and it
+//! also polls for a delivery report if the callback was lost.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use pd_kit::rig::Rig;
 use super::{ANN, BOB, open_and_page, outcomes, start, statuses, user};
 use crate::support::LIMIT;
 
-/// Sleeps into the next second, because Twilio's timestamps have one-second resolution.
+/// Sleeps until the next second has begun, because Twilio's timestamps have one-second resolution.
 fn next_second() {
     std::thread::sleep(Duration::from_secs(1));
 }
@@ -41,7 +41,8 @@ fn polled_reply_applies_once_and_only_to_earlier_pages() {
     // The call is placed immediately instead of after the rule's ten-minute delay.
     let call = server.wait_for(ANN, 4, LIMIT);
     assert!(call.is_call() && !call.get("Twiml").contains("<Gather"), "{call:?}");
-    // By the time this SMS gets a reply, all earlier ones have been read again.
+    // Use this SMS as a barrier: once pd replies, it has polled every earlier message again, so we can check that
+    // none was applied twice.
     server.receive(BOB, "what?");
     assert!(server.wait_for(BOB, 4, LIMIT).get("Body").contains("Reply 4 to acknowledge"));
     assert_eq!(statuses(&rig, [second, new]), ["triggered"; 2]);
@@ -49,7 +50,7 @@ fn polled_reply_applies_once_and_only_to_earlier_pages() {
 }
 
 #[test]
-fn status_callbacks_lost_during_a_restart_are_polled_and_count_once() {
+fn delivery_reports_missed_during_restart_are_recovered_by_polling() {
     let server = Server::start();
     let mut rig = start(&server, "callbacks = true");
     user(&rig, "ann", &[("sms", ANN, 0), ("phone", ANN, 10)]);
@@ -66,7 +67,7 @@ fn status_callbacks_lost_during_a_restart_are_polled_and_count_once() {
     assert!(server.wait_for(ANN, 2, LIMIT).is_call());
     assert!(!server.wait_for(BOB, 2, LIMIT).is_call());
 
-    // Callbacks that arrive late after all change nothing.
+    // If the missed callbacks do arrive later, they have no effect.
     assert_eq!(report(&text, "undelivered", Some(30005)), 200);
     assert_eq!(report(&call, "no-answer", None), 200);
     for number in numbers {
@@ -75,11 +76,11 @@ fn status_callbacks_lost_during_a_restart_are_polled_and_count_once() {
         assert_eq!(failures.count(), 1, "{outcomes:?}");
     }
     assert_eq!([ANN, BOB].map(|to| server.sent_to(to).len()), [2; 2]);
-    assert!(server.polls().is_empty(), "replies arrive by callback only");
+    assert!(server.polls().is_empty(), "replies should arrive by callback only, without polling");
 }
 
 #[test]
-fn unrelated_account_messages_do_not_hide_replies() {
+fn unrelated_messages_in_twilio_account_do_not_hide_replies() {
     let server = Server::start();
     let mut rig = Rig::prepare("");
     rig.configure(&server.config(&rig.secret_file("token", TOKEN)).replace(NUMBER, SERVICE));
@@ -88,7 +89,7 @@ fn unrelated_account_messages_do_not_hide_replies() {
     let number = open_and_page(&rig, "ann");
     server.between_polls(|| {
         server.receive(ANN, "4");
-        // Each page of these messages is almost half a megabyte.
+        // Each page of Twilio's message list is now almost half a megabyte.
         (0..450).for_each(|_| server.send_from_other_app(&"語".repeat(1_600)));
     });
     let reply = server.wait_for(ANN, 2, LIMIT);

@@ -1,4 +1,4 @@
-//! A full disk and a read-only disk, on a small separate file system.
+//! Tests of a full disk and a read-only disk, using a small dedicated file system.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ use serde_json::json;
 use super::fixture::Fixture;
 use crate::support::LIMIT;
 
-/// The disk space that intake reserves for the stages.
+/// Configures the disk space that the intake reserves for the stages.
 const FREE_DISK: &str = "[limits]\nfree_disk = \"8MiB\"\n";
 
 fn fixture_on(disk: &Path) -> Fixture {
@@ -40,7 +40,10 @@ impl Fixture {
 fn assert_reason(response: &Response) {
     assert_eq!(response.status, 503, "{response}");
     let body = String::from_utf8_lossy(&response.body).to_lowercase();
-    assert!(body.contains("disk") || body.contains("space"), "no reason in {response}");
+    assert!(
+        body.contains("disk") || body.contains("space"),
+        "the response should mention the full disk: {response}"
+    );
 }
 
 #[test]
@@ -50,7 +53,7 @@ fn server_rejects_events_on_full_disk_and_recovers() {
     let disk = Disk::mount();
     let mut fixture = fixture_on(&disk.path());
     let mut sent = Vec::new();
-    // Events fill the disk up to the reserve for the stages.
+    // Send events until only the space reserved for the stages is left.
     let mut rejected = None;
     for number in 0..4 * SIZE_MIB {
         let response = fixture.send(&mut sent, &format!("large-{number}"), 256 << 10);
@@ -60,7 +63,7 @@ fn server_rejects_events_on_full_disk_and_recovers() {
         }
     }
     assert_reason(&rejected.expect("the disk never filled up"));
-    fixture.rig.wait_until("the health check names the reserve", LIMIT, || {
+    fixture.rig.wait_until("the health check reports that the disk is nearly full", LIMIT, || {
         let response = fixture.rig.get("/health");
         response.status == 503 && response.json()["why_not"].to_string().contains("nearly full")
     });
@@ -74,7 +77,7 @@ fn server_rejects_events_on_full_disk_and_recovers() {
     for number in 0..10 {
         assert_reason(&fixture.send(&mut sent, &format!("full-{number}"), 10));
     }
-    fixture.rig.wait_until("the health check says so", LIMIT, || fixture.rig.get("/health").status == 503);
+    fixture.rig.wait_until("the health check fails", LIMIT, || fixture.rig.get("/health").status == 503);
     // Once space is freed, the server recovers automatically.
     disk.free_space();
     enlarge(&disk);
@@ -85,7 +88,7 @@ fn server_rejects_events_on_full_disk_and_recovers() {
             number += 1;
             fixture.send(&mut sent, &format!("after-{number}"), 10).status == 202
         }),
-        "not within {LIMIT:?}: {expectation}\n{}",
+        "timed out after {LIMIT:?} waiting until {expectation}; server output:\n{}",
         fixture.rig.output()
     );
     fixture.check_guarantees(&sent);
@@ -112,7 +115,10 @@ fn server_does_not_start_until_disk_is_writable() {
     fixture.rig.kill9();
     disk.remount("ro");
     let error = fixture.rig.try_up().expect_err("the server started although it cannot write");
-    assert!(error.to_lowercase().contains("read-only"), "no reason in {error}");
+    assert!(
+        error.to_lowercase().contains("read-only"),
+        "the error should mention the read-only disk: {error}"
+    );
     disk.remount("rw");
     fixture.rig.up();
     assert_eq!(fixture.send(&mut sent, "after", 10).status, 202);

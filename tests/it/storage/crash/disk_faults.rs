@@ -61,13 +61,16 @@ fn names_fatal_error(log: &str) -> bool {
 
 fn assert_reason(response: &Response) {
     assert_eq!(response.status, 503, "{response}");
-    assert!(String::from_utf8_lossy(&response.body).contains("read-only"), "no reason in {response}");
+    assert!(
+        String::from_utf8_lossy(&response.body).contains("read-only"),
+        "the response should mention the read-only disk: {response}"
+    );
     assert!(response.header("retry-after").parse::<u32>().is_ok_and(|seconds| seconds > 0), "{response:?}");
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn read_only_disk_rejects_writes_serves_reads_and_recovers() {
+fn server_with_read_only_disk_rejects_writes_but_serves_reads() {
     let (mut fixture, faults) = start(Fixture::prepare(""));
     let mut sent = Vec::new();
     for number in 0..20 {
@@ -81,7 +84,7 @@ fn read_only_disk_rejects_writes_serves_reads_and_recovers() {
     for number in 0..10 {
         assert_reason(&fixture.trigger(&mut sent, &format!("refused-{number}")));
     }
-    fixture.rig.wait_until("the health check says why", LIMIT, || {
+    fixture.rig.wait_until("the health check reports the read-only disk", LIMIT, || {
         let (status, why_not) = fixture.health();
         status == 503 && why_not.contains("read-only")
     });
@@ -102,17 +105,17 @@ fn read_only_disk_rejects_writes_serves_reads_and_recovers() {
     // When the disk becomes writable again under load, the server recovers automatically.
     let load = fixture.load("load");
     std::thread::sleep(Duration::from_millis(500));
-    assert_eq!(load.accepted(), 0, "accepted on a read-only disk");
+    assert_eq!(load.accepted(), 0, "no events should be accepted while the disk is read-only");
     faults.recover();
     fixture.rig.wait_until("events are accepted again", LIMIT, || load.accepted() > 10);
     sent.extend(load.finish());
-    fixture.rig.wait_until("the health check is good again", LIMIT, || fixture.health().0 == 200);
-    assert_eq!(fixture.status()["process"], process, "the server was restarted");
+    fixture.rig.wait_until("the health check passes again", LIMIT, || fixture.health().0 == 200);
+    assert_eq!(fixture.status()["process"], process, "the server should recover without a restart");
     fixture.rig.ok(&["ack", "before-0"]);
     fixture.check_guarantees(&sent);
     let keys = fixture.keys();
     let rejected = keys.iter().filter(|key| key.starts_with("refused")).collect::<Vec<_>>();
-    assert!(rejected.is_empty(), "refused, but stored: {rejected:?}");
+    assert!(rejected.is_empty(), "rejected events were stored: {rejected:?}");
     assert_eq!(fixture.rig.term(), Some(0));
     fixture.rig.up();
     fixture.check_guarantees(&sent);
@@ -130,18 +133,22 @@ impl Fixture {
         let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
         let store = stdout.lines().find(|line| line.starts_with("store intake"));
         assert!(store.is_some_and(|line| line.contains("read-only")), "{output:?}");
-        assert_eq!(output.status.code(), Some(1), "pd status of a server that is not ready");
+        assert_eq!(
+            output.status.code(),
+            Some(1),
+            "pd status should exit with 1 when the server is not ready"
+        );
     }
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn a_disk_that_turns_read_only_under_load_loses_nothing() {
+fn no_events_are_lost_when_disk_becomes_read_only_under_load() {
     let mut rng = Rng::new(seed("read-only under load"));
     let (mut fixture, faults) = start(Fixture::prepare(""));
     let load = fixture.load("load");
-    // If the disk turns read-only during a commit, the store's state is unknown and the server exits. That can
-    // happen after the disk has recovered, so check for an exit throughout the wait.
+    // If the disk turns read-only during a commit, the store's state is unknown and the server exits. The exit can
+    // come after the disk has already recovered, so keep checking for it throughout the wait.
     let mut wait_for_an_event = || {
         let before = load.accepted();
         let is_accepted = poll(LIMIT, || {
@@ -181,12 +188,12 @@ fn sync_failure_aborts_the_server() {
     );
     assert!(
         poll(LIMIT, || names_fatal_error(&fixture.rig.output())),
-        "no reason in {}",
+        "the log should name the fatal error: {}",
         fixture.rig.output()
     );
     // The server does not start while syncs keep failing.
     let error = fixture.rig.try_up().expect_err("the server started on a disk that does not sync");
-    assert!(error.contains("Input/output error"), "no reason in {error}");
+    assert!(error.contains("Input/output error"), "the error should mention the I/O failure: {error}");
     faults.recover();
     fixture.rig.up();
     load.redirect(&fixture.rig.context().address);
@@ -208,22 +215,22 @@ fn archiving_resumes_after_read_only_disk_recovers() {
     fixture.check_guarantees(&sent);
     fixture.rig.ok(&["resolve", "kept"]);
     let resolved = || fixture.status()["incidents"]["resolved"].clone();
-    fixture.rig.wait_until("it is resolved", LIMIT, || resolved() == 1);
+    fixture.rig.wait_until("the incident is resolved", LIMIT, || resolved() == 1);
     fixture.rig.wait_until_idle();
     let process = fixture.status()["process"].clone();
     faults.read_only();
-    assert_eq!(resolved(), 1, "archived before it was due");
+    assert_eq!(resolved(), 1, "the incident should not be archived before it is due");
     fixture.rig.advance_clock(Duration::from_secs(11));
-    fixture.rig.wait_until("the status names what the archive lacks", LIMIT, || {
+    fixture.rig.wait_until("the status reports that archiving failed", LIMIT, || {
         let hints = fixture.status()["hints"].to_string();
         hints.contains("`archiving` failed") && hints.contains("read-only")
     });
     assert_eq!(resolved(), 1);
     assert!(fixture.rig.ok(&["show", "kept"]).contains("disk of kept is full"));
     faults.recover();
-    fixture.rig.wait_until("it is archived", LIMIT, || resolved() == 0);
+    fixture.rig.wait_until("the incident is archived", LIMIT, || resolved() == 0);
     fixture.rig.wait_until("there are no hints", LIMIT, || fixture.status()["hints"] == json!([]));
-    assert_eq!(fixture.status()["process"], process, "the server was restarted");
+    assert_eq!(fixture.status()["process"], process, "the server should recover without a restart");
     assert!(fixture.rig.ok(&["show", "kept"]).contains("disk of kept is full"));
     assert_eq!(fixture.rig.term(), Some(0));
 }

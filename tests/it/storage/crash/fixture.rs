@@ -14,8 +14,8 @@ pub(super) const RESTARTS: u64 = 20;
 /// The minimum and maximum time that the server runs between restarts.
 const UPTIME_MS: (u64, u64) = (30, 700);
 const CLIENTS: usize = 4;
-/// The delay between a client's events. It limits each run to a few dozen events, because this is not a load test
-/// of the receivers.
+/// The delay between a client's events. It limits each run to a few dozen events, because the crash tests are not
+/// meant to load test the receivers.
 const PAUSE: Duration = Duration::from_millis(25);
 
 pub(super) struct Fixture {
@@ -70,8 +70,8 @@ impl Fixture {
             let before = load.accepted();
             let (least, most) = UPTIME_MS;
             std::thread::sleep(Duration::from_millis(least + rng.below(most - least)));
-            // On every third round, wait for an accepted event, so that some are accepted however slow the machine
-            // is.
+            // On every third round, wait for an event to be accepted, so that the test has some accepted events
+            // even on a slow machine.
             if round % 3 == 0 {
                 self.rig
                     .wait_until("an event is accepted", Duration::from_secs(30), || load.accepted() > before);

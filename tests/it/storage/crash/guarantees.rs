@@ -1,5 +1,5 @@
-//! Checks the delivery guarantees by comparing the accepted events with the server's incidents and the messages
-//! received.
+//! Checks the delivery guarantees by comparing the accepted events with the server's incidents and with the
+//! messages that the mock receivers got.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,7 +9,8 @@ use serde_json::Value;
 
 use super::fixture::Fixture;
 
-/// How long processing may take after the last start. The claims of dead processes must expire first.
+/// How long processing may take after the last restart. This includes waiting for the claims of dead processes to
+/// expire.
 const SETTLE: Duration = Duration::from_secs(90);
 
 impl Fixture {
@@ -62,22 +63,26 @@ impl Fixture {
         let known: BTreeSet<&str> = sent.iter().map(|sent| sent.dedup_key.as_str()).collect();
         let unexpected: Vec<_> = count.keys().filter(|key| !known.contains(*key)).collect();
         assert!(unexpected.is_empty(), "incidents without an event: {unexpected:?}");
-        // Numbers are consecutive.
+        // Incident numbers are consecutive.
         let numbers: BTreeSet<u64> = incidents.iter().map(number).collect();
-        assert_eq!(numbers.len(), incidents.len(), "a number is used twice");
-        assert_eq!(numbers.last().copied(), Some(incidents.len() as u64), "a number is missing");
+        assert_eq!(numbers.len(), incidents.len(), "an incident number was assigned twice");
+        assert_eq!(
+            numbers.last().copied(),
+            Some(incidents.len() as u64),
+            "incident numbers should have no gaps"
+        );
     }
 
     fn no_email_twice(&self) {
         let mut seen = BTreeSet::new();
         for email in self.email.emails() {
             let id = email.message_id();
-            assert!(seen.insert(id.clone()), "{id} was mailed twice\n{}", self.rig.output());
+            assert!(seen.insert(id.clone()), "{id} was emailed twice; server output:\n{}", self.rig.output());
         }
     }
 
-    /// A webhook may be repeated as long as the receiver can deduplicate it, so every request for an incident's
-    /// page must have the same ID.
+    /// Checks that all webhook requests for an incident's page have the same ID. A webhook may be sent more than
+    /// once, as long as the receiver can deduplicate it.
     fn repeated_webhooks_share_an_id(&self) {
         let mut ids: BTreeMap<u64, BTreeSet<String>> = BTreeMap::new();
         for request in self.hook.requests() {
@@ -99,8 +104,8 @@ impl Fixture {
         assert_eq!(self.unnotified(incidents), Vec::<String>::new());
     }
 
-    /// Returns the keys of triggered incidents for which no message was received and no timeline entry explains
-    /// why.
+    /// Returns the keys of triggered incidents that have neither a received message nor a timeline entry that
+    /// explains the missing message.
     fn unnotified(&self, incidents: &[Value]) -> Vec<String> {
         let notified: BTreeSet<u64> = self
             .hook
@@ -116,7 +121,8 @@ impl Fixture {
             .collect()
     }
 
-    /// Whether the timeline has a message that failed, has an unknown outcome, or was not needed.
+    /// Returns whether the incident's timeline shows a message that failed, has an unknown outcome, or was
+    /// canceled.
     fn is_explained(&self, incident: &Value) -> bool {
         let id = incident["id"].as_str().unwrap();
         let entries = self.rig.list(&format!("/incidents/{id}/log_entries"), "log_entries");

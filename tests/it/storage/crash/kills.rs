@@ -12,5 +12,5 @@ fn accepted_events_survive_kill_9() {
     fixture.add_contact_methods();
     let sent = fixture.restart_under_load(&mut rng, |rig, _| rig.kill9(), |rig| rig.up());
     fixture.check_guarantees(&sent);
-    assert_eq!(fixture.rig.term(), Some(0), "a graceful stop after all that");
+    assert_eq!(fixture.rig.term(), Some(0), "the server should shut down gracefully after repeated kills");
 }

@@ -1,4 +1,4 @@
-//! Tests of the power-cut shim: synced data survives a cut; other data is lost or torn.
+//! Tests of the power-cut shim. Synced data survives a power cut, and unsynced data is lost or torn.
 
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -60,7 +60,7 @@ fn only_synced_data_survives_power_cut() {
         run(&folder, script, Unsynced::Lost);
         assert_eq!(content(&folder), expected, "{before:?}, then {script:?}");
     };
-    // Content.
+    // File contents.
     check("", "create f ; append f a 9", "");
     check("", "create f ; append f a 9 ; sync f", "f=a*9");
     check("", "create f ; append f a 9 ; datasync f ; append f b 3", "f=a*9");
@@ -72,16 +72,16 @@ fn only_synced_data_survives_power_cut() {
         "create f ; append f a 200000 ; sync f ; write f 100000 b 70000 ; sync f",
         "f=a*100000+b*70000+a*30000",
     );
-    // After a restart, what the first run has synced is still on the disk.
+    // After a restart, the data that the first run synced is still on the disk.
     check("create f ; append f a 9 ; sync f", "open f ; write f 0 b 1", "f=a*9");
     check("create f ; append f a 9 ; sync f", "open f ; write f 0 b 1 ; sync f", "f=b*1+a*8");
-    // Sizes. A file that is truncated and extended again contains zeros, not its old content.
+    // File sizes. A file that is truncated and extended again contains zeros, not its old content.
     check("create f ; append f a 9 ; sync f", "open f ; size f 4", "f=a*9");
     check("create f ; append f a 9 ; sync f", "open f ; size f 4 ; sync f", "f=a*4");
     check("create f ; append f a 9 ; sync f", "open f ; size f 4 ; size f 6 ; sync f", "f=a*4+0*2");
     check("create f ; append f a 9 ; sync f", "create f", "f=a*9");
     check("create f ; append f a 9 ; sync f", "create f ; append f b 2 ; sync f", "f=b*2");
-    // Names.
+    // Removing and renaming files.
     check("create f ; append f a 9 ; sync f", "remove f", "f=a*9");
     check("create f ; append f a 9 ; sync f", "remove f ; syncdir .", "");
     check("create f ; append f a 9 ; sync f", "rename f g", "f=a*9");
@@ -101,7 +101,7 @@ fn only_synced_data_survives_power_cut() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn unsynced_data_is_torn_deterministically_by_seed() {
+fn torn_writes_are_deterministic_for_each_seed() {
     let torn = |seed: u64| {
         let parent = tempfile::tempdir().unwrap();
         let folder = parent.path().join("data");

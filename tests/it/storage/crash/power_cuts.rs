@@ -32,7 +32,7 @@ fn accepted_events_survive_power_cuts() {
 /// opened.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
-fn the_first_start_survives_power_cuts() {
+fn first_start_survives_power_cuts() {
     let mut rng = Rng::new(seed("first start"));
     for _ in 0..6 {
         let mut fixture = Fixture::prepare("");

@@ -1,4 +1,5 @@
-//! Sends the demo's events, and counts pages at the receiver instead of relying on what `pd` reports.
+//! Sends the demo's events and counts the pages. Pages are counted at the receiver, so the counts do not depend on
+//! what `pd` reports.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;

@@ -1,4 +1,5 @@
-//! Shows the real `pd tui`, which runs on a slightly smaller pseudo-terminal, above the demo's status lines.
+//! Displays the real `pd tui` with the demo's status lines below it. The TUI runs on a slightly smaller
+//! pseudo-terminal to leave room for them.
 
 use std::io::{Write as _, stdin, stdout};
 
@@ -11,10 +12,10 @@ use crate::rig::screen::Screen;
 
 const STATUS_ROWS: u16 = 2;
 const ENTER_ALTERNATE_SCREEN: &[u8] = b"\x1b[?1049h";
-/// Also resets the colors and shows the cursor.
+/// The escape sequence that resets the colors, shows the cursor and leaves the alternate screen.
 const LEAVE_ALTERNATE_SCREEN: &[u8] = b"\x1b[0m\x1b[?25h\x1b[?1049l";
 
-/// Restores the terminal when dropped.
+/// The demo's terminal display. Dropping it restores the terminal.
 pub(super) struct Display {
     tui: Screen,
     tui_rows: u16,

@@ -1,4 +1,5 @@
-//! `cargo demo`: runs the TUI against three local datacenters, with function keys to kill and restore them.
+//! `cargo demo`: runs the TUI against three local datacenters, with function keys that kill and restore each
+//! datacenter.
 
 mod counters;
 mod display;
@@ -17,7 +18,8 @@ use crate::rig::{Rig, poll};
 
 const EVENT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The current outage. Only one datacenter can be down at a time, because losing two would lose quorum.
+/// The current outage. Only one datacenter can be down at a time, because the cluster would lose quorum if two were
+/// down.
 #[derive(Clone, Copy)]
 enum Outage {
     None,

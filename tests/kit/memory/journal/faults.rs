@@ -13,14 +13,14 @@ pub type ProcessId = u32;
 pub enum OpKind {
     Append,
     Read,
-    /// `extent` or `journals`
+    /// A call to `extent` or `journals`.
     Extent,
     Truncate,
     Close,
     DropClosed,
-    /// `put_snapshot_part`, `seal_snapshot` or `drop_snapshots`
+    /// A call to `put_snapshot_part`, `seal_snapshot` or `drop_snapshots`.
     WriteSnapshot,
-    /// `snapshots` or `snapshot_part`
+    /// A call to `snapshots` or `snapshot_part`.
     ReadSnapshot,
 }
 
@@ -43,13 +43,14 @@ pub struct Op {
 
 /// The fault to inject into one operation.
 ///
-/// Not every fault applies to every operation. A read whose outcome would be unknown, such as after a lost reply,
-/// fails as "not done" instead. Any other mismatch, such as [`Fault::Gap`] on an append, has no effect.
+/// Not every fault applies to every operation. If a fault would give a read an unknown outcome, as a lost reply
+/// would, the read fails as "not done" instead. Any other fault that does not apply, such as [`Fault::Gap`] on an
+/// append, has no effect.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Fault {
     None,
-    /// The caller gets an unknown outcome after `reported`. The write takes effect after `applied`, which may be
-    /// earlier or later.
+    /// The caller gets an unknown outcome after the delay `reported`. The write takes effect after the delay
+    /// `applied`, which may be shorter or longer.
     Late {
         reported: Duration,
         applied: Duration,
@@ -60,7 +61,7 @@ pub enum Fault {
     Duplicated(Duration),
     /// Another writer's entry takes the slot first, if it is free.
     Taken(Box<Entry>),
-    /// The operation has no effect, and the error says so.
+    /// The operation fails, with an error reporting that it had no effect.
     Unavailable,
     NoSpace,
     /// The process is suspended for this long before the operation runs.
@@ -70,7 +71,8 @@ pub enum Fault {
 }
 
 pub trait FaultPlan: Send + 'static {
-    /// Called once for each operation, in the order in which they start.
+    /// Returns the fault to inject into an operation. Called once for each operation, in the order in which the
+    /// operations start.
     fn next(&mut self, op: &Op) -> Fault;
 }
 
@@ -98,7 +100,7 @@ pub struct SeededFaults {
     permille: u64,
     /// Longest duration of a fault.
     longest: Duration,
-    /// The format and body of the entries that a competing writer appends first, or `None` if there is no such
+    /// The format and body of the entries that a competing writer appends, or `None` if there is no competing
     /// writer.
     foreign: Option<(u16, Bytes)>,
 }
@@ -109,8 +111,8 @@ impl SeededFaults {
         Self { state: seed, permille: u64::from(permille), longest, foreign: None }
     }
 
-    /// Adds a competing writer that sometimes takes a slot first, with an entry of this format and body. Its writer
-    /// ID is the nil UUID.
+    /// Adds a competing writer that sometimes takes a slot first, with an entry of this format and body. The
+    /// writer's ID is the nil UUID.
     #[must_use]
     pub fn with_foreign(mut self, format: u16, body: Bytes) -> Self {
         self.foreign = Some((format, body));

@@ -1,8 +1,8 @@
 //! An in-memory journal store that simulated processes share. It can be made to fail the way real stores do.
 //!
-//! Faults take effect when an operation starts. A delayed write is applied just before the first operation that
-//! starts after it is due, which is indistinguishable from applying it on time. A run therefore depends only on the
-//! fault plan and the order of operations.
+//! Faults take effect when an operation starts. A delayed write is applied lazily, just before the first operation
+//! that starts after the write is due. Callers cannot tell this apart from applying the write on time. A run
+//! therefore depends only on the fault plan and the order of operations.
 
 mod faults;
 mod state;
@@ -29,7 +29,7 @@ pub use self::faults::{Fault, FaultPlan, NoFaults, Op, OpKind, ProcessId, Seeded
 #[derive(Clone)]
 pub struct MemoryStore {
     segment: u64,
-    /// Locked only during an operation, never while waiting.
+    /// The shared state. It is locked only during an operation, never while waiting.
     shared: Arc<Mutex<Shared>>,
     clock: SharedClock,
 }
@@ -85,7 +85,7 @@ impl MemoryStore {
         self.shared.lock().plan = Box::new(plan);
     }
 
-    /// Disconnects or reconnects `process`. Writes that it has already sent still arrive.
+    /// Disconnects or reconnects `process`. Writes that the process has already sent still reach the store.
     pub fn cut_off(&self, process: ProcessId, cut: bool) {
         let mut shared = self.shared.lock();
         if cut {
@@ -170,7 +170,8 @@ impl MemoryStoreHandle {
             Fault::Duplicated(after) => self.store.delay_write(after, later),
             Fault::Taken(entry) => {
                 if kind == OpKind::Append {
-                    // If this append fails, the competing writer did not get the slot first.
+                    // Ignore errors. A failed append only means that the competing writer did not get the slot
+                    // first.
                     drop(self.store.apply_due_writes().state.append(log, at, &entry));
                 }
             }

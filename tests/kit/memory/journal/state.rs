@@ -1,5 +1,5 @@
-//! The contents of the in-memory store, and the journal semantics on top of them. The state is pure and cheap to
-//! clone.
+//! The contents of the in-memory store, and the journal operations on those contents. The state does no I/O and is
+//! cheap to clone.
 
 use bytes::Bytes;
 use imbl::{OrdMap, Vector};

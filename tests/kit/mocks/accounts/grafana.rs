@@ -59,8 +59,8 @@ pub fn serve(size: Size) -> Source {
     Source::start("secret", "ratelimit-reset", responses)
 }
 
-/// Adds two alert groups that matched the first integration's route. Only the first alert in a group shows why it
-/// matched.
+/// Adds two alert groups that matched the first integration's route. In the group with several alerts, only the
+/// first alert has a payload that matches the route.
 fn alert_groups(lists: &mut Lists, responses: &mut Responses, hours: &Hours) {
     let alert = |title: &str| json!({"payload": {"alert_uid": "past", "title": title}});
     for (id, count, last) in [("G1", 1, "billing is down"), ("G2", 3, "fine again")] {
@@ -94,8 +94,8 @@ fn integration(lists: &mut Lists, n: usize) {
     );
 }
 
-/// Adds a schedule with a weekly rotation of groups and an override, and returns its final shifts. Some schedules
-/// also have a weekday layer, a weekend layer or a shift swap, or are iCal feeds.
+/// Adds a schedule with a weekly rotation of user groups and an override, and returns its final shifts. Some
+/// schedules also have a weekday layer, a weekend layer or a shift swap, and some are iCal feeds.
 fn schedule(lists: &mut Lists, hours: &Hours, size: Size, n: usize) -> Value {
     let user = |place: usize| (n * 2 + place) % size.users;
     let id = |place: usize| format!("U{}", user(place));

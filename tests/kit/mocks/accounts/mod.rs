@@ -1,6 +1,6 @@
 //! Mocks of the services that `pd` imports from, with generated accounts of any size. The Opsgenie and Grafana
-//! OnCall mocks compute shifts hour by hour, independently of `pd`, so that the import's verification is
-//! meaningful.
+//! OnCall mocks compute shifts hour by hour without using `pd`'s code, so the import is verified against an
+//! independent implementation.
 
 pub mod grafana;
 pub mod opsgenie;
@@ -51,7 +51,8 @@ impl Source {
         })
     }
 
-    /// `respond` is called with the path and query string.
+    /// Starts a mock service. `respond` is called with each request's path and query string, and returns the
+    /// response.
     fn start_with(
         authorization: &'static str,
         retry_header: &'static str,
@@ -99,7 +100,8 @@ pub fn email(user: usize) -> String {
     format!("user{user}@example.org")
 }
 
-/// Consecutive hours starting on Monday of last week, each paired with its offset in hours by the local wall clock.
+/// Consecutive hours starting on Monday of last week. Each is paired with the number of hours since that Monday's
+/// midnight, according to the local wall clock.
 pub struct Hours(Vec<(Timestamp, usize)>);
 
 impl Hours {

@@ -1,4 +1,5 @@
-//! A mock PagerDuty account that proxies to a `pd` server, which has the same API. Its API key is `secret`.
+//! A mock PagerDuty account whose API key is `secret`. It proxies requests to a `pd` server, because `pd`
+//! implements PagerDuty's API.
 
 use super::Source;
 use crate::rig::Rig;

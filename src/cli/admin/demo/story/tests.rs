@@ -10,7 +10,7 @@ fn team() -> Configuration {
 }
 
 #[test]
-fn steps_are_chronological_and_refer_to_triggered_problems() {
+fn steps_are_in_chronological_and_causal_order() {
     let mut known: Vec<&Problem> = Vec::new();
     let mut last = 0;
     for step in STORY {
@@ -18,7 +18,7 @@ fn steps_are_chronological_and_refer_to_triggered_problems() {
         last = step.at;
         match step.action {
             StepAction::Trigger(problem) | StepAction::Storm(problem, _) => {
-                assert!(!known.contains(&problem), "{step:?} tells it twice");
+                assert!(!known.contains(&problem), "{step:?} triggers a problem that was already triggered");
                 known.push(problem);
             }
             StepAction::Acknowledge(_, problem)
@@ -31,7 +31,10 @@ fn steps_are_chronological_and_refer_to_triggered_problems() {
             | StepAction::ResolveManually(_, problem, _)
             | StepAction::Postmortem(problem)
             | StepAction::AwaitLevel(problem, _) => {
-                assert!(known.contains(&problem), "{step:?} comes before its beginning");
+                assert!(
+                    known.contains(&problem),
+                    "{step:?} refers to a problem that has not been triggered yet"
+                );
             }
             StepAction::Ping | StepAction::AwaitMissedPing | StepAction::HandOff(..) => {}
         }
@@ -39,7 +42,7 @@ fn steps_are_chronological_and_refer_to_triggered_problems() {
 }
 
 #[test]
-fn steps_match_the_team_configuration() {
+fn demo_steps_refer_only_to_configured_users_and_integrations() {
     let team = team();
     let services = team.services.unwrap();
     let key_of = |name: &str| {
@@ -68,13 +71,17 @@ fn demo_users_have_only_console_contact_methods() {
 }
 
 #[test]
-fn pace_scales_durations_down_to_a_minimum() {
+fn pace_scales_durations_but_never_below_their_minimum() {
     let mut team = team();
     Pace(20.0).apply(&mut team);
     let policies = team.escalation_policies.unwrap();
     assert_eq!(policies[0].levels[0].delay, DurationValue::Seconds(1), "30 s");
     assert_eq!(policies[0].levels[1].delay, DurationValue::Seconds(6), "2 min");
-    assert_eq!(team.heartbeats.unwrap()[0].period, Some(DurationValue::Seconds(10)), "no server takes less");
+    assert_eq!(
+        team.heartbeats.unwrap()[0].period,
+        Some(DurationValue::Seconds(10)),
+        "the heartbeat period should not drop below the server's minimum"
+    );
     assert_eq!(Pace(0.5).scale(Duration::from_secs(3)), Duration::from_secs(6));
     for (text, is_valid) in [("2", true), ("0.5", true), ("0", false), ("fast", false), ("-1", false)] {
         assert_eq!(pace(text).is_ok(), is_valid, "{text}");

@@ -21,7 +21,7 @@ fn healthy_server_passes_all_checks() {
 }
 
 #[test]
-fn a_backlog_is_a_warning_before_it_is_overdue() {
+fn backlog_that_is_not_yet_overdue_causes_only_a_warning() {
     let status = json!({"ready": true, "stages": [{"name": "notify", "oldest_undone_seconds": 12.0}]});
     assert_eq!(
         states(&status_findings(&read(&status).unwrap())),
@@ -30,7 +30,7 @@ fn a_backlog_is_a_warning_before_it_is_overdue() {
 }
 
 #[test]
-fn every_problem_in_the_status_is_reported() {
+fn every_problem_in_server_status_is_reported() {
     let status = json!({"ready": false, "why_not": ["the disk is full"], "hints": ["the clock is off"],
         "stages": [{"name": "notify", "oldest_undone_seconds": 61.0}, {"name": "incidents", "stopped": "because"}],
         "stores": [{"name": "doors", "url": "c", "error": "gone"}, {"name": "archive", "url": "c", "margin": 0},
@@ -54,7 +54,7 @@ fn every_problem_in_the_status_is_reported() {
 }
 
 #[test]
-fn provider_problem_is_a_failure_if_channel_has_no_fallback() {
+fn provider_problem_fails_the_check_only_when_no_fallback_exists() {
     let provider =
         |channel, name, problem: Option<&str>| json!({"channel": channel, "name": name, "problem": problem});
     let status = json!({"providers": [provider("email", "smtp://mx:25", Some("denied")), provider("sms", "a", None),
@@ -65,7 +65,7 @@ fn provider_problem_is_a_failure_if_channel_has_no_fallback() {
 }
 
 #[test]
-fn coverage_problems_fail_and_coverage_warnings_warn() {
+fn coverage_findings_keep_their_severity() {
     let check = json!({"problems": 1, "warnings": 1, "more": 2,
         "findings": [{"severity": "problem", "summary": "a gap"}, {"severity": "warning", "summary": "one mail only"}]});
     let found = states(&policy_findings(&read(&check).unwrap()))
@@ -92,7 +92,7 @@ fn clock_skew_is_reported_with_size_and_direction() {
 }
 
 #[test]
-fn a_database_risk_is_reported_once() {
+fn shared_database_risk_is_reported_once() {
     let store = |name| json!({"name": name, "url": "postgres://db/pd", "risk": "no synchronous standby"});
     let status = json!({"stores": [store("doors"), store("incidents"), store("notify"), store("archive")]});
     assert_eq!(states(&status_findings(&read(&status).unwrap())), [("store", State::Fail)]);

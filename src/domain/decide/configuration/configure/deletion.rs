@@ -1,6 +1,6 @@
-//! Deletes objects that are no longer desired. Rejects the whole command if one of them is in use: a service with open
-//! incidents, a schedule with current or future overrides, a team that owns something, a heartbeat with an open
-//! incident, or a running window.
+//! Deletes objects that are no longer in the desired configuration. The whole command is rejected if any of them is
+//! in use: a service with open incidents, a schedule with current or future overrides, a team that owns other
+//! objects, a heartbeat with an open incident, or an active maintenance window.
 
 use super::super::object;
 use crate::access::actor::Agent;
@@ -57,7 +57,8 @@ fn check_owns_nothing(draft: &Draft, id: TeamId) -> Result<(), Rejection> {
     errors.into_in_use()
 }
 
-/// Like the check in [`schedule::delete`], but names the policies, which that function's error message must not do.
+/// Rejects the deletion of a schedule that an escalation policy uses. [`schedule::delete`] has the same check, but
+/// its error message must not name the policies, whereas this message does.
 fn check_no_policy(draft: &Draft, id: ScheduleId) -> Result<(), Rejection> {
     let mut errors = Errors::default();
     for policy in draft.state.policies.referrers(id) {

@@ -32,7 +32,8 @@ pub(super) fn apply(draft: &mut Draft, by: Agent, desired: &DesiredHeartbeat) ->
     heartbeat::update(draft, by, existing.id, &change).map(|_| ())
 }
 
-/// Finds the heartbeat with the desired name, preferring the one that also has the desired key.
+/// Finds the heartbeat with the desired name. If several have that name, prefers the heartbeat with the desired
+/// key.
 fn find(draft: &Draft, desired: &DesiredHeartbeat) -> Option<Arc<Heartbeat>> {
     let by_key = draft.state.heartbeat_keys.get(&desired.key).and_then(|id| draft.state.heartbeats.get(id));
     let by_key = by_key.filter(|candidate| check::same_name(&candidate.name, &desired.name)).cloned();

@@ -1,5 +1,5 @@
-//! Applies desired configuration, which refers to objects by name. Each object is compared with the existing one, and
-//! only differences become facts.
+//! Applies the desired configuration, in which objects refer to each other by name. Each desired object is compared
+//! with the existing object, and facts are emitted only for the differences.
 
 mod deletion;
 mod heartbeat;
@@ -58,8 +58,8 @@ pub(crate) fn dry_run(
     let try_apply = |item: &Desired| {
         let checkpoint = draft.savepoint();
         let result = apply_one(draft, by, item).and_then(|()| object::check_references(draft, &checkpoint));
-        // Only changed objects are submitted, so only they need a newer storage format. Reporting that during the
-        // dry run keeps the real apply atomic.
+        // An unchanged object is not submitted, so it needs no newer storage format. The format is checked during
+        // the dry run so that the real apply does not fail partway through.
         let needed = if draft.changed_since(&checkpoint) { item.min_format() } else { format::FIRST };
         let result = result.and_then(|()| min_format::check(needed, draft.state.format));
         match result {

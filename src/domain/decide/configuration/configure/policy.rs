@@ -29,8 +29,8 @@ pub(super) fn apply(draft: &mut Draft, desired: &DesiredPolicy) -> Result<(), Re
     }
 }
 
-/// Builds one level. It keeps the ID of the existing level at the same index, which preserves the round-robin
-/// position.
+/// Builds one escalation level. Reuses the ID of the existing level at the same index, which preserves the
+/// round-robin position.
 fn level(
     draft: &Draft,
     old: Option<&EscalationRule>,

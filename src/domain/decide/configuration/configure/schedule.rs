@@ -75,7 +75,7 @@ fn layer_fields(
     })
 }
 
-/// Returns the layers that have not ended, lowest first.
+/// Returns the layers that have not ended, from the lowest layer to the highest.
 fn current_layers(schedule: &Schedule, now: Timestamp) -> impl Iterator<Item = &Layer> {
     schedule.layers.iter().filter(move |layer| layer.end.is_none_or(|end| end > now))
 }
@@ -109,7 +109,7 @@ fn update(draft: &mut Draft, old: &Arc<Schedule>, change: ScheduleChange) -> Res
         time_zone: change.time_zone.unwrap_or_else(|| old.time_zone.clone()),
         layers,
         overrides: Vec::new(),
-        // Files list teams by name, and applying one must not change the team order that Terraform set.
+        // Keep the team order that Terraform set. Applying a file, which lists teams by name, must not change it.
         team_order: old.team_order.clone(),
         created_at: old.created_at,
     };

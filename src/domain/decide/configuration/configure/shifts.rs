@@ -36,7 +36,8 @@ pub(super) fn apply(
         matches!(shift.on_call.by, OnCallSource::Override(_))
             && clip(shift.span, range).is_some_and(|span| !desired.has(span, shift.on_call.user))
     };
-    // An override that is hidden by others is harmless until one of those is removed.
+    // An outdated override is harmless while other overrides hide it, but removing those could expose it. So once
+    // any outdated override is visible, remove all of them from the range.
     if current.iter().any(is_stale) {
         for entry in &schedule.overrides {
             if clip(entry.span(), range).is_some_and(|span| !desired.has(span, entry.user)) {
@@ -48,8 +49,8 @@ pub(super) fn apply(
     let schedule = check::find::<Schedule>(draft, id)?;
     let current = draft.state.resolve_schedule(&schedule).shifts(range);
     let on_call = Assignments::new(current.iter().map(|shift| (shift.span, shift.on_call.user)));
-    // An override applies even during time off, so one that merely repeats the rotation would displace whoever
-    // covers for the user.
+    // Do not create an override that merely repeats the rotation. An override applies even during time off, so it
+    // would displace the person who is covering for the user.
     let scheduled = Assignments::new(
         current.iter().map(|shift| (shift.span, shift.on_call.instead_of.unwrap_or(shift.on_call.user))),
     );
@@ -100,7 +101,7 @@ fn span_of(shift: &NewOverride) -> Span {
     Span { start: shift.start, end: shift.end }
 }
 
-/// Who is on call when, in chronological order. Adjacent shifts of the same user are merged.
+/// The on-call user for each time span, in chronological order. Adjacent shifts of the same user are merged.
 struct Assignments(Vec<(Span, UserId)>);
 
 impl Assignments {

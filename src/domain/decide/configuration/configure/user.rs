@@ -87,9 +87,11 @@ fn update(draft: &mut Draft, existing: &User, desired: &DesiredUser) -> Result<(
 }
 
 impl User {
-    /// Returns the existing contact method that corresponds to `desired`, which is one of the methods `all_desired`
-    /// in a configuration file. This is the method with the same address. Failing that, it is the method with the
-    /// same type and label, whose address the file is changing.
+    /// Returns the existing contact method that corresponds to `desired`. `all_desired` is the user's full list of
+    /// contact methods in the configuration file.
+    ///
+    /// Methods are matched by address. If no address matches, they are matched by type and label, on the assumption
+    /// that the file is changing the address.
     pub fn method_described_by(
         &self,
         desired: &NewContactMethod,
@@ -135,7 +137,8 @@ fn set_method(
     user::update_method(draft, id, current.id, &change).map(|_| ())
 }
 
-/// Keeps the desired rules that already exist, deletes all other rules, and creates the missing ones.
+/// Reconciles the user's notification rules with `desired`. Web Push rules are left alone unless `desired` mentions
+/// their device.
 fn set_rules(draft: &mut Draft, id: UserId, desired: &[DesiredNotificationRule]) -> Result<(), Rejection> {
     let user = check::find::<User>(draft, id)?;
     let mut surplus: Vec<NotificationRule> = user.notification_rules.clone();

@@ -111,7 +111,7 @@ fn last_administrator_cannot_be_removed() {
             panic!("{operation:?}")
         };
         assert!(rejection.to_string().contains("`cid` is the last owner or admin"), "{rejection}");
-        // It is allowed on the server's own host, because a new token can be created there.
+        // The deletion is allowed from the server's own host, because a new token can be created there.
         let before = world.state.clone();
         assert_eq!(world.submit(None, operation), CommandResult::Done(CommandOutput::Changed));
         world.state = before;
@@ -135,7 +135,7 @@ fn changes_are_allowed_when_no_administrator_is_left() {
         CommandResult::Done(CommandOutput::Changed)
     );
     assert_eq!(world.submit(Some("ann"), role(eve, Role::User)), CommandResult::Done(CommandOutput::Changed));
-    // A token that never expires counts forever.
+    // An owner whose token never expires counts as an administrator indefinitely.
     world.submit(None, role(eve, Role::Owner));
     token(&mut world, Some(eve), None, None);
     assert_eq!(last_administrator(&world.state, world.now).unwrap().until, Timestamp::MAX);

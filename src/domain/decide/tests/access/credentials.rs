@@ -1,5 +1,5 @@
-//! Tests that the holder of a restricted token can never obtain more permissions or a longer lifetime than the
-//! token has.
+//! Tests against privilege escalation: the holder of a restricted token can never obtain a credential with more
+//! permissions or a longer lifetime than that token.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ use crate::on_call::schedule::FeedScope;
 use crate::on_call::schedule::changes::NewFeed;
 use crate::user::{Channel, Occasion, Role, Urgency};
 
-/// Prefix of every address at which the holder can read messages.
+/// Prefix of every address that the token holder controls.
 const OWN_ADDRESS: &str = "holder";
 
 #[derive(Clone, Copy, Debug)]
@@ -78,7 +78,8 @@ fn step() -> impl Strategy<Value = Step> {
         .prop_map(|(action, token, targets_other_user)| Step { action, token, targets_other_user })
 }
 
-/// All credentials obtained through one token of the admin `ann`. That token is the first in `tokens`.
+/// All credentials that were obtained, directly or indirectly, through one token of the admin `ann`. The original
+/// token comes first in `tokens`.
 struct Holder {
     world: World,
     tokens: Vec<TokenId>,
@@ -249,11 +250,14 @@ impl Holder {
         for expiry in token_expiries.chain(self.feeds.iter().map(|id| state.feeds[id].expires_at())) {
             prop_assert!(
                 root.expires_at.is_none_or(|limit| expiry.is_some_and(|at| at <= limit)),
-                "outlives the token"
+                "a derived token or feed should not outlive the root token"
             );
         }
         for id in &self.tokens {
-            prop_assert!(state.tokens[id].access(state) <= root.access(state), "has more permissions");
+            prop_assert!(
+                state.tokens[id].access(state) <= root.access(state),
+                "a derived token should not have more permissions than the root token"
+            );
         }
         Ok(())
     }
@@ -283,13 +287,13 @@ fn search_for_escalation(config: Config) -> Result<(), String> {
 }
 
 #[test]
-fn no_sequence_of_steps_exceeds_token_limits() {
+fn restricted_token_cannot_escalate_privileges() {
     search_for_escalation(Config { failure_persistence: None, ..Config::default() }).unwrap();
 }
 
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "release builds have no mutants")]
-fn search_detects_escalation_through_new_contact_method() {
+fn privilege_escalation_search_detects_injected_contact_method_bug() {
     mutants::set(Some(Mutant::AnyTokenAddsSignInMethod));
     let config =
         Config { failure_persistence: None, rng_seed: RngSeed::Fixed(1), cases: 1_000, ..Config::default() };

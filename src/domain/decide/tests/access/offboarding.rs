@@ -23,7 +23,7 @@ fn offboard(world: &World, name: &str, successor: Option<&str>) -> Operation {
 }
 
 #[test]
-fn current_on_call_user_stays_unless_offboarded() {
+fn offboarding_preserves_current_shift_of_other_users() {
     for (offboarded, successor, expected) in [
         ("ann", None, "bob cid bob cid"),
         ("cid", None, "bob ann bob ann"),
@@ -56,7 +56,7 @@ fn assignees(world: &World) -> String {
 }
 
 #[test]
-fn offboarding_only_assignee_pages_again() {
+fn offboarding_sole_assignee_retriggers_incident() {
     for (successor, paged) in [(None, "bob"), (Some("cid"), "cid")] {
         let mut world = world_with_rotation("policy @ops 30m; 1h trigger db; 61m ann ack 1");
         world.accepts(Some("eve"), offboard(&world, "ann", successor));
@@ -67,7 +67,7 @@ fn offboarding_only_assignee_pages_again() {
 }
 
 #[test]
-fn an_incident_keeps_escalating_after_a_successor_takes_over() {
+fn incident_keeps_escalating_after_successor_takes_over() {
     let mut world = world_with_rotation("policy ann,bob 30m / eve 30m; 1h trigger db");
     world.accepts(Some("eve"), offboard(&world, "ann", Some("cid")));
     assert_eq!(assignees(&world), "cid bob");
@@ -76,7 +76,7 @@ fn an_incident_keeps_escalating_after_a_successor_takes_over() {
 }
 
 #[test]
-fn incident_assigned_through_team_is_handed_over() {
+fn offboarding_hands_over_incident_assigned_through_team() {
     for (successor, assigned) in [(None, "bob"), (Some("cid"), "bob cid")] {
         let mut world =
             world_with_rotation("team dba ann,bob; policy +dba 30m; 1h trigger db; 61m ann ack 1");
@@ -86,7 +86,7 @@ fn incident_assigned_through_team_is_handed_over() {
 }
 
 #[test]
-fn sole_target_of_level_needs_successor_who_is_notified() {
+fn offboarding_requires_successor_when_user_is_only_target_on_level() {
     let mut world = world_with_rotation("policy ann 30m / ann,cid 30m; override ops ann 12h 14h");
     world.rejects(
         Some("eve"),

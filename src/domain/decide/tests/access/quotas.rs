@@ -40,7 +40,7 @@ fn feed(user: UserId, number: u64) -> Operation {
 }
 
 #[test]
-fn calendars_tokens_and_feeds_have_a_quota_per_user() {
+fn calendars_tokens_and_feeds_have_per_user_quotas() {
     for (create, quota) in [(calendar as fn(UserId, u64) -> Operation, 50), (token, 100), (feed, 50)] {
         let mut world = World::new();
         let ann = world.user("ann");
@@ -53,7 +53,7 @@ fn calendars_tokens_and_feeds_have_a_quota_per_user() {
 }
 
 #[test]
-fn ended_overrides_do_not_block_new_ones() {
+fn expired_overrides_do_not_block_new_ones() {
     let mut world = World::new();
     let schedule = world.schedule_id("nobody");
     let user = world.user("ann");

@@ -1,4 +1,4 @@
-//! Tests of the limits that the rules put on sign-in codes and sessions, regardless of what the API lets through.
+//! Tests of the limits that the rules enforce on sign-in codes and sessions, independently of the API's own checks.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ fn redeem(world: &mut World, nonce: u64, proof: Proof) -> Operation {
 }
 
 #[test]
-fn code_works_once_with_matching_proof_until_it_expires() {
+fn code_is_single_use_and_requires_matching_proof() {
     let minutes = Duration::from_mins;
     for (kind, right, wrong, lifetime) in [
         (CodeKind::Shown, Proof::Typed, Proof::Terminal, minutes(10)),
@@ -46,7 +46,7 @@ fn code_works_once_with_matching_proof_until_it_expires() {
 }
 
 #[test]
-fn code_guessing_is_rate_limited_and_warns_once() {
+fn code_guessing_is_rate_limited_and_user_is_warned_once() {
     let mut world = World::new();
     for minute in 0..24 * 60 {
         issue(&mut world, minute, CodeKind::Sent(CodeChannel::Email));
@@ -60,7 +60,7 @@ fn code_guessing_is_rate_limited_and_warns_once() {
 }
 
 #[test]
-fn least_recently_used_session_is_evicted() {
+fn oldest_session_is_evicted_when_session_limit_is_exceeded() {
     let mut world = World::new();
     let first = world.now;
     let ann = world.user("ann");

@@ -1,4 +1,4 @@
-//! Tests of service orchestrations, and of the storage format that they and related objects need.
+//! Tests of service orchestrations, including the storage format that orchestrations and related objects require.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,7 +51,7 @@ fn notes(world: &mut World, summary: &str) -> String {
 }
 
 #[test]
-fn first_match_in_each_set_applies_otherwise_catch_all() {
+fn first_matching_rule_wins_and_catch_all_applies_otherwise() {
     let mut world = World::new();
     let mut disabled = rule(&[], note("disabled"));
     disabled.rule.disabled = true;
@@ -78,7 +78,7 @@ fn first_match_in_each_set_applies_otherwise_catch_all() {
 }
 
 #[test]
-fn a_rule_that_cannot_be_evaluated_does_not_fall_through_to_suppression() {
+fn rule_evaluation_error_does_not_fall_through_to_suppression() {
     let mut world = World::new();
     let mut failing = rule(&[], Actions::default());
     failing.rule.condition = Some(Condition::new("summary + 1 > 2"));
@@ -90,7 +90,7 @@ fn a_rule_that_cannot_be_evaluated_does_not_fall_through_to_suppression() {
 }
 
 #[test]
-fn data_unknown_to_previous_release_is_rejected_during_upgrade() {
+fn operations_needing_newer_format_are_rejected_until_store_is_upgraded() {
     let mut world = World::new();
     world.state.format = format::PREVIOUS;
     let subteam = TeamChange { parent: Some(None), ..TeamChange::default() };

@@ -1,4 +1,4 @@
-//! Tests that a trigger that cannot be processed still pages someone.
+//! Tests that an unprocessable trigger still pages someone.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +32,7 @@ fn pages(world: &mut World, input: Input) -> Vec<String> {
 }
 
 #[test]
-fn each_alert_pages_the_on_call_user_once_with_its_summary() {
+fn each_quarantined_alert_pages_once_with_its_summary() {
     let mut world = World::new();
     assert_eq!(pages(&mut world, Input::Poison(failed_trigger("disk full"))), ["ann: disk full"]);
     assert!(pages(&mut world, Input::Poison(failed_trigger("disk full"))).is_empty());
@@ -40,7 +40,7 @@ fn each_alert_pages_the_on_call_user_once_with_its_summary() {
 }
 
 #[test]
-fn last_resort_is_paged_when_service_cannot_be_used() {
+fn last_resort_is_paged_when_event_cannot_be_routed_to_service() {
     let mut world = World::new();
     let failed_twice = Poison { needs_last_resort: true, ..failed_trigger("disk full") };
     assert_eq!(pages(&mut world, Input::Poison(failed_twice)), ["eve: disk full"]);
@@ -53,7 +53,7 @@ fn last_resort_is_paged_when_service_cannot_be_used() {
 }
 
 #[test]
-fn an_oversized_address_from_an_older_release_is_skipped() {
+fn oversized_address_from_older_release_is_skipped() {
     let mut world = World::new();
     let ann = Arc::clone(&world.state.users[&world.user("ann")]);
     let method = ContactMethod { address: sealed(&"x".repeat(300_000)), ..ann.contact_methods[0].clone() };

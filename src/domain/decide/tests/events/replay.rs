@@ -1,4 +1,5 @@
-//! Tests of events that are replayed from an outage buffer, after later events from other servers.
+//! Tests of events that are replayed from an outage buffer after newer events from other servers have been
+//! processed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,8 +39,8 @@ fn after_an_outage() -> World {
     world
 }
 
-/// Decides the events in order. Each is an intake, an action (`trigger` or `resolve`), and its arrival time in
-/// seconds since the outage began.
+/// Decides the events in order. Each tuple holds an intake, an action (`trigger` or `resolve`), and the event's
+/// arrival time in seconds since the outage began.
 fn decide_events(world: &mut World, events: &[(u128, &str, u64)]) {
     for (intake, action, second) in events {
         let action: EventAction = action.parse().unwrap();
@@ -49,7 +50,7 @@ fn decide_events(world: &mut World, events: &[(u128, &str, u64)]) {
 }
 
 #[test]
-fn replayed_resolve_closes_only_alerts_certainly_triggered_earlier() {
+fn replayed_resolve_closes_alert_only_if_clearly_later_than_trigger() {
     for (events, is_open) in [
         (&[(REPLAY_A, "trigger", 10), (REPLAY_A, "resolve", 11)][..], false),
         (&[(LIVE, "trigger", 10), (REPLAY_A, "resolve", 13)], false),
@@ -71,7 +72,7 @@ fn replayed_resolve_closes_only_alerts_certainly_triggered_earlier() {
 }
 
 #[test]
-fn acknowledged_alert_that_refired_across_servers_pages_again() {
+fn acknowledged_alert_pages_again_after_refiring_on_another_server() {
     for (acknowledged_at, status) in [(20, Status::Triggered), (100, Status::Acknowledged)] {
         let mut world = after_an_outage();
         decide_events(&mut world, &[(LIVE, "trigger", 10)]);
@@ -87,7 +88,7 @@ fn acknowledged_alert_that_refired_across_servers_pages_again() {
 }
 
 #[test]
-fn only_long_buffered_alert_delays_page_to_await_resolve() {
+fn first_page_is_delayed_only_for_long_buffered_alerts() {
     for (intake, age, delay) in [(REPLAY_A, 60, 10), (REPLAY_A, 5, 0), (LIVE, 60, 0)] {
         let mut world = after_an_outage();
         let trigger = world.event(EventAction::Trigger, "disk", intake, Duration::from_secs(age));
@@ -95,12 +96,16 @@ fn only_long_buffered_alert_delays_page_to_await_resolve() {
             Fact::UserPaged(paged) => Some(paged.steps[0].due),
             _ => None,
         });
-        assert_eq!(due, Some(world.now.plus(Duration::from_secs(delay))), "door {intake}, {age} s old");
+        assert_eq!(
+            due,
+            Some(world.now.plus(Duration::from_secs(delay))),
+            "wrong due time for an event from intake {intake} that is {age} s old"
+        );
     }
 }
 
 #[test]
-fn repeats_replayed_after_resolve_create_one_resolved_incident() {
+fn duplicate_triggers_replayed_after_resolve_create_one_resolved_incident() {
     let mut world = after_an_outage();
     decide_events(&mut world, &[(REPLAY_B, "resolve", 60)]);
     let unrelated = world.event(EventAction::Resolve, "other", LIVE, Duration::ZERO);
@@ -116,7 +121,7 @@ fn repeats_replayed_after_resolve_create_one_resolved_incident() {
 }
 
 #[test]
-fn replayed_trigger_does_not_revive_user_resolved_incident() {
+fn replayed_trigger_does_not_reopen_manually_resolved_incident() {
     let mut world = after_an_outage();
     decide_events(&mut world, &[(LIVE, "trigger", 10)]);
     let resolve =
@@ -126,11 +131,14 @@ fn replayed_trigger_does_not_revive_user_resolved_incident() {
     assert_eq!(world.state.incidents_total, 1);
 
     decide_events(&mut world, &[(REPLAY_A, "trigger", OUTAGE.as_secs() - 1)]);
-    assert_eq!(world.state.incidents_total, 2, "this one may have arrived after the user's resolve");
+    assert_eq!(
+        world.state.incidents_total, 2,
+        "a trigger that may have arrived after the manual resolve should open a new incident"
+    );
 }
 
 #[test]
-fn outage_page_is_logged_once_and_counts_as_first_page() {
+fn page_sent_during_outage_is_logged_once_and_counts_as_first_page() {
     let mut world = after_an_outage();
     decide_events(
         &mut world,

@@ -22,18 +22,19 @@ fn event(world: &mut World, sent_as: u128, action: EventAction, key: &str, intak
 }
 
 #[test]
-fn retried_event_is_applied_once_across_intakes() {
+fn event_retried_through_different_intakes_is_applied_only_once() {
     let mut world = World::new();
     let first = event(&mut world, 1, EventAction::Trigger, "k", 1);
     world.decide(&[first]);
     let close = event(&mut world, 2, EventAction::Resolve, "k", 1);
     world.decide(&[close]);
     assert_eq!((world.state.incidents_total, world.state.open_alerts.len()), (1, 0));
-    // Retry the trigger a day later, twice in one batch, once through another intake. The alert stays resolved.
+    // Retry the trigger a day later, twice in one batch and through two different intakes. The alert stays
+    // resolved.
     world.now = world.now.plus(Duration::from_secs(24 * 60 * 60));
     let retry = [1, 2].map(|intake| event(&mut world, 1, EventAction::Trigger, "k", intake));
     assert!(matches!(world.decide(&retry)[..], [Fact::EventsUnapplied(_)]));
-    // It also stays resolved after a restart from a snapshot.
+    // The alert also stays resolved after a restart from a snapshot.
     world.state = snapshot::restore(snapshot::records(&world.state));
     let retry = event(&mut world, 1, EventAction::Trigger, "k", 3);
     assert!(matches!(world.decide(&[retry])[..], [Fact::EventsUnapplied(_)]));
@@ -43,7 +44,7 @@ fn retried_event_is_applied_once_across_intakes() {
 }
 
 #[test]
-fn seen_events_are_bounded_by_count_and_age() {
+fn idempotency_keys_are_bounded_by_count_and_age() {
     let mut world = World::new();
     let mut record = |sent_as: usize, at| {
         let sent_as = Uuid::from_u128(sent_as as u128);

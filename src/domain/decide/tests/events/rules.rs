@@ -11,7 +11,7 @@ use crate::id::ServiceId;
 use crate::incident::LogEntryKind;
 
 #[test]
-fn rules_suppress_drop_or_pass_events() {
+fn event_rule_suppresses_or_drops_only_matching_triggers() {
     check(
         "rule noise if severity == 'info' then suppress; 0m trigger a severity=info; 1m trigger b; 2h",
         "0m: #1 opened, #1 noise: suppressed, #1 suppressed
@@ -40,7 +40,7 @@ fn rules_suppress_drop_or_pass_events() {
 }
 
 #[test]
-fn a_suppressed_alert_that_gets_worse_pages() {
+fn suppressed_alert_pages_when_severity_increases() {
     check(
         "rule mild if severity != 'critical' then suppress; \
          0m trigger a severity=warning; 1m trigger a severity=warning; 2m trigger a severity=critical",
@@ -63,7 +63,8 @@ fn paused_alert_pages_only_if_still_firing() {
          3m: #1 repeated 1
          5m: #1 released (StillFiring), #1 level 1 ann, page ann",
     );
-    // The pause starts when the event was accepted, so a backlog does not wait again.
+    // The pause counts from when the event was accepted, so an event that was delayed by a backlog is not delayed
+    // again.
     check("auto-pause 5m; 9m trigger a late=6m", "9m: #1 opened, #1 level 1 ann, page ann");
     // An acknowledged incident is not released.
     check(
@@ -90,7 +91,7 @@ fn rules_apply_in_order_and_see_earlier_changes() {
     let incident = world.state.incidents.values().next().unwrap();
     let alert = &incident.alerts[0];
     assert_eq!((incident.title.as_ref(), incident.urgency.as_str()), ("S", "low"));
-    assert_eq!(alert.digest.summary.as_ref(), "k is broken", "the digest stays as it was received");
+    assert_eq!(alert.digest.summary.as_ref(), "k is broken", "rules should not modify the received digest");
     assert_eq!(alert.digest.severity, Severity::Critical);
     assert_eq!((alert.summary(), alert.severity()), ("S", Severity::Info));
     assert_eq!(alert.amended.as_ref().unwrap().class.as_deref(), Some("x"));
@@ -100,7 +101,7 @@ fn rules_apply_in_order_and_see_earlier_changes() {
 }
 
 #[test]
-fn global_rule_routes_event_to_target_service() {
+fn global_rule_can_route_event_to_another_service() {
     let start = "service db cid; global db if source is startingwith('db-') then route db; \
                  global last then note not reached; rule own then severity info; ";
     check(
@@ -141,7 +142,7 @@ fn global_rule_routes_event_to_target_service() {
 }
 
 #[test]
-fn events_deduplicate_on_rewritten_dedup_key() {
+fn events_are_deduplicated_by_rewritten_dedup_key() {
     check(
         "rule host if custom_details.host is defined then set dedup_key=host/{{ custom_details.host }}; \
          0m trigger a host=h1; 1m trigger b host=h1; 2m resolve b host=h1; 3m trigger c; 4m resolve c host=h9",
@@ -154,7 +155,7 @@ fn events_deduplicate_on_rewritten_dedup_key() {
 }
 
 #[test]
-fn failing_rule_is_skipped_and_counted() {
+fn rule_that_fails_to_evaluate_is_skipped_and_failure_is_counted() {
     check(
         "rule odd if summary + 1 == 2 then suppress; rule empty then set source={{ custom_details.none }}; 0m trigger a",
         "0m: #1 opened, #1 level 1 ann, empty failed 1, odd failed 1, page ann",
@@ -166,7 +167,7 @@ fn failing_rule_is_skipped_and_counted() {
 }
 
 #[test]
-fn invalid_rule_is_rejected_with_name_and_position() {
+fn error_for_invalid_rule_includes_its_name_and_position() {
     let mut world = World::new();
     let mut check = |text: &str, expected: &str| {
         let good = rule(&world, "good then suppress");
@@ -187,7 +188,7 @@ fn invalid_rule_is_rejected_with_name_and_position() {
         "bad then pause 48h",
         "event_rules[1] (`bad`).actions.pause must be between 1 and 86400 seconds (got 172800)",
     );
-    assert!(world.state.rules.is_empty(), "nothing half applied");
+    assert!(world.state.rules.is_empty(), "a rejected change should not be partially applied");
 }
 
 #[test]

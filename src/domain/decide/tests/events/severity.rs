@@ -15,9 +15,9 @@ const LOW: &str = "0m: #1 opened, #1 level 1 ann, page ann (low)";
 const RAISED: &str = "#1 is high, pages of #1 called back, page ann";
 
 #[test]
-fn more_severe_repeat_pages_again() {
+fn repeated_alert_pages_again_when_severity_increases() {
     for (events, expected) in [
-        // It pages only once, because the second repeat is no more severe than the first.
+        // The incident pages again only once, because the second repeat is no more severe than the first.
         (
             "5m trigger db severity=critical; 6m trigger db severity=critical",
             format!("5m: #1 repeated 1, {RAISED}\n6m: #1 repeated 1"),
@@ -58,7 +58,7 @@ fn more_severe_repeat_pages_again() {
 }
 
 #[test]
-fn more_severe_grouped_alert_pages_again() {
+fn incident_pages_again_when_more_severe_alert_joins_its_group() {
     check(
         "severity-based; group time; 0m trigger a severity=warning; 1m trigger b severity=critical; \
          2m trigger c severity=critical; 3m trigger a severity=critical",
@@ -76,7 +76,7 @@ fn more_severe_grouped_alert_pages_again() {
 }
 
 #[test]
-fn urgency_is_unchanged_unless_severity_based() {
+fn severity_affects_urgency_only_on_severity_based_services() {
     check(
         "0m trigger db severity=warning; 1m ann urgency 1 low; 2m trigger db severity=critical",
         "0m: #1 opened, #1 level 1 ann, page ann\n1m: #1 is low\n2m: #1 repeated 1",
@@ -89,7 +89,7 @@ fn urgency_is_unchanged_unless_severity_based() {
 }
 
 #[test]
-fn raised_urgency_notifies_acknowledger_once_without_retriggering() {
+fn acknowledger_gets_one_reminder_when_urgency_is_raised() {
     let acknowledged = format!("{LOW}\n1m: #1 acknowledged\n");
     let start = "severity-based; 0m trigger db severity=warning; 1m bob ack 1; ";
     check(
@@ -113,7 +113,7 @@ fn raised_urgency_notifies_acknowledger_once_without_retriggering() {
 }
 
 #[test]
-fn undoing_acknowledgment_pages_if_severity_increased() {
+fn undoing_acknowledgment_sends_new_page_if_severity_increased() {
     let scenario = "severity-based; 0m trigger db severity=warning; 0m page 1 reached; 1m ann ack 1; ";
     let acknowledged = format!("{LOW}\n1m: #1 acknowledged\n");
     check(
@@ -191,7 +191,7 @@ fn raised_urgency_restarts_exhausted_escalation() {
 }
 
 #[test]
-fn reopening_trigger_can_raise_urgency() {
+fn trigger_that_reopens_incident_can_raise_its_urgency() {
     check(
         "severity-based; reopen 10m; 0m trigger db severity=warning; 1m resolve db; 2m trigger db severity=critical",
         &format!(
@@ -202,7 +202,7 @@ fn reopening_trigger_can_raise_urgency() {
 }
 
 #[test]
-fn alert_takes_highest_severity_and_keeps_user_title() {
+fn alert_keeps_highest_severity_without_overwriting_user_title() {
     let (mut world, _) = run("severity-based; rule title if severity == 'warning' then set summary=S; \
          0m trigger db severity=warning; 1m trigger db severity=critical; 2m trigger db severity=info");
     let incident =
@@ -288,7 +288,7 @@ proptest! {
     }
 
     #[test]
-    fn only_users_lower_urgency(
+    fn urgency_is_never_lowered_automatically(
         set_up in set_up(),
         steps in proptest::collection::vec(
             (0..6u64, prop_oneof![4 => step(), 1 => Just("bob urgency 1 low".to_owned())]), 0..24

@@ -1,5 +1,5 @@
-//! Tests of event ordering supplied by alert sources, of titles that track an alert's state, and of the record of
-//! events that had no effect.
+//! Tests of the event order that alert sources supply, of titles that track an alert's state, and of how events
+//! with no effect are recorded.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,7 +48,7 @@ fn open(world: &World) -> Vec<bool> {
 }
 
 #[test]
-fn stale_events_are_ignored_and_ambiguous_ones_page() {
+fn source_order_discards_only_clearly_stale_events() {
     for (scenario, expected) in [
         ("+p1 -p1..2 +p3 -p1..2", &[false, true][..]),
         ("+p3 -p1", &[true]),
@@ -115,7 +115,7 @@ fn source_order_takes_precedence_over_intake_clocks() {
 }
 
 #[test]
-fn a_trigger_that_arrived_before_the_resolve_of_its_period_opens_nothing() {
+fn trigger_read_after_its_own_resolve_opens_no_incident() {
     let mut world = World::new();
     let batch = [
         event(&mut world, "-p1..2", 1, Duration::ZERO),
@@ -126,7 +126,7 @@ fn a_trigger_that_arrived_before_the_resolve_of_its_period_opens_nothing() {
 }
 
 #[test]
-fn title_tracks_alert_state_until_user_sets_it() {
+fn incident_title_follows_alert_until_user_renames_it() {
     let mut world = World::new();
     let send = |world: &mut World, summary: &str, severity, run: Option<u64>| {
         let Input::Event(mut event) = world.event(EventAction::Trigger, "k", 1, Duration::ZERO) else {
@@ -156,7 +156,7 @@ fn title_tracks_alert_state_until_user_sets_it() {
 }
 
 #[test]
-fn unapplied_events_keep_reason_and_are_evicted_per_kind() {
+fn unapplied_events_are_recorded_up_to_limit_per_kind() {
     let mut world = World::new();
     let rules = vec![rule(&world, "noise if dedup_key == 'noise' then drop")];
     world.submit(None, Operation::SetRules { scope: RuleScope::Global, rules });

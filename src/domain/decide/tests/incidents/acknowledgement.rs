@@ -101,7 +101,7 @@ fn resumed_snooze_keeps_assignee_and_adds_no_acknowledgment() {
 }
 
 #[test]
-fn a_snooze_that_has_ended_does_not_silence_a_reopened_incident() {
+fn snooze_that_has_ended_does_not_silence_reopened_incident() {
     for steps in [
         "1m ann snooze 1 5m; 5m resolve db",
         "1m ann snooze 1 1h; 5m ann resolve 1",
@@ -113,7 +113,7 @@ fn a_snooze_that_has_ended_does_not_silence_a_reopened_incident() {
 }
 
 #[test]
-fn bulk_snooze_is_all_or_nothing() {
+fn bulk_snooze_is_atomic() {
     check(
         "0m trigger a + trigger b; 1m resolve b; 2m ann snooze 1,2 1h; 3m ann snooze 1 1h",
         "0m: #1 opened, #1 level 1 ann, #2 opened, #2 level 1 ann, page ann, page ann
@@ -129,7 +129,7 @@ fn bulk_snooze_is_all_or_nothing() {
 }
 
 #[test]
-fn acknowledgers_are_reminded_until_resolved() {
+fn acknowledgers_are_reminded_until_incident_is_resolved() {
     check(
         "reminders 20m; 0m trigger db; 5m ann ack 1; 50m; 51m bob ack 1; 75m; 80m ann resolve 1; 3h",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -153,7 +153,7 @@ fn acknowledgers_are_reminded_until_resolved() {
 }
 
 #[test]
-fn acknowledgment_timeout_retriggers_and_stops_reminders() {
+fn acknowledgment_timeout_retriggers_incident_and_stops_reminders() {
     check(
         "ack-timeout 30m; reminders 20m; 0m trigger db; 5m ann ack 1; 70m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -191,13 +191,13 @@ fn at_the_end_of_a_shift(scenario: &str, acknowledger: &str, next_on_call: &str)
 }
 
 #[test]
-fn acknowledged_work_is_handed_over_at_the_end_of_the_shift() {
+fn shift_end_hands_over_incident_only_if_enabled_and_assignee_goes_off_call() {
     let handed_over = |scenario: &str, acknowledger: &str, next_on_call: &str| {
         at_the_end_of_a_shift(scenario, acknowledger, next_on_call).0
     };
     assert_eq!(handed_over("hand-over; 0m trigger db; 5m", "ann", "bob"), "bob");
-    // There is no handover if ann is on call again, if the service has handovers disabled, or if cid was assigned
-    // manually.
+    // There is no handover if ann also has the next shift, if the service has handovers disabled, or if cid was
+    // assigned manually.
     assert_eq!(handed_over("hand-over; 0m trigger db; 5m", "ann", "ann"), "");
     assert_eq!(handed_over("0m trigger db; 5m", "ann", "bob"), "");
     assert_eq!(handed_over("hand-over; 0m trigger db; 4m ann assign 1 cid; 5m", "cid", "bob"), "");
@@ -266,8 +266,8 @@ fn trigger_within_reopen_window_reopens_incident() {
 }
 
 #[test]
-fn urgency_follows_support_hours_and_rises_when_they_start() {
-    // The scenario begins at 01:00 in Berlin, seven hours before the support hours.
+fn urgency_follows_support_hours() {
+    // The scenario begins at 01:00 Berlin time, seven hours before support hours start.
     check(
         "hours 8 17; policy ann 20h; 0m trigger db; 7h; 8h trigger other; 17h trigger third",
         "0m: #1 opened, #1 level 1 ann, page ann (low)

@@ -5,7 +5,7 @@ use crate::evolve::snapshot;
 use crate::id::IncidentNumber;
 
 #[test]
-fn merge_with_held_incident_never_silences_a_page() {
+fn merging_with_held_incident_never_silences_active_incident() {
     // Merging a held incident into one that is paging drops the hold.
     check(
         "rule flap if component == 'link' then pause 5m; 0m trigger a; 1m trigger b component=link; \
@@ -72,7 +72,7 @@ fn merge_with_held_incident_never_silences_a_page() {
 }
 
 #[test]
-fn undo_restores_hold() {
+fn undo_puts_previously_held_incident_back_on_hold() {
     check(
         "auto-pause 5m; 0m trigger a; 1m ann ack 1; 2m ann undo; 6m",
         "0m: #1 opened, #1 paused until 5m
@@ -111,7 +111,7 @@ fn undo_restores_hold() {
 }
 
 #[test]
-fn undoing_merge_restores_holds() {
+fn undoing_merge_puts_previously_held_incidents_back_on_hold() {
     // The source is paused again.
     check(
         "rule flap if component == 'link' then pause 5m; 0m trigger a; 0m page 1 reached; \
@@ -147,7 +147,7 @@ fn undoing_merge_restores_holds() {
 }
 
 #[test]
-fn merge_moves_group_and_undo_restores_it() {
+fn merge_moves_alert_group_to_target_and_undo_moves_it_back() {
     let start = "group all source 1h; 0m trigger a source=s; 1m trigger b source=t; 2m trigger c source=t; ";
     let merged = "0m: #1 opened, #1 level 1 ann, page ann
                 1m: #2 opened, #2 level 1 ann, page ann
@@ -157,7 +157,7 @@ fn merge_moves_group_and_undo_restores_it() {
         &format!("{start} 3m ann merge 1 2; 4m trigger d source=t; 5m resolve b; 6m trigger e source=s"),
         &format!("{merged}\n4m: d joined #1\n5m: #1 alert over\n6m: e joined #1"),
     );
-    // Alerts that joined the target in the meantime stay there. Later ones join the restored incident.
+    // Alerts that joined the target in the meantime stay there. Later alerts join the restored incident.
     check(
         &format!(
             "{start} 3m ann merge 1 2; 4m trigger d source=t; 5m ann undo; 6m trigger e source=t; 7m resolve d"
@@ -201,7 +201,7 @@ fn undoing_merge_is_rejected_if_dedup_key_is_taken() {
 }
 
 #[test]
-fn grouping_never_extends_an_alerts_hold() {
+fn joining_a_group_never_extends_a_hold() {
     // The joining alert is not paused by any rule.
     check(
         "group time; rule flap if component == 'link' then pause 5m; 0m trigger a component=link; 1m trigger b; 6m",
@@ -244,7 +244,7 @@ fn grouping_never_extends_an_alerts_hold() {
 }
 
 #[test]
-fn window_holds_only_incidents_that_start_during_it() {
+fn maintenance_holds_only_incidents_opened_during_window() {
     // An incident that was snoozed before the window pages again when the snooze expires.
     check(
         "window 10m 30m; 0m trigger a; 1m ann snooze 1 14m; 40m",
@@ -252,14 +252,14 @@ fn window_holds_only_incidents_that_start_during_it() {
          1m: #1 acknowledged, #1 snoozed until 15m
          15m: #1 triggered again, #1 level 1 ann, page ann",
     );
-    // So does an incident that was snoozed during the window.
+    // An incident that was snoozed during the window also pages again when the snooze expires.
     check(
         "window 10m 30m; 11m trigger a; 12m ann snooze 1 28m; 41m",
         "11m: #1 opened, #1 in maintenance until 30m
          12m: #1 acknowledged, #1 snoozed until 40m
          40m: #1 triggered again, #1 level 1 ann, page ann",
     );
-    // An incident that is reopened in the window is held by it.
+    // An incident that is reopened during the window is held.
     check(
         "reopen 30m; window 10m 30m; 0m trigger a; 5m resolve a; 15m trigger a; 31m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -285,7 +285,7 @@ fn window_holds_only_incidents_that_start_during_it() {
 }
 
 #[test]
-fn a_window_holds_an_alert_only_while_its_events_match() {
+fn maintenance_window_holds_alert_only_while_its_events_match_condition() {
     for (condition, repeat, pages) in [
         ("severity == 'warning'", "severity=critical stage=test", true),
         ("custom_details.stage == 'test'", "severity=critical stage=test", false),
@@ -301,7 +301,7 @@ fn a_window_holds_an_alert_only_while_its_events_match() {
 }
 
 #[test]
-fn a_snooze_covers_every_alert_of_an_incident_that_flaps() {
+fn snooze_covers_all_alerts_of_flapping_incident() {
     let start = "group all source 1m; 0m trigger a source=s + trigger b source=s; 1m ann snooze 1 8h";
     for (setup, steps, pages) in [
         ("reopen 1h;", "5m resolve a + resolve b; 10m trigger a source=s + trigger b source=s", false),
@@ -322,7 +322,7 @@ fn a_snooze_covers_every_alert_of_an_incident_that_flaps() {
 }
 
 #[test]
-fn window_holds_missed_heartbeat() {
+fn maintenance_window_holds_incident_for_missed_heartbeat() {
     // The heartbeat recovers before the window ends, so no one is paged.
     check(
         "heartbeat job 10m 5m; window 10m 40m; 0m ping job; 20m ping job; 25m",
@@ -377,9 +377,9 @@ fn schedule_change_during_escalation_applies_from_next_level() {
 }
 
 #[test]
-fn acknowledged_incident_follows_on_call_change() {
-    // An override that starts now takes over the incident immediately, and a later one takes over when it starts.
-    // An override for the current assignee causes no handover.
+fn acknowledged_incident_is_handed_over_on_schedule_change() {
+    // An override that starts now causes an immediate handover, and a future override causes a handover when it
+    // starts. An override for the current assignee causes no handover.
     let start = "schedule ops ann,bob 1h; policy @ops 30m; hand-over; 0m trigger a; 1m ann ack 1; ";
     let acknowledged =
         "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to ann\n1m: #1 acknowledged\n";
@@ -412,8 +412,8 @@ fn acknowledged_incident_follows_on_call_change() {
     ] {
         check(&format!("{start} 5m set {change}"), &format!("{acknowledged}5m: {expected}"));
     }
-    // A change to another schedule has no effect. No change has any effect while the service has handovers
-    // disabled.
+    // A change to another schedule has no effect. While the service has handovers disabled, even a change to its
+    // own schedule has no effect.
     check(&format!("schedule web ann 1h; {start} 5m set override web cid 5m 20m; 6m"), acknowledged);
     check(
         "schedule ops ann,bob 1h; policy @ops 30m; 0m trigger a; 1m ann ack 1; 5m set override ops cid 5m 20m; \
@@ -443,7 +443,8 @@ fn round_robin_over_schedules_respects_overrides() {
          3m: handoff to ann, #4 opened, #4 level 1 bob (bob by web), page bob
          4m: #5 opened, #5 level 1 ann (ann by ops), page ann",
     );
-    // Responders keep their incidents while they are on call, even if another target is next.
+    // Responders keep their incidents while they are on call, even if it is another target's turn in the round
+    // robin.
     check(
         "schedule ops ann 10h; schedule web bob 10h; policy rr:@ops,@web 30m / eve 30m; hand-over; \
          0m trigger a; 1m ann ack 1; 2m set override web cid 2m 20m; 3m set override ops cid 3m 20m; 4m",

@@ -36,7 +36,7 @@ pub(crate) fn assert_rejected(world: &mut World, operation: Operation, expected:
         command_records: before.command_records.clone(),
         ..world.state.clone()
     };
-    assert_eq!(unchanged, before, "a rejection left something behind");
+    assert_eq!(unchanged, before, "a rejected command should not change the state");
 }
 
 #[track_caller]
@@ -60,7 +60,7 @@ pub(crate) fn new_incident(world: &World) -> NewIncident {
 }
 
 #[test]
-fn bootstrap_runs_once_and_first_event_pages() {
+fn bootstrap_runs_once_and_creates_working_defaults() {
     let mut world = World::new();
     assert_rejected(&mut world, Operation::Bootstrap(Box::new(bootstrap())), "is already set up");
     let eve = world.user("eve");
@@ -89,7 +89,7 @@ fn commands_are_rejected_before_bootstrap() {
 }
 
 #[test]
-fn repeated_command_is_decided_once() {
+fn retried_command_is_executed_only_once() {
     let mut world = World::new();
     let operation =
         Operation::CreateIncident(Box::new(NewIncident { incident_key: None, ..new_incident(&world) }));
@@ -160,7 +160,7 @@ fn manual_incidents_are_validated_and_deduplicated() {
 }
 
 #[test]
-fn bulk_update_is_all_or_nothing() {
+fn bulk_update_is_atomic() {
     let mut world = World::new();
     for _ in 0..2 {
         let new = NewIncident { incident_key: None, ..new_incident(&world) };
@@ -196,7 +196,7 @@ fn bulk_update_is_all_or_nothing() {
 }
 
 #[test]
-fn changing_policy_starts_at_its_first_level() {
+fn changing_policy_restarts_escalation_at_first_level() {
     let mut world = World::new();
     let other = PolicyChange {
         name: Some("other".into()),
@@ -220,7 +220,7 @@ fn changing_policy_starts_at_its_first_level() {
 }
 
 #[test]
-fn notes_can_be_added_and_alerts_resolved() {
+fn note_and_alert_commands_are_validated_and_applied() {
     let mut world = World::new();
     let trigger = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     world.decide(&[trigger]);
@@ -243,7 +243,7 @@ fn notes_can_be_added_and_alerts_resolved() {
 }
 
 #[test]
-fn poison_input_is_quarantined_and_pages() {
+fn someone_is_paged_when_poison_input_is_quarantined() {
     let mut world = World::new();
     let poison = |command: Option<u128>, routing_key| {
         Input::Poison(Poison {
@@ -275,7 +275,7 @@ fn poison_input_is_quarantined_and_pages() {
 }
 
 #[test]
-fn an_unknown_routing_key_is_quarantined() {
+fn event_with_unknown_routing_key_is_quarantined() {
     let mut world = World::new();
     let Input::Event(mut event) = world.event(EventAction::Trigger, "db", 1, Duration::ZERO) else {
         panic!()
@@ -301,10 +301,10 @@ fn restore_starts_new_epoch_and_resets_page_ids() {
 }
 
 #[test]
-fn format_is_enabled_once_and_never_downgraded() {
+fn storage_format_is_enabled_once_and_never_downgraded() {
     let mut world = World::new();
     let records = |state: &State| serde_json::to_string(&snapshot::records(state).next()).unwrap();
-    assert_eq!(world.state.format, format::NEWEST, "a new installation");
+    assert_eq!(world.state.format, format::NEWEST, "a new installation should use the newest format");
     world.state.format = format::PREVIOUS;
     world.log.clear();
     let newest = format::NEWEST;
@@ -324,14 +324,14 @@ fn format_is_enabled_once_and_never_downgraded() {
     }
     assert_eq!(world.state.format, newest);
     let fences = world.log.iter().filter(|(_, fact)| *fact == Fact::RequiresFormat8 {});
-    assert_eq!(fences.count(), 1, "older releases stop at the upgrade");
+    assert_eq!(fences.count(), 1, "the upgrade should record exactly one fact that stops older releases");
     assert!(snapshot::records(&world.state).any(|record| record == snapshot::Record::RequiresFormat8 {}));
     assert_eq!(records(&world.state), format!(r#"{{"Format":{newest}}}"#));
     assert_eq!(snapshot::restore(snapshot::records(&world.state)).format, newest);
 }
 
 #[test]
-fn legacy_data_is_migrated_before_the_first_decision() {
+fn legacy_format_is_upgraded_before_first_event_is_processed() {
     for legacy in 0..format::PREVIOUS {
         let mut world = World::new();
         world.state.format = legacy;
@@ -339,12 +339,16 @@ fn legacy_data_is_migrated_before_the_first_decision() {
         let facts = world.decide(&[event]);
         assert_eq!(facts[0], Fact::FormatEnabled { format: format::PREVIOUS, at: world.now });
         assert_eq!(world.state.open_alerts.len(), 1);
-        assert_eq!(world.decide(&[]), [], "the newest format waits for `pd store upgrade`");
+        assert_eq!(
+            world.decide(&[]),
+            [],
+            "the newest format should not be enabled until `pd store upgrade` is run"
+        );
     }
 }
 
 #[test]
-fn only_current_revision_is_archived() {
+fn incident_is_evicted_only_after_its_latest_revision_is_archived() {
     let mut world = World::new();
     let batch = [EventAction::Trigger, EventAction::Resolve]
         .map(|action| world.event(action, "db", 1, Duration::ZERO));
@@ -359,7 +363,7 @@ fn only_current_revision_is_archived() {
 }
 
 #[test]
-fn remembered_closes_are_bounded() {
+fn number_of_remembered_close_events_is_bounded() {
     let mut world = World::new();
     let batch: Vec<_> = (0..CLOSES_MAX + 10)
         .map(|n| world.event(EventAction::Resolve, &n.to_string(), 1, Duration::ZERO))

@@ -79,7 +79,7 @@ fn page_cid(world: &mut World) {
 }
 
 #[test]
-fn a_manual_page_repeats_then_escalates_and_notifies_the_requester() {
+fn unanswered_manual_page_repeats_then_escalates() {
     let mut world = World::new();
     page_cid(&mut world);
     assert_eq!(take_messages(&mut world), ["cid Reassigned"]);
@@ -92,7 +92,7 @@ fn a_manual_page_repeats_then_escalates_and_notifies_the_requester() {
 }
 
 #[test]
-fn acknowledging_stops_a_manual_page_and_undoing_that_resumes_it() {
+fn undoing_acknowledgment_resumes_manual_page() {
     let mut world = World::new();
     page_cid(&mut world);
     set_status(&mut world, "cid", StatusChange::Acknowledged);
@@ -103,7 +103,7 @@ fn acknowledging_stops_a_manual_page_and_undoing_that_resumes_it() {
 }
 
 #[test]
-fn a_manual_page_to_an_unreachable_user_escalates_immediately() {
+fn manual_page_to_unreachable_user_escalates_immediately() {
     let mut world = World::new();
     world.drop_contacts("cid");
     page_cid(&mut world);
@@ -111,7 +111,7 @@ fn a_manual_page_to_an_unreachable_user_escalates_immediately() {
 }
 
 #[test]
-fn an_incident_assigned_through_the_pagerduty_api_does_not_repeat() {
+fn incident_assigned_via_pagerduty_api_pages_only_once() {
     let mut world = World::new();
     let new = NewIncident { assignees: vec![world.user("cid")], ..new_incident(&world) };
     world.accepts(Some("eve"), Operation::CreateIncident(Box::new(new)));
@@ -120,7 +120,7 @@ fn an_incident_assigned_through_the_pagerduty_api_does_not_repeat() {
 }
 
 #[test]
-fn a_new_lead_is_paged_unless_already_working_on_the_incident() {
+fn new_lead_is_paged_unless_already_working_on_incident() {
     let mut world = World::new();
     open(&mut world, None);
     set_status(&mut world, "ann", StatusChange::Acknowledged);
@@ -140,7 +140,7 @@ fn a_new_lead_is_paged_unless_already_working_on_the_incident() {
 }
 
 #[test]
-fn a_lead_who_declines_is_removed_and_the_requester_is_notified() {
+fn declining_lead_role_clears_lead_and_notifies_requester() {
     let mut world = World::new();
     open(&mut world, None);
     let lead = Some(Some(world.user("cid")));
@@ -153,7 +153,7 @@ fn a_lead_who_declines_is_removed_and_the_requester_is_notified() {
 }
 
 #[test]
-fn offboarding_hands_the_lead_to_the_successor() {
+fn offboarding_transfers_lead_role_to_successor() {
     let mut world = World::new();
     open(&mut world, None);
     let [user, successor] = ["cid", "bob"].map(|name| world.user(name));
@@ -168,7 +168,7 @@ fn offboarding_hands_the_lead_to_the_successor() {
 }
 
 #[test]
-fn a_reopening_reaches_the_lead_responders_and_subscribers() {
+fn reopening_notifies_lead_responders_and_subscribers() {
     let mut world = crate::decide::tests::script::run("reopen 1h").0;
     let send = |world: &mut World, action| {
         let event = world.event(action, "db", 1, Duration::ZERO);
@@ -202,7 +202,7 @@ fn a_reopening_reaches_the_lead_responders_and_subscribers() {
 }
 
 #[test]
-fn merge_into_less_urgent_incident_keeps_paging() {
+fn merging_urgent_incident_into_less_urgent_one_does_not_silence_it() {
     use Urgency::{High, Low};
     // The source is an unacknowledged P1 with high urgency.
     for (urgency, priority_level, is_snoozed, pages_again) in [
@@ -261,7 +261,7 @@ fn merge_never_lowers_target_priority() {
 }
 
 #[test]
-fn merge_carries_over_participants_and_undo_removes_them() {
+fn participants_carried_over_by_merge_are_removed_on_undo() {
     let mut world = World::new();
     open(&mut world, Some(4));
     open(&mut world, Some(2));
@@ -296,7 +296,7 @@ fn merge_carries_over_participants_and_undo_removes_them() {
     assert_eq!(
         take_messages(&mut world),
         ["cid Responder"],
-        "the subscriber must not hear that it is resolved"
+        "a merge should not send the subscriber a resolution notice"
     );
     assert_eq!(snapshot::restore(snapshot::records(&world.state)), world.state);
 
@@ -306,7 +306,7 @@ fn merge_carries_over_participants_and_undo_removes_them() {
 }
 
 #[test]
-fn a_retried_note_on_an_archived_incident_is_added_once() {
+fn retried_note_on_archived_incident_is_added_once() {
     let mut world = World::new();
     open(&mut world, None);
     set_status(&mut world, "ann", StatusChange::Resolved);

@@ -46,7 +46,7 @@ fn each_requested_responder_is_paged_separately() {
 }
 
 #[test]
-fn requesting_a_policy_pages_its_first_level() {
+fn responder_request_to_policy_pages_its_first_level() {
     let (mut world, _) = run("policy bob,cid 5m / ann 5m; 0m trigger db; 1m bob ack 1");
     let incident = IncidentNumber::new(1);
     let policy = world.policy;
@@ -86,7 +86,7 @@ fn subscribers_are_notified_of_updates_and_resolution() {
 }
 
 #[test]
-fn notes_are_changed_by_their_author_or_an_admin() {
+fn only_author_or_admin_can_change_note() {
     let (mut world, _) = run("0m trigger db; 1m ann ack 1");
     let incident = IncidentNumber::new(1);
     let note = Operation::AddNote { incident, content: "a fuse".into() };
@@ -124,7 +124,7 @@ fn notes_are_changed_by_their_author_or_an_admin() {
 }
 
 #[test]
-fn a_limited_token_changes_only_its_own_notes() {
+fn limited_token_can_change_only_its_own_notes() {
     let responder = Some(Role::LimitedUser);
     // Each case has the note's author, the token's user, the token's role, the user named in the request, and
     // whether the change is allowed.

@@ -9,7 +9,7 @@ use crate::fact::Fact;
 use crate::incident::LogEntryKind;
 
 #[test]
-fn the_second_level_is_paged_unless_somebody_acknowledges() {
+fn second_level_is_paged_unless_incident_is_acknowledged() {
     check(
         "0m trigger db; 40m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -28,7 +28,7 @@ fn the_second_level_is_paged_unless_somebody_acknowledges() {
 }
 
 #[test]
-fn repeats_are_counted_and_page_nobody() {
+fn repeated_triggers_are_counted_without_paging() {
     check(
         "0m trigger db; 1m trigger db + trigger db + trigger db; 2m ann ack 1; 3m trigger db",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -50,7 +50,7 @@ fn repeats_are_counted_and_page_nobody() {
 }
 
 #[test]
-fn a_trigger_after_a_resolve_opens_a_new_incident() {
+fn trigger_after_resolve_opens_new_incident() {
     check(
         "0m trigger db; 1m resolve db; 2m trigger db",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -60,7 +60,7 @@ fn a_trigger_after_a_resolve_opens_a_new_incident() {
 }
 
 #[test]
-fn incident_handled_within_one_batch_pages_no_one() {
+fn no_one_is_paged_for_incident_opened_and_handled_in_one_batch() {
     check(
         "0m trigger db + trigger db + resolve db; 2h",
         "0m: #1 opened, #1 level 1 ann, #1 repeated 1, #1 alert over, #1 resolved (AlertsResolved)",
@@ -69,7 +69,7 @@ fn incident_handled_within_one_batch_pages_no_one() {
 }
 
 #[test]
-fn close_read_before_trigger_applies_only_if_certainly_later() {
+fn close_event_applies_to_late_trigger_only_if_gap_exceeds_clock_skew() {
     let late_trigger = |late: &str| format!("0m resolve db; 10s trigger db {late}; 1m");
     let assert_pages = |scenario: &str| {
         let description = run(scenario).1;
@@ -91,12 +91,12 @@ fn close_read_before_trigger_applies_only_if_certainly_later() {
         "0m: close of db remembered
          10s: #1 opened, #1 acknowledged",
     );
-    // Closes are remembered for five minutes, so the later close evicts the first one.
+    // Close events are remembered for five minutes, so the resolve for `web` evicts the resolve for `db`.
     assert_pages("0m resolve db; 301s resolve web; 302s trigger db late=400s door=2");
 }
 
 #[test]
-fn late_trigger_is_resolved_by_newer_resolve_already_applied() {
+fn late_trigger_is_closed_by_previously_applied_resolve() {
     let scenario = |late: &str| format!("0m trigger db; 5m resolve db; 6m trigger db {late}");
     let resolved = "0m: #1 opened, #1 level 1 ann, page ann
                 5m: #1 alert over, #1 resolved (AlertsResolved)";
@@ -118,7 +118,7 @@ fn late_trigger_is_resolved_by_newer_resolve_already_applied() {
 }
 
 #[test]
-fn late_resolve_does_not_close_alert_that_fired_since() {
+fn late_resolve_does_not_close_refired_alert() {
     let scenario = |late: &str| format!("0m trigger db; 1m trigger db; 2m resolve db {late}");
     let opened = "0m: #1 opened, #1 level 1 ann, page ann\n1m: #1 repeated 1";
     let resolved = "2m: #1 alert over, #1 resolved (AlertsResolved)";
@@ -131,7 +131,7 @@ fn late_resolve_does_not_close_alert_that_fired_since() {
 }
 
 #[test]
-fn late_trigger_does_not_replace_latest_trigger_time() {
+fn late_trigger_does_not_move_last_trigger_time_backward() {
     // Another intake was unavailable for a while. All of its events were accepted before the second trigger.
     check(
         "0m trigger db; 5m trigger db; 6m trigger db late=3m door=2 + resolve db late=2m door=2",
@@ -175,7 +175,7 @@ fn level_that_reaches_no_one_is_skipped_immediately() {
 }
 
 #[test]
-fn the_last_resort_is_paged_once_when_nobody_was_reached() {
+fn last_resort_is_paged_once_when_nobody_is_reached() {
     check(
         "0m trigger db; 1m page 1 failed; 2m page 2 failed; 3m page 3 failed; 4m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -189,7 +189,7 @@ fn the_last_resort_is_paged_once_when_nobody_was_reached() {
         "0m: #1 opened, #1 level 1 ann, #1 level 1: NoContactMethod, #1 level 2 bob, \
          #1 level 2: NoContactMethod, #1 level 0: NoContactMethod, #1 exhausted, pages of #1 called back",
     );
-    // The fallback user has already been paged without success.
+    // The fallback user has already been paged without success, so they are not paged again as the last resort.
     check(
         "policy eve 5m; 0m trigger db; 1m page 1 failed; 2m",
         "0m: #1 opened, #1 level 1 eve, page eve
@@ -206,8 +206,8 @@ fn the_last_resort_is_paged_once_when_nobody_was_reached() {
 }
 
 #[test]
-fn unreached_round_repeats_after_last_level_delay() {
-    // The last resort is paged in every such round until somebody acknowledges.
+fn escalation_round_that_reaches_nobody_repeats_after_last_level_delay() {
+    // The last resort is paged in every round that reaches no one, until someone acknowledges.
     check(
         "policy ann 5m / nobody 10m x1; silent ann; 0m trigger db; 1m page 1 reached; 9h",
         "0m: #1 opened, #1 level 1 ann, #1 level 1: NoContactMethod, #1 level 2 nobody, \
@@ -233,7 +233,7 @@ fn unreached_round_repeats_after_last_level_delay() {
 }
 
 #[test]
-fn unknown_outcome_is_retried_once_as_possible_duplicate() {
+fn page_with_unknown_outcome_is_retried_once_as_possible_duplicate() {
     check(
         "policy eve 5m / eve 5m; 0m trigger db; 1m page 1 unknown; 2m page 2 unknown",
         "0m: #1 opened, #1 level 1 eve, page eve
@@ -250,7 +250,7 @@ fn long_overdue_timers_fire_only_once() {
     assert_eq!(paged(&world.decide(&[])), 1);
     assert_eq!(world.state.next_due(), Some(world.now.plus(Duration::from_secs(300))));
     world.now = world.now.plus(Duration::from_secs(4 * 3600));
-    assert_eq!(paged(&world.decide(&[])), 1, "the overdue auto-resolve timeout starts over");
+    assert_eq!(paged(&world.decide(&[])), 1, "the overdue auto-resolve timeout should restart");
     world.wait_until(world.now.plus(Duration::from_hours(5)));
     assert_eq!(world.state.next_due(), None);
 }
@@ -348,7 +348,7 @@ fn users_can_reassign_and_escalate_manually() {
 }
 
 #[test]
-fn a_disabled_service_opens_nothing() {
+fn disabled_service_opens_no_incidents() {
     check("disabled; 0m trigger db; 1m resolve db", "");
     let (mut world, _) = run("0m trigger db; 1m trigger web");
     let change = ServiceChange { disabled: Some(true), ..ServiceChange::default() };
@@ -361,6 +361,6 @@ fn a_disabled_service_opens_nothing() {
     ];
     world.decide(&batch);
     let state = &world.state;
-    // Only the close of the alert that was open is remembered.
+    // Only the resolve for the open alert is remembered.
     assert_eq!((state.incidents_total, state.open_alerts.len(), state.recent_closes.len()), (2, 1, 1));
 }

@@ -36,7 +36,7 @@ fn undoing_acknowledgment_withdraws_implied_responder_reply() {
     let reply = |scenario: &str| run(scenario).0.state.incidents[&IncidentNumber::new(1)].responders[0].reply;
     assert_eq!(reply("0m trigger db; 1m ann ask 1 bob; 2m bob ack 1"), ResponderReply::Joined);
     assert_eq!(reply("0m trigger db; 1m ann ask 1 bob; 2m bob ack 1; 3m bob undo"), ResponderReply::Pending);
-    // Another user's reply stays.
+    // Another user's reply is not affected.
     assert_eq!(
         reply("0m trigger db; 1m ann ask 1 bob; 2m ann ack 1; 3m bob join 1; 4m ann undo"),
         ResponderReply::Joined
@@ -44,7 +44,7 @@ fn undoing_acknowledgment_withdraws_implied_responder_reply() {
 }
 
 #[test]
-fn undo_escalates_if_assignee_cannot_be_paged_again() {
+fn undo_escalates_incident_if_assignee_cannot_be_paged_again() {
     let (mut world, _) = run("0m trigger db; 5m ann ack 1");
     world.drop_contacts("ann");
     world.submit(Some("ann"), Operation::Undo);
@@ -78,7 +78,7 @@ fn undoing_snooze_restores_previous_acknowledgment() {
 }
 
 #[test]
-fn undoing_merge_returns_alerts_in_their_current_state() {
+fn undoing_merge_moves_alerts_back_without_resetting_their_state() {
     check(
         "0m trigger a + trigger b; 1m page 1 reached + page 2 reached; 2m ann merge 1 2; 3m trigger b; \
          4m ann undo; 5m trigger b; 6m resolve b",
@@ -145,7 +145,7 @@ fn undo_does_not_revert_later_changes() {
 }
 
 #[test]
-fn undo_is_limited_to_own_most_recent_action() {
+fn user_can_undo_only_their_latest_action() {
     let assert_rejected = |scenario: &str, expected: &str| {
         let (_, description) = run(scenario);
         let last = description.lines().last().unwrap();

@@ -75,7 +75,7 @@ fn report_outcome(world: &mut World, id: ContactMethodId, number: u64, outcome: 
 }
 
 #[test]
-fn every_test_message_outcome_is_recorded() {
+fn outcome_of_each_test_message_is_recorded() {
     let (mut world, ann) = world();
     let email = world.state.users[&ann].contact_methods[0].id;
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
@@ -92,7 +92,11 @@ fn every_test_message_outcome_is_recorded() {
         report_outcome(&mut world, email, number, sent());
         times.push(health(&world, email).sent_at.unwrap().since(test.at).as_secs());
     }
-    assert_eq!(times, [1, 2, 2, 4], "a page with the same result is not recorded so soon");
+    assert_eq!(
+        times,
+        [1, 2, 2, 4],
+        "a page with an unchanged result should not update the recorded time this soon"
+    );
     report_outcome(&mut world, email, 7, NotifyOutcome::Unknown { reason: "no answer".into() });
     let status = health(&world, email);
     assert_eq!((status.failure.as_deref(), status.is_unconfirmed), (Some("no answer"), true));
@@ -115,7 +119,7 @@ fn every_test_message_outcome_is_recorded() {
 }
 
 #[test]
-fn reply_to_test_is_recorded_without_acknowledging_earlier_page() {
+fn reply_to_test_message_does_not_acknowledge_earlier_page() {
     let (mut world, ann) = world();
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
     let test_reply =
@@ -153,18 +157,22 @@ fn reply_to_test_is_recorded_without_acknowledging_earlier_page() {
 }
 
 #[test]
-fn new_number_is_verified_by_code_or_reply() {
+fn new_phone_number_is_verified_by_code_or_reply() {
     let (mut world, ann) = world();
     let email = add(&mut world, "ann", Channel::Email, "ann@home.example");
     assert!(!health(&world, email).unverified);
-    // A method added by an administrator gets no message. A method that users add themselves gets a code
-    // immediately, and their other methods do not.
+    // A contact method that an administrator adds receives no message. When users add a contact method themselves,
+    // only that method receives a verification code, and it does so immediately.
     let pages = world.state.pages_total;
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
     assert!(health(&world, sms).unverified && world.state.pages_total == pages);
     let ntfy = add(&mut world, "ann", Channel::Ntfy, "topic");
     assert_eq!(last_test(&world).steps.iter().map(|step| step.contact.id).collect::<Vec<_>>(), [ntfy]);
-    assert_eq!(last_test(&world).urgency, Urgency::Low, "a code wakes nobody");
+    assert_eq!(
+        last_test(&world).urgency,
+        Urgency::Low,
+        "a verification code should be sent with low urgency"
+    );
 
     let verify =
         |id, address: &str| Operation::VerifyContactMethod { user: ann, id, address: address.into() };
@@ -190,7 +198,7 @@ fn new_number_is_verified_by_code_or_reply() {
 }
 
 #[test]
-fn sms_stop_blocks_phone_and_notifies_other_methods_once() {
+fn sms_opt_out_blocks_number_and_notifies_user_once() {
     use Consent::{Given, Withdrawn};
     let (mut world, ann) = world();
     let email = world.state.users[&ann].contact_methods[0].id;
@@ -221,7 +229,7 @@ fn sms_stop_blocks_phone_and_notifies_other_methods_once() {
         assert_eq!(notified.collect::<Vec<_>>(), vec![vec![email]; notices], "{second} {consent:?}");
         assert_eq!(health(&world, sms).opted_out_at().is_some(), is_blocked, "{second} {consent:?}");
     }
-    // Only a successful test message proves that a START was missed.
+    // Only a successfully sent test message proves that the user's START (opt-in) message was missed.
     world.now = start.plus(Duration::from_secs(9));
     for (number, is_blocked) in [(7, true), (0, false)] {
         report_outcome(&mut world, sms, number, NotifyOutcome::Sent { receipt: "r".into() });

@@ -32,7 +32,7 @@ fn reply_applies_only_to_messages_sent_before_it() {
 }
 
 #[test]
-fn possible_outage_page_reply_resolves_only_named_incidents() {
+fn resolve_reply_needs_incident_number_when_outage_makes_it_ambiguous() {
     check(&[
         ("page a; ann~: fixed; cut-off; poll", "which? [#1] = t"),
         ("page a; ann~: fixed; outage 1; page b; poll", "which? [#1] = tt"),
@@ -44,7 +44,7 @@ fn possible_outage_page_reply_resolves_only_named_incidents() {
 }
 
 #[test]
-fn bare_reply_after_outage_page_leaves_earlier_incidents_unchanged() {
+fn reply_without_incident_number_changes_nothing_after_outage_page() {
     for reply in ["ack", "4", "ok, on it", "8", "snooze 2h", "yes", "no", "note looking"] {
         check(&[
             (&format!("page a; ann~: {reply}; cut-off; poll"), "which? [#1] = t"),
@@ -60,7 +60,7 @@ fn bare_reply_after_outage_page_leaves_earlier_incidents_unchanged() {
 }
 
 #[test]
-fn reply_is_decided_once() {
+fn redelivered_reply_is_processed_only_once() {
     check(&[
         ("page a; page b; ann: 4; again", "[Acknowledged] [#2]; Repeated = ta"),
         ("page a; over a; ann: 6; page b; again", "[] [#1]; Repeated = rt"),
@@ -69,11 +69,14 @@ fn reply_is_decided_once() {
     ]);
     let flood = vec!["ann: hello; wait 1"; KEPT_MAX].join("; ");
     let scenario = Scenario::run(&format!("page a; page b; ann: 4; wait 1; {flood}; again"));
-    assert!(scenario.result().ends_with(" = ta"), "also after its record has been displaced");
+    assert!(
+        scenario.result().ends_with(" = ta"),
+        "a repeated reply should have no effect even after its record is evicted"
+    );
 }
 
 #[test]
-fn reply_targets_referenced_incidents_or_latest_actionable_message() {
+fn reply_applies_to_referenced_incidents_or_latest_actionable_message() {
     check(&[
         ("page a; page b; ann>1: resolve", "[Resolved] [#1] = rt"),
         ("page a; page b; ann>1: resolve 2", "NotAbout(#2) = tt"),
@@ -94,7 +97,7 @@ fn reply_targets_referenced_incidents_or_latest_actionable_message() {
 }
 
 #[test]
-fn bare_resolve_is_rejected_when_ambiguous() {
+fn resolve_reply_without_incident_number_is_rejected_when_ambiguous() {
     check(&[
         ("page a; page b; ann: 6", "which? [#2, #1] = tt"),
         ("page a; ann: 4; page b; ann: 6", "[Acknowledged] [#1]; which? [#2, #1] = at"),
@@ -108,7 +111,7 @@ fn bare_resolve_is_rejected_when_ambiguous() {
 }
 
 #[test]
-fn bare_snooze_or_escalate_never_targets_earlier_page() {
+fn snooze_or_escalate_reply_never_falls_back_to_earlier_page() {
     check(&[
         ("page a; page b; over b; ann: snooze 8h", "which? [#1] = tr"),
         ("page a; page b; over b; ann: 8", "which? [#1] = tr"),
@@ -118,7 +121,7 @@ fn bare_snooze_or_escalate_never_targets_earlier_page() {
 }
 
 #[test]
-fn claimed_message_accepts_replies() {
+fn reply_can_apply_to_message_whose_delivery_is_unconfirmed() {
     check(&[
         ("killed; trigger a; wait 5; ann: 4", "[Acknowledged] [#1] = a"),
         ("killed; page a; ann: 6", "[Resolved] [#1] = r"),
@@ -155,18 +158,21 @@ fn replies_to_messages_from_before_restore_are_rejected() {
         ),
     ]);
     let scenario = Scenario::run("page a; token 1; legacy; restore; mail ack");
-    assert_eq!(scenario.result(), "Expired = t", "a token without an epoch");
-    assert!(scenario.world.state.links_revoked_at > Timestamp::EPOCH, "links that only show, too");
+    assert_eq!(scenario.result(), "Expired = t", "a token without an epoch should expire after a restore");
+    assert!(
+        scenario.world.state.links_revoked_at > Timestamp::EPOCH,
+        "a restore should also revoke view-only links"
+    );
 }
 
 #[test]
-fn messages_from_before_format_migration_accept_replies() {
+fn replies_to_messages_from_before_migration_are_accepted() {
     let scenario = Scenario::run("page a; page b; token 1; legacy; ann: 4; mail resolve");
     assert_eq!(scenario.result(), "[Acknowledged] [#2]; [Resolved] [#1] = ra");
 }
 
 #[test]
-fn replies_work_for_test_messages_emails_and_shared_phones() {
+fn user_can_reply_to_test_message_or_email_or_from_shared_phone() {
     check(&[
         ("test; wait 5; ann: 4", "tested = "),
         ("page a; test; wait 5; ann: 4; ann: 4", "tested; [Acknowledged] [#1] = a"),
@@ -178,12 +184,12 @@ fn replies_work_for_test_messages_emails_and_shared_phones() {
     assert_eq!(
         incident.status_changed_by.user(),
         Some(scenario.world.user("bob")),
-        "he got the latest message"
+        "the reply should be attributed to Bob, who received the latest message"
     );
 }
 
 #[test]
-fn auto_replying_phone_gets_limited_confirmations() {
+fn confirmations_to_auto_replies_are_rate_limited() {
     let confirmations = |steps: &str, text: &str| {
         let scenario = Scenario::run(&format!("{steps}; {}", vec![text; 40].join("; ")));
         scenario.results.iter().filter(|result| *result != "Withheld").count()
@@ -196,7 +202,7 @@ fn auto_replying_phone_gets_limited_confirmations() {
 }
 
 #[test]
-fn a_note_by_sms_applies_to_a_call_after_the_sms_was_undelivered() {
+fn note_sent_by_sms_applies_to_phone_call_when_sms_page_was_undelivered() {
     check(&[
         ("calls ann; page a; undelivered 1; ann: note rebooting", "[Noted] [#1] = t"),
         ("page a; undelivered 1; ann: note rebooting", "NothingSent = t"),

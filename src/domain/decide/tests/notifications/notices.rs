@@ -113,9 +113,13 @@ fn take_messages(world: &mut World) -> String {
 }
 
 #[test]
-fn each_handoff_notifies_once_per_rule() {
+fn each_handoff_sends_one_notice_per_notification_rule() {
     let (mut world, _) = with_schedule();
-    assert_eq!(world.state.next_due(), None, "nobody wants to be told");
+    assert_eq!(
+        world.state.next_due(),
+        None,
+        "no timer should be due when nobody has asked for handoff notices"
+    );
     world.create(rule(&world, "bob", Occasion::Handoff, 2));
     world.create(rule(&world, "ann", Occasion::ShiftEnd, 0));
     world.wait_until(hour(9));
@@ -128,7 +132,7 @@ fn each_handoff_notifies_once_per_rule() {
 }
 
 #[test]
-fn short_notice_override_notifies_immediately() {
+fn last_minute_override_notifies_user_immediately() {
     for (start, expected) in
         [(3, "notice ann, notice cid, 1h cid Start 3h"), (1, "notice ann, notice cid, 1h cid Start 1h")]
     {
@@ -167,7 +171,7 @@ fn unused_policy_sends_shift_notices_only_if_configured() {
 }
 
 #[test]
-fn test_page_stays_open_until_reply_or_shift_end() {
+fn pre_shift_test_page_stays_unanswered_until_reply_or_shift_end() {
     let (mut world, _) = with_schedule();
     let ann = world.user("ann");
     let bob = world.user("bob");
@@ -192,7 +196,7 @@ fn test_page_stays_open_until_reply_or_shift_end() {
 }
 
 #[test]
-fn paged_users_are_notified_of_status_changes_by_others() {
+fn paged_user_is_notified_when_someone_else_changes_incident_status() {
     let mut world = World::new();
     for name in ["ann", "bob", "cid"] {
         world.create(rule(&world, name, Occasion::Acknowledged, 0));
@@ -207,7 +211,7 @@ fn paged_users_are_notified_of_status_changes_by_others() {
 }
 
 #[test]
-fn channel_post_gets_updates_but_does_not_count_as_reached() {
+fn team_channel_post_does_not_count_as_reaching_anyone() {
     let mut world = World::new();
     let list = team_channel(&mut world, "list", Channel::Email);
     let chat = team_channel(&mut world, "chat", Channel::Slack);
@@ -217,12 +221,20 @@ fn channel_post_gets_updates_but_does_not_count_as_reached() {
     set_levels(&mut world, levels.to_vec());
     world.drop_contacts("ann");
     send(&mut world, EventAction::Trigger);
-    assert_eq!(take_messages(&mut world), "page bob, post list", "level 1 is left at once");
+    assert_eq!(
+        take_messages(&mut world),
+        "page bob, post list",
+        "an unreachable level 1 should escalate immediately"
+    );
     world.wait_until(START.plus(HOUR * 3 / 4));
     assert_eq!(take_messages(&mut world), "page cid, post chat");
     acknowledge(&mut world, "cid");
     send(&mut world, EventAction::Resolve);
-    assert_eq!(take_messages(&mut world), "post list, post list", "the post in Slack changes by itself");
+    assert_eq!(
+        take_messages(&mut world),
+        "post list, post list",
+        "Slack should get no new post, because its original post is updated in place"
+    );
     assert_rejected(
         &mut world,
         Operation::Delete { kind: Kind::TeamChannel, id: chat },
@@ -231,7 +243,7 @@ fn channel_post_gets_updates_but_does_not_count_as_reached() {
 }
 
 #[test]
-fn rules_that_cannot_work_are_rejected() {
+fn notification_rules_with_invalid_delay_are_rejected() {
     for (on, hours, expected) in
         [(Occasion::Resolved, 1, "omit the delay"), (Occasion::ShiftStart, 49, "before the handoff")]
     {
@@ -242,7 +254,7 @@ fn rules_that_cannot_work_are_rejected() {
 }
 
 #[test]
-fn a_team_channel_announces_each_handoff_once() {
+fn team_channel_announces_each_handoff_once() {
     let (mut world, schedule) = with_schedule();
     let id = team_channel(&mut world, "room", Channel::Slack);
     let follow = |world: &mut World, handoffs| {

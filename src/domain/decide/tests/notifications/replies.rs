@@ -34,7 +34,7 @@ fn incident(world: &World, number: u64) -> &Incident {
 }
 
 #[test]
-fn reply_acts_as_user_and_is_logged_on_timeline() {
+fn action_taken_by_reply_is_attributed_to_its_author() {
     let (mut world, _) = run("0m trigger db; 0m trigger web; 1m ann ack 2");
     let request = reply(&world, "ann", &[1, 2], acknowledge(&[1, 2]));
     assert_eq!(world.submit(Some("ann"), request.clone()), CommandResult::Done(CommandOutput::Changed));
@@ -55,7 +55,7 @@ fn reply_acts_as_user_and_is_logged_on_timeline() {
 }
 
 #[test]
-fn reply_is_limited_to_its_contact_method_and_incidents() {
+fn reply_is_rejected_for_wrong_contact_method_or_unrelated_incident() {
     let (mut world, _) = run("0m trigger db; 0m trigger web");
     let from_bob = reply(&world, "bob", &[1], acknowledge(&[1]));
     assert_rejected(&mut world, from_bob, "contact method");
@@ -90,14 +90,14 @@ fn undelivered_message_counts_as_not_sent() {
         "0m: #1 opened, #1 level 1 ann, page ann
          2m: #1 did not reach ann",
     );
-    // The level's other user was reached.
+    // The other user on the same level was reached.
     check(
         "policy ann,cid 30m / bob 30m; 0m trigger db; 1m page 1 reached; 1m page 2 reached; 2m undelivered 1; \
          3m page 1 failed",
         "0m: #1 opened, #1 level 1 ann+cid, page ann, page cid
          2m: #1 did not reach ann",
     );
-    // The first level only appeared to be reached, and the second was not reached.
+    // The first level's page is reported as undelivered after it was accepted, and the second level's page fails.
     check(
         "policy ann 5m / bob 5m; 0m trigger db; 1m page 1 reached; 4m undelivered 1; 6m page 2 failed",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -105,7 +105,7 @@ fn undelivered_message_counts_as_not_sent() {
          5m: #1 level 2 bob, page bob
          6m: #1 level 2: EveryMessageFailed, #1 last resort eve, #1 exhausted, page eve",
     );
-    // The policy is exhausted, and the last resort was not needed until this report.
+    // The policy is already exhausted, and the last resort is paged only once the delivery failure is reported.
     check(
         "policy ann 5m; 0m trigger db; 1m page 1 reached; 6m undelivered 1; 7m page 1 failed; 8m page 2 failed",
         "0m: #1 opened, #1 level 1 ann, page ann

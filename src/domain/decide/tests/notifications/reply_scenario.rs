@@ -32,14 +32,14 @@ pub(crate) struct Scenario {
     notify: State,
     /// Number of facts from the incidents stage that the notify stage has read.
     facts_read: usize,
-    /// The provider's response to each message, apart from the receipt. `None` simulates a process that is killed
-    /// while sending.
+    /// The provider's response to every message, except for the receipt, which is filled in per message. `None`
+    /// simulates a process that is killed while sending.
     outcome: Option<AttemptOutcome>,
     /// Number of messages sent. Each message's receipt is its number, starting from 1.
     sent: usize,
-    /// Replies that have been written but not yet read.
+    /// Replies that users have sent, but that the server has not read yet.
     unread: Vec<Reply>,
-    /// Replies that have been read.
+    /// Replies that the server has read.
     replies: Vec<Reply>,
     token: Option<ReplyGrant>,
     pub(crate) results: Vec<String>,

@@ -197,7 +197,7 @@ fn invalid_subscriptions_are_rejected() {
 }
 
 #[test]
-fn ping_is_sent_to_one_subscription_even_if_disabled() {
+fn ping_is_sent_even_if_subscription_is_disabled() {
     let mut world = World::new();
     let mut webhook = subscription(Scope::Account, &["triggered"]);
     webhook.endpoint.active = false;

@@ -30,7 +30,7 @@ fn offer(world: &World, within: Span) -> Operation {
 }
 
 #[test]
-fn first_to_accept_takes_only_the_requesters_shifts() {
+fn first_user_to_accept_gets_only_requested_shifts() {
     let mut world = world_with_rotation("");
     world.accepts(Some("ann"), offer(&world, hours(5, 35)));
     assert_eq!(world.take_notices().len(), 2);
@@ -47,7 +47,7 @@ fn first_to_accept_takes_only_the_requesters_shifts() {
 }
 
 #[test]
-fn cover_skips_absent_users_and_reassigned_shifts() {
+fn cover_request_skips_users_on_time_off_and_reassigned_shifts() {
     let mut world = world_with_rotation("away bob 6h 7h");
     world.rejects(Some("ann"), offer(&world, hours(10, 20)), "ann is not on call for ops");
     world.accepts(Some("ann"), offer(&world, hours(5, 10)));
@@ -70,7 +70,7 @@ fn withdrawn_or_expired_request_cannot_be_accepted() {
 }
 
 #[test]
-fn handoff_message_is_sent_only_with_open_incidents() {
+fn handoff_message_is_sent_only_if_incidents_are_open() {
     check(
         "schedule ops ann,bob 1h; policy @ops 30m; 70m trigger db; 71m bob ack 1; 150m resolve db; 5h",
         "70m: #1 opened, #1 level 1 bob (bob by ops), page bob

@@ -35,7 +35,7 @@ fn set_layer(world: &World, id: ScheduleId, users: &[UserId], shift_length: Dura
 }
 
 #[test]
-fn edit_applies_from_now_and_stores_layer_as_submitted() {
+fn layer_edit_affects_only_future_shifts() {
     let mut world = run("schedule ops ann,bob 10h; 35h").0;
     let id = world.schedule_id("ops");
     let users = ["ann", "bob", "cid"].map(|name| world.user(name));
@@ -46,7 +46,7 @@ fn edit_applies_from_now_and_stores_layer_as_submitted() {
 }
 
 #[test]
-fn history_expires_after_three_years_instead_of_showing_a_later_rotation() {
+fn expired_history_shows_nobody_on_call_rather_than_newer_rotation() {
     let mut world = run("schedule ops ann,bob 10h; schedule gone cid 10h; 35h").0;
     let id = world.schedule_id("ops");
     let gone = world.schedule_id("gone");
@@ -64,7 +64,7 @@ fn history_expires_after_three_years_instead_of_showing_a_later_rotation() {
 }
 
 #[test]
-fn the_upgrade_keeps_the_stand_ins_that_were_on_call_before_it() {
+fn format_upgrade_does_not_change_who_covered_past_time_off() {
     let mut world = World::new();
     world.state.format = format::PREVIOUS;
     let [ann, bob, cid] = ["ann", "bob", "cid"].map(|name| world.user(name));
@@ -83,7 +83,7 @@ fn the_upgrade_keeps_the_stand_ins_that_were_on_call_before_it() {
 }
 
 #[test]
-fn the_same_override_is_created_once_unless_another_has_replaced_it() {
+fn identical_override_is_deduplicated_unless_superseded() {
     let count = |scenario: &str| {
         let world = run(&format!("schedule ops ann 10h; override ops bob 1h 5h; {scenario}")).0;
         world.state.schedules[&world.schedule_id("ops")].overrides.len()
@@ -185,7 +185,7 @@ fn operation(world: &World, edit: &Edit) -> Option<Operation> {
     })
 }
 
-/// Everything that reports and on-call queries are computed from.
+/// A snapshot of all the historical data that reports and on-call queries depend on.
 #[derive(PartialEq, Debug)]
 struct Past {
     shifts: Vec<Vec<Shift>>,
@@ -232,7 +232,7 @@ proptest! {
     })]
 
     #[test]
-    fn no_sequence_of_edits_changes_the_past(edits in proptest::collection::vec(any_edit(), 1..16)) {
+    fn edits_never_change_on_call_history(edits in proptest::collection::vec(any_edit(), 1..16)) {
         let mut world = run(&format!("{SETUP}; 30h")).0;
         let mut seen = Vec::new();
         for edit in &edits {

@@ -21,7 +21,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 #[test]
-fn level_pages_user_on_call_when_it_is_entered() {
+fn each_level_pages_whoever_is_on_call_when_it_is_reached() {
     check(
         "schedule ops ann,bob 1h; policy @ops 50m / @ops,cid 30m; 0m trigger db; 3h",
         "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to ann
@@ -38,7 +38,7 @@ fn level_pages_user_on_call_when_it_is_entered() {
          70m: #1 level 2 cid, page cid
          100m: #1 level 1 round 1 bob (bob by ops), page bob",
     );
-    // A user who is a target several times is paged once, and every schedule is recorded.
+    // A user who is targeted several times is paged only once, but every schedule is recorded.
     check(
         "schedule ops ann,bob 1h; schedule all ann 1h; policy ann,@ops,@all 30m; 0m trigger db; 1m",
         "0m: #1 opened, #1 level 1 ann (ann by ops; ann by all), page ann, handoff to ann, handoff to ann",
@@ -46,7 +46,7 @@ fn level_pages_user_on_call_when_it_is_entered() {
 }
 
 #[test]
-fn an_override_and_an_absence_change_who_is_paged() {
+fn overrides_and_time_off_change_who_is_paged() {
     check(
         "schedule ops ann,bob 10h; override ops cid 10m 20m; policy @ops 30m / bob 30m; 15m trigger db; 16m",
         "15m: #1 opened, #1 level 1 cid (cid by override of ops), page cid",
@@ -154,7 +154,7 @@ fn layer_error(invalidate: impl Fn(&mut LayerFields)) -> String {
         ..change(vec![fields(&world), invalid])
     };
     let verdict = world.submit(Some("ann"), Operation::CreateSchedule(Box::new(new)));
-    assert_eq!(world.state.schedules, before, "nothing is half done");
+    assert_eq!(world.state.schedules, before, "a rejected change should leave the schedules unchanged");
     match verdict {
         CommandResult::Rejected(rejection) => rejection.to_string(),
         CommandResult::Done(done) => panic!("{done:?}"),
@@ -162,7 +162,7 @@ fn layer_error(invalidate: impl Fn(&mut LayerFields)) -> String {
 }
 
 #[test]
-fn invalid_layer_is_rejected_with_field_name() {
+fn error_for_invalid_layer_includes_field_name() {
     let unknown_user = "PNOBODY".parse::<UserId>().unwrap();
     let assert_starts_with = |error: &str, expected: &str| assert!(error.starts_with(expected), "{error}");
     assert_starts_with(
@@ -227,7 +227,7 @@ fn schedule_requires_unique_name_and_valid_time_zone() {
 }
 
 #[test]
-fn layers_keep_order_and_new_layers_go_on_top() {
+fn update_preserves_layer_order_and_appends_new_layers() {
     let mut world = World::new();
     let layers = vec![fields(&world), fields(&world)];
     let id = world.schedule("ops", layers);
@@ -268,7 +268,7 @@ fn layers_keep_order_and_new_layers_go_on_top() {
 }
 
 #[test]
-fn a_preview_changes_nothing() {
+fn preview_does_not_modify_state() {
     let mut world = World::new();
     let id = world.schedule("ops", vec![fields(&world)]);
     let before = world.state.clone();
@@ -289,7 +289,7 @@ fn a_preview_changes_nothing() {
 }
 
 #[test]
-fn overrides_change_only_the_future() {
+fn override_can_change_only_future_shifts() {
     let mut world = World::new();
     let schedule = world.schedule("ops", vec![fields(&world)]);
     world.now = START.plus(10 * HOUR);
@@ -404,7 +404,7 @@ fn schedule_or_user_in_use_cannot_be_deleted() {
 }
 
 #[test]
-fn feeds_can_be_revoked_and_calendars_updated() {
+fn feed_can_be_revoked_and_calendar_can_be_updated() {
     let mut world = World::new();
     let ann = world.user("ann");
     let new = NewFeed { sha256: "ab".repeat(32).into(), of: FeedScope::User(ann) };

@@ -6,7 +6,7 @@ const SCHEDULES: &str = "schedule ops ann,bob,cid,eve 10h; schedule backup bob,c
 const TWO_LEVELS: &str = "policy @ops 10m / @backup 10m";
 
 #[test]
-fn a_stand_in_is_not_their_own_backup_if_someone_else_is_available() {
+fn stand_in_selection_avoids_current_backup() {
     for (scenario, expected) in [
         (format!("{TWO_LEVELS}; away ann 2h 4h"), ("cid", "bob")),
         (format!("{TWO_LEVELS}; away bob 2h 4h"), ("ann", "cid")),
@@ -20,7 +20,7 @@ fn a_stand_in_is_not_their_own_backup_if_someone_else_is_available() {
 }
 
 #[test]
-fn two_stand_ins_are_different_people() {
+fn stand_ins_on_different_levels_are_different_users() {
     let world = run(&format!("{SCHEDULES}; {TWO_LEVELS}; away ann 2h 4h; away bob 2h 4h")).0;
     let mut users = [world.on_call("ops", &[3]), world.on_call("backup", &[3])];
     users.sort();
@@ -28,7 +28,7 @@ fn two_stand_ins_are_different_people() {
 }
 
 #[test]
-fn backup_change_reassigns_future_stand_in_and_notifies_them() {
+fn changing_backup_on_call_reassigns_only_future_stand_in_shifts() {
     let scenario = format!("{SCHEDULES}; {TWO_LEVELS}; away ann 1h 9h; 3h; 4h set override backup cid 4h 6h");
     let (world, description) = run(&scenario);
     assert_eq!(world.on_call("ops", &[2, 5, 7]), "cid bob cid");

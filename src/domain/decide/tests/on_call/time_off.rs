@@ -22,7 +22,7 @@ fn absent_user_is_skipped_if_someone_else_is_available() {
 }
 
 #[test]
-fn absent_user_is_paged_when_in_doubt() {
+fn absent_user_is_paged_if_nobody_else_is_available_or_override_applies() {
     for (scenario, expected) in [
         ("policy ann 30m", "ann, page ann"),
         ("away bob 0m 5h; policy ann 30m / bob 30m", "ann, page ann"),
@@ -40,7 +40,7 @@ fn absent_user_is_paged_when_in_doubt() {
 }
 
 #[test]
-fn absent_user_is_paged_once_all_others_prove_unreachable() {
+fn user_on_time_off_is_paged_if_no_one_else_is_reachable() {
     check(
         "away ann 0m 5h; policy ann,bob 30m; 1m trigger db; 2m page 1 failed; 3m",
         "1m: #1 opened, #1 level 1 bob, page bob
@@ -49,7 +49,7 @@ fn absent_user_is_paged_once_all_others_prove_unreachable() {
 }
 
 #[test]
-fn time_off_trims_own_overrides_and_notifies_only_stand_ins() {
+fn time_off_trims_the_users_overrides_and_notifies_only_stand_ins() {
     let mut world = run("schedule ops ann,bob,cid 10h; override ops ann 12h 18h; policy @ops 30m").0;
     let user = world.user("ann");
     world.take_notices();
@@ -70,7 +70,7 @@ fn time_off_trims_own_overrides_and_notifies_only_stand_ins() {
 }
 
 #[test]
-fn stand_in_on_call_for_over_a_week_is_detected() {
+fn stand_in_shifts_longer_than_one_week_are_detected() {
     for (shift_length, time_off, expected) in
         [("168h", hours(0, 168), vec![hours(0, 336)]), ("24h", hours(0, 24), Vec::new())]
     {

@@ -33,7 +33,7 @@ fn check_on_call(scenario: &str, expected: &str) {
 }
 
 #[test]
-fn undoing_creation_removes_override_except_time_already_served() {
+fn undoing_creation_removes_only_future_part_of_override() {
     check_on_call("1m ann cover ops cid 5m 30m", "0m ann, 5m cid, 30m ann");
     check_on_call("1m ann cover ops cid 5m 30m; 2m ann undo", "0m ann");
     check_on_call("1m ann cover ops cid 5m 30m; 8m ann undo", "0m ann, 5m cid, 8m ann");
@@ -43,7 +43,7 @@ fn undoing_creation_removes_override_except_time_already_served() {
         "1m bob cover ops bob 10m 20m; 2m ann cover ops cid 5m 30m; 3m ann undo",
         "0m ann, 10m bob, 20m ann",
     );
-    // Later overrides by others stay.
+    // Overrides that other users created later are not affected.
     check_on_call(
         "1m ann cover ops cid 5m 30m; 2m bob cover ops bob 10m 20m; 3m ann undo",
         "0m ann, 10m bob, 20m ann",
@@ -51,7 +51,7 @@ fn undoing_creation_removes_override_except_time_already_served() {
 }
 
 #[test]
-fn undoing_deletion_restores_override_from_now_on() {
+fn undoing_deletion_restores_only_future_part_of_override() {
     let created = "1m bob cover ops cid 5m 30m";
     check_on_call(&format!("{created}; 2m ann uncover ops 1"), "0m ann");
     check_on_call(&format!("{created}; 2m ann uncover ops 1; 3m ann undo"), "0m ann, 5m cid, 30m ann");
@@ -108,7 +108,7 @@ fn undo_is_rejected_after_later_changes_or_expiry() {
     assert_rejected(&format!("{deleted}; {other}"), "another override has since been created for that time");
     assert_rejected(&format!("{deleted}; 3m bob undo"), "the override has since been changed or deleted");
     assert_rejected(&format!("{deleted}; 3m ann undo; 4m ann undo"), "nothing to undo");
-    // An override for another time does not matter.
+    // A later override for a different time span does not prevent the undo.
     check_on_call(
         &format!("{deleted}; 3m bob cover ops bob 30m 40m; 4m ann undo"),
         "0m ann, 5m cid, 30m bob, 40m ann",
@@ -120,7 +120,7 @@ fn undo_is_rejected_after_later_changes_or_expiry() {
 }
 
 #[test]
-fn undo_targets_last_action_whether_override_or_incident() {
+fn undo_reverts_latest_action_whether_on_override_or_incident() {
     check(
         "schedule ops ann 10h; 0m trigger db; 1m ann ack 1; 2m ann cover ops cid 5m 30m; 3m ann undo; 4m ann undo",
         "0m: #1 opened, #1 level 1 ann, page ann

@@ -128,7 +128,7 @@ impl Installation {
 }
 
 #[test]
-fn delivery_failure_tries_next_contact_method_then_next_level() {
+fn failed_delivery_falls_back_to_next_contact_method_then_next_level() {
     let mut pd = Installation::new();
     pd.trigger("db");
     pd.wait(10);
@@ -147,23 +147,31 @@ fn delivery_failure_tries_next_contact_method_then_next_level() {
     assert_eq!(
         pd.sent_summary(),
         "ann Sms, ann Phone, bob Email",
-        "bob got a mail, so nobody else is needed"
+        "nobody else should be paged once Bob has been emailed"
     );
 }
 
 #[test]
-fn delivery_failure_advances_every_incident_in_bundle() {
+fn failed_bundle_triggers_fallback_for_every_incident_in_it() {
     let mut pd = Installation::new();
     pd.trigger("db");
     pd.trigger("web");
     pd.trigger("dns");
     assert_eq!(pd.sent_summary(), "ann Sms");
     pd.wait(30);
-    assert_eq!(pd.sent_summary(), "ann Sms, ann Sms", "the others come together");
+    assert_eq!(
+        pd.sent_summary(),
+        "ann Sms, ann Sms",
+        "the remaining incidents should be bundled into one SMS"
+    );
     pd.report(1);
-    assert_eq!(pd.sent_summary(), "ann Sms, ann Sms, ann Phone", "one call about both");
+    assert_eq!(pd.sent_summary(), "ann Sms, ann Sms, ann Phone", "one call should cover both incidents");
     pd.report(2);
-    assert_eq!(pd.sent_summary(), "ann Sms, ann Sms, ann Phone, bob Email", "both are escalated");
+    assert_eq!(
+        pd.sent_summary(),
+        "ann Sms, ann Sms, ann Phone, bob Email",
+        "both incidents should escalate to Bob"
+    );
     let levels: Vec<_> =
         pd.world.state.incidents.values().map(|incident| incident.escalation.level).collect();
     assert_eq!(levels, [1, 2, 2]);

@@ -100,7 +100,7 @@ fn at(second: u64) -> Timestamp {
 const NONE: [&str; 0] = [];
 
 #[test]
-fn pages_are_delayed_bundled_and_escalated_across_restarts() {
+fn restart_does_not_affect_delay_bundling_or_escalation_of_outage_pages() {
     for restarts in [false, true] {
         let mut outage = Outage::new(World::new());
         outage.trigger("a");
@@ -121,7 +121,7 @@ fn pages_are_delayed_bundled_and_escalated_across_restarts() {
 }
 
 #[test]
-fn an_alert_that_fires_again_pages_again() {
+fn alert_that_refires_after_resolve_gets_new_outage_page() {
     let mut outage = Outage::new(World::new());
     outage.trigger("a");
     assert_eq!(outage.pages_until(100), ["10s ann: a"]);
@@ -141,7 +141,7 @@ fn unreachable_level_is_skipped_immediately() {
 }
 
 #[test]
-fn maintenance_windows_and_low_urgency_hold_pages_back() {
+fn maintenance_windows_and_low_urgency_prevent_outage_pages() {
     let mut outage = Outage::new(run("window 10m 30m; 15m").0);
     outage.trigger("a");
     assert_eq!(outage.pages_until(1900), ["1800s ann: a"]);
@@ -156,7 +156,7 @@ fn maintenance_windows_and_low_urgency_hold_pages_back() {
 }
 
 #[test]
-fn repeat_pages_if_unreached_and_otherwise_reminds_once() {
+fn trigger_for_open_incident_sends_page_or_one_reminder_if_acknowledged() {
     let mut outage =
         Outage::new(run("0m trigger acked; 0m trigger unsent; 0m trigger quiet; 1m ack acked").0);
     outage.trigger("acked");
@@ -165,7 +165,7 @@ fn repeat_pages_if_unreached_and_otherwise_reminds_once() {
 }
 
 #[test]
-fn replayed_alerts_are_left_to_the_pipeline() {
+fn replayed_alerts_get_no_outage_page() {
     let mut outage = Outage::new(World::new());
     outage.trigger("replayed");
     outage.trigger("waiting");
@@ -174,7 +174,7 @@ fn replayed_alerts_are_left_to_the_pipeline() {
 }
 
 #[test]
-fn a_steady_stream_of_alerts_slows_to_one_message_in_five_minutes() {
+fn outage_pages_are_throttled_once_hourly_limit_is_reached() {
     let mut outage = Outage::new(World::new());
     let mut pages = Vec::new();
     for second in (10..=900).step_by(10) {
@@ -186,7 +186,7 @@ fn a_steady_stream_of_alerts_slows_to_one_message_in_five_minutes() {
 }
 
 #[test]
-fn a_storm_is_evaluated_only_up_to_a_limit() {
+fn alert_storm_is_capped_per_service() {
     let mut outage = Outage::new(World::new());
     for number in 0..ALERTS_PER_SERVICE_MAX + 3 {
         outage.trigger(&format!("alert {number}"));

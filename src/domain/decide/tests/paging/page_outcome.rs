@@ -11,8 +11,8 @@ use crate::notification::id::NotificationId;
 use crate::notification::purpose::Purpose;
 use crate::notify;
 
-/// Returns a command about the page's message: an undelivered report (0), an acknowledging reply (1), or otherwise
-/// a test of the user's contact methods.
+/// Returns a command about the page's message. `kind` selects the command: 0 is an undelivered report, 1 is an
+/// acknowledging reply, and any other value is a test of the user's contact methods.
 pub(crate) fn message_command(
     world: &mut World,
     kind: u8,

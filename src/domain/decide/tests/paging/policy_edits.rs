@@ -7,7 +7,7 @@ use crate::fact::Fact;
 
 const USERS: [&str; 4] = ["ann", "bob", "cid", "eve"];
 
-/// Returns the setup step for levels such as `ann / bob,cid`, with a ten-minute delay on each level.
+/// Builds the `policy` script command from `levels`, such as `ann / bob,cid`, giving each level a ten-minute delay.
 fn policy(levels: &str) -> String {
     format!("policy {} 10m", levels.replace(" / ", " 10m / "))
 }
@@ -23,7 +23,7 @@ pub(super) fn paged(scenario: &str) -> Vec<String> {
 }
 
 #[test]
-fn escalation_continues_with_the_first_level_that_was_not_paged() {
+fn escalation_continues_at_first_unpaged_level_after_edit() {
     for (before, edited_at, after, expected) in [
         ("ann / bob", 5, "bob", "ann bob"),
         ("ann / bob / cid", 15, "bob / cid", "ann bob cid"),
@@ -42,7 +42,7 @@ fn escalation_continues_with_the_first_level_that_was_not_paged() {
 }
 
 #[test]
-fn an_edit_during_an_acknowledgment_skips_nobody() {
+fn editing_policy_while_incident_is_acknowledged_skips_no_level() {
     let scenario = format!(
         "ack-timeout 30m; {}; 0m trigger db; 15m bob ack 1; 20m set {}",
         policy("ann / bob / cid"),
@@ -65,7 +65,7 @@ proptest! {
     })]
 
     #[test]
-    fn an_unacknowledged_incident_reaches_every_level_of_the_final_policy(
+    fn unacknowledged_incident_reaches_every_level_of_edited_policy(
         first in any_levels(),
         edits in proptest::collection::vec(any_levels(), 1..=3),
     ) {

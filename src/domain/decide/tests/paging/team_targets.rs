@@ -19,7 +19,7 @@ use crate::user::team::{Member, TeamChange, TeamRole};
 const ENTRY_BYTES_MAX: usize = 1 << 20;
 
 #[test]
-fn level_pages_current_team_members() {
+fn team_target_is_expanded_to_current_members_when_paged() {
     let two_levels = "team ops ann,bob; policy ann 10m / +ops 10m";
     for (scenario, expected) in [
         (format!("{two_levels}; 0m trigger db"), "ann ann bob"),
@@ -41,7 +41,7 @@ fn level_pages_current_team_members() {
 }
 
 #[test]
-fn a_member_with_a_read_only_account_is_paged_and_may_respond() {
+fn read_only_member_is_paged_and_can_respond() {
     let mut world = run("team ops ann,bob; policy +ops 10m").0;
     let [ann, bob] = ["ann", "bob"].map(|name| world.user(name));
     let change = Box::new(UserChange { role: Some(Role::Observer), ..UserChange::default() });
@@ -58,7 +58,7 @@ fn a_member_with_a_read_only_account_is_paged_and_may_respond() {
 }
 
 #[test]
-fn a_targeted_team_cannot_be_deleted_and_its_last_responder_needs_a_successor() {
+fn targeted_team_cannot_be_deleted_or_left_empty() {
     let mut world = run("team ops ann,bob; policy +ops 10m").0;
     let [ann, bob, cid] = ["ann", "bob", "cid"].map(|name| world.user(name));
     world.rejects(
@@ -89,7 +89,7 @@ fn join(world: &mut World, number: usize) -> Operation {
 }
 
 #[test]
-fn many_incidents_that_escalate_to_the_largest_team_fit_into_journal_entries() {
+fn mass_escalation_to_largest_team_fits_journal_entry_limit() {
     let mut world = run("team ops; policy ann 10m / +ops 10h").0;
     for number in 0..100 {
         let operation = join(&mut world, number);

@@ -1,4 +1,5 @@
-//! Tests that incidents that reach no one are retried from level 1, at a bounded rate, until someone is reached.
+//! Tests of incidents that reach no one: they are retried from level 1, at a bounded rate, until someone is
+//! reached.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +27,8 @@ use crate::system::budget::Budget;
 use crate::user::{Channel, Occasion, Urgency};
 use crate::{decide, notify};
 
-/// Both stages, with a single provider for all channels. Ann is level 1 and Bob is level 2.
+/// An installation that runs both stages, with a single provider for all channels. Ann is level 1 and Bob is level
+/// 2.
 struct Installation {
     world: World,
     notify: notify::state::State,
@@ -207,7 +209,7 @@ impl Installation {
 }
 
 #[test]
-fn after_outage_level_1_is_paged_and_escalation_resumes() {
+fn escalation_restarts_at_level_1_after_provider_outage() {
     let rejected = AttemptOutcome::Permanent { reason: "HTTP 404".into() };
     for outcome in [unavailable(), rejected] {
         let mut pd = Installation::with_outage(outcome);
@@ -229,7 +231,7 @@ fn after_outage_level_1_is_paged_and_escalation_resumes() {
 }
 
 #[test]
-fn an_incident_stays_unreached_while_accepted_pages_are_reported_undelivered() {
+fn incident_stays_unreached_while_pages_are_reported_undelivered() {
     let mut pd = Installation::with_sms();
     pd.trigger(0..1);
     let counts = pd.lose_messages();
@@ -240,13 +242,17 @@ fn an_incident_stays_unreached_while_accepted_pages_are_reported_undelivered() {
     pd.recover();
     pd.delivered.clear();
     pd.wait(60);
-    assert_eq!((pd.delivered.join(" "), pd.unreached()), ("ann".to_owned(), 1), "a report may still come");
+    assert_eq!(
+        (pd.delivered.join(" "), pd.unreached()),
+        ("ann".to_owned(), 1),
+        "the incident should stay unreached while a delivery failure can still be reported"
+    );
     pd.wait(120);
     assert_eq!((pd.delivered.join(" "), pd.unreached()), ("ann".to_owned(), 0));
 }
 
 #[test]
-fn pages_that_are_accepted_and_then_lost_do_not_reset_the_backoff() {
+fn accepted_but_undelivered_pages_do_not_reset_backoff() {
     let mut pd = Installation::with_sms();
     // Open more incidents than one probe covers, so that some are always waiting when a page is accepted.
     pd.trigger(0..4);
@@ -255,11 +261,14 @@ fn pages_that_are_accepted_and_then_lost_do_not_reset_the_backoff() {
     let is_retry = |fact: &Fact| matches!(fact, Fact::LevelEntered { reason: EscalateReason::Retry, .. });
     let retries = pd.world.log.iter().filter(|(_, fact)| is_retry(fact)).count() as u64;
     let seconds = pd.world.now.since(first_try).as_secs();
-    assert!(retries > 10 && seconds / (retries / 4) >= 10, "{retries} retries in {seconds} s");
+    assert!(
+        retries > 10 && seconds / (retries / 4) >= 10,
+        "expected more than 10 retries, at least 10 s apart per incident, got {retries} in {seconds} s"
+    );
 }
 
 #[test]
-fn raised_urgency_retriggers_acknowledged_incident_if_reminder_is_lost() {
+fn undelivered_urgency_reminder_retriggers_acknowledged_incident() {
     for is_lost in [false, true] {
         let mut pd = Installation::with_sms();
         let urgency_rule = Some(UrgencyRule::SeverityBased);
@@ -293,13 +302,16 @@ fn auto_resolve_waits_until_someone_is_reached() {
     pd.recover();
     pd.wait(110);
     assert_eq!(pd.delivered, ["ann"]);
-    assert!(pd.first_incident().is_open(), "the responder gets the full timeout");
+    assert!(
+        pd.first_incident().is_open(),
+        "the auto-resolve timeout should start only when the responder is reached"
+    );
     pd.wait(40);
     assert!(!pd.first_incident().is_open());
 }
 
 #[test]
-fn a_page_to_another_contact_method_ends_the_wait_for_reports() {
+fn paging_another_contact_method_stops_waiting_for_delivery_report() {
     let mut pd = Installation::with_sms();
     pd.trigger(0..1);
     pd.lose_messages();
@@ -330,14 +342,18 @@ fn timeline_records_error_that_caused_retry_or_failover() {
 }
 
 #[test]
-fn a_backlog_is_only_probed_during_the_outage_and_bundled_after_it() {
+fn retries_are_limited_during_outage_and_backlog_is_bundled_afterward() {
     let mut pd = Installation::with_outage(unavailable());
     pd.trigger(0..250);
     pd.wait(60);
     let pages_before = pd.world.state.pages_total;
     pd.wait(100);
     let pages = pd.world.state.pages_total - pages_before;
-    assert!((1..=50).contains(&pages), "{pages} pages for {} incidents", pd.unreached());
+    assert!(
+        (1..=50).contains(&pages),
+        "expected 1 to 50 pages, got {pages} for {} incidents",
+        pd.unreached()
+    );
 
     pd.recover();
     pd.wait(90);
@@ -346,7 +362,7 @@ fn a_backlog_is_only_probed_during_the_outage_and_bundled_after_it() {
 }
 
 #[test]
-fn a_backlog_that_exceeds_the_budget_does_not_wait_for_probes() {
+fn backlog_too_large_for_one_batch_drains_without_backoff() {
     let mut pd = Installation::with_outage(unavailable());
     pd.trigger(0..40);
     pd.wait(100);
@@ -362,7 +378,7 @@ fn a_backlog_that_exceeds_the_budget_does_not_wait_for_probes() {
 }
 
 #[test]
-fn a_repeat_of_the_alert_retries_without_waiting_for_the_backoff() {
+fn repeated_trigger_causes_retry_before_backoff_expires() {
     let mut pd = Installation::with_outage(unavailable());
     pd.trigger(0..1);
     pd.wait(100);
@@ -378,7 +394,7 @@ fn a_repeat_of_the_alert_retries_without_waiting_for_the_backoff() {
 }
 
 #[test]
-fn page_before_urgency_was_raised_does_not_count_as_reached() {
+fn earlier_low_urgency_page_does_not_count_as_reaching_anyone() {
     let mut pd = Installation::with_outage(unavailable());
     pd.recover();
     pd.trigger(0..1);
@@ -394,7 +410,7 @@ fn page_before_urgency_was_raised_does_not_count_as_reached() {
 }
 
 #[test]
-fn merging_an_unreached_incident_into_a_silent_one_pages() {
+fn merging_unreached_incident_into_exhausted_or_snoozed_one_sends_page() {
     let target = IncidentNumber::new(1);
     let source = IncidentNumber::new(2);
     for is_snoozed in [false, true] {
@@ -417,7 +433,7 @@ fn merging_an_unreached_incident_into_a_silent_one_pages() {
 }
 
 #[test]
-fn retries_continue_after_the_clock_is_set_back() {
+fn retries_continue_after_clock_is_set_back() {
     let mut pd = Installation::with_outage(unavailable());
     pd.trigger(0..1);
     pd.wait(100);
@@ -430,7 +446,7 @@ fn retries_continue_after_the_clock_is_set_back() {
 }
 
 #[test]
-fn incidents_from_before_the_upgrade_are_retried_after_it() {
+fn existing_unreached_incidents_are_retried_after_format_upgrade() {
     let mut pd = Installation::with_outage(AttemptOutcome::Permanent { reason: "HTTP 404".into() });
     pd.world.state.format = FORMAT_7;
     pd.notify.format = FORMAT_7;
@@ -444,7 +460,7 @@ fn incidents_from_before_the_upgrade_are_retried_after_it() {
 }
 
 #[test]
-fn expired_claims_and_a_restore_are_handled_in_bounded_steps() {
+fn expired_claims_and_restores_are_processed_in_bounded_steps() {
     let small = Budget { facts: 32, ..Budget::FULL };
     let mut world = World::new();
     let events: Vec<_> =

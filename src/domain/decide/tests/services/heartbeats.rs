@@ -10,7 +10,7 @@ use crate::id::HeartbeatId;
 use crate::service::heartbeat::{HeartbeatChange, NewHeartbeat};
 
 #[test]
-fn missed_heartbeat_opens_incident_until_it_recovers() {
+fn missed_heartbeat_opens_incident_and_next_ping_resolves_it() {
     // Nothing is expected before the first ping.
     check("heartbeat job 60s 10s; 2h", "");
     check(
@@ -41,8 +41,8 @@ fn missed_heartbeat_opens_incident_until_it_recovers() {
 }
 
 #[test]
-fn a_stall_extends_the_deadlines_that_it_overlaps() {
-    // `pd` was stalled from minute 1 to minute 60, so the missing pings prove nothing.
+fn server_stall_extends_heartbeat_deadlines_that_fall_within_it() {
+    // `pd` was stalled from minute 1 to minute 60, so the missing pings do not show that the jobs failed.
     check(
         "heartbeat job 10m 5m; heartbeat other 20m 5m; 0m ping job + ping other; 60m asleep; 61m ping job; 80m; 90m",
         "60m: outage noticed, heartbeat waited for until 4525s, heartbeat waited for until 5127s
@@ -52,7 +52,7 @@ fn a_stall_extends_the_deadlines_that_it_overlaps() {
 }
 
 #[test]
-fn a_deadline_is_extended_only_if_the_ping_may_have_been_lost() {
+fn deadline_is_extended_only_if_ping_may_have_been_lost() {
     let missed_at = |time: &str| format!("{time}: heartbeat missed, #1 opened, #1 level 1 ann, page ann");
     // The ping is expected at 60m, and the deadline is at 3925s.
     for (steps, expected) in [
@@ -93,7 +93,8 @@ fn a_deadline_is_extended_only_if_the_ping_may_have_been_lost() {
 
 #[test]
 fn delayed_ping_uses_its_original_timestamp() {
-    // A spooled ping counts from when it was created, and is ignored if a newer ping has already arrived.
+    // The deadline after a spooled ping counts from when the ping was created. The ping is ignored if a newer one
+    // has already arrived.
     check(
         "heartbeat job 10m 5m; 0m ping job; 10m ping job; 20m ping job late=15m; 26m",
         "1525s: heartbeat missed, #1 opened, #1 level 1 ann, page ann",
@@ -106,7 +107,7 @@ fn delayed_ping_uses_its_original_timestamp() {
 }
 
 #[test]
-fn heartbeats_can_be_paused_and_deleted_and_are_validated() {
+fn heartbeat_can_be_paused_resumed_and_deleted() {
     let (mut world, _) = run("heartbeat job 10m 5m; 0m ping job; 16m");
     let id: HeartbeatId = *world.state.heartbeats.keys().next().unwrap();
     assert_eq!(world.state.open_keys.len(), 1);

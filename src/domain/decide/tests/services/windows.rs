@@ -17,7 +17,7 @@ fn last_window(world: &mut World) -> MaintenanceWindowId {
 }
 
 #[test]
-fn window_holds_pages_until_it_ends() {
+fn maintenance_window_defers_paging_until_it_ends() {
     check(
         "window 10m 30m; 0m trigger a; 15m trigger b; 16m trigger c; 17m trigger b; 18m resolve c; 29m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -63,7 +63,7 @@ fn window_holds_pages_until_it_ends() {
 }
 
 #[test]
-fn a_window_can_end_early_or_move() {
+fn maintenance_window_can_be_ended_early_or_rescheduled() {
     let held = || run("window 10m 30m; 15m trigger a; 16m").0;
     let released = |world: &mut World| {
         let facts = world.wait_until(world.now);
@@ -77,7 +77,7 @@ fn a_window_can_end_early_or_move() {
         let facts: Vec<_> = world.decide(&[input]).into_iter().map(|fact| (world.now, fact)).collect();
         let description = crate::decide::tests::script::describe(&world, &facts);
         assert_eq!(description, "16m: #1 released (MaintenanceEnded), #1 level 1 ann, page ann");
-        assert!(world.state.windows[&id].is_past(world.now), "it stays as one that is over");
+        assert!(world.state.windows[&id].is_past(world.now), "the window should be kept as a past window");
         assert_rejected(
             &mut world,
             Operation::DeleteWindow { id },
@@ -90,7 +90,7 @@ fn a_window_can_end_early_or_move() {
     world.submit(None, Operation::UpdateWindow { id, change: Box::new(later) });
     assert_eq!(world.state.next_due(), Some(START.plus(Duration::from_secs(3600))));
     assert_eq!(released(&mut world), "");
-    // A window that has not begun is deleted without a trace.
+    // Deleting a window that has not begun removes it entirely.
     let (mut world, _) = run("window 10m 30m; 5m");
     let id = last_window(&mut world);
     assert_rejected(&mut world, Operation::EndWindow { id }, "has not started");
@@ -99,7 +99,7 @@ fn a_window_can_end_early_or_move() {
 }
 
 #[test]
-fn invalid_windows_are_rejected() {
+fn invalid_maintenance_windows_are_rejected() {
     let mut world = World::new();
     let at = |minutes: u64| Some(START.plus(Duration::from_secs(60 * minutes)));
     let good = WindowChange {
@@ -132,7 +132,7 @@ fn invalid_windows_are_rejected() {
 }
 
 #[test]
-fn weekly_window_recurs() {
+fn weekly_maintenance_window_recurs_on_configured_days() {
     let mut world = World::new();
     // 2026-01-01 is a Thursday. The window runs from 00:10 to 00:40 on Thursdays and Fridays.
     let weekly = Weekly {
@@ -160,13 +160,17 @@ fn weekly_window_recurs() {
     assert_eq!(times(&world), ("1450m".to_owned(), "1480m".to_owned()));
     world.wait_until(START.plus(Duration::from_secs(1455 * 60)));
     world.submit(None, Operation::EndWindow { id });
-    assert_eq!(times(&world).0, format!("{}m", 7 * 1440 + 10), "the running one is over, and it comes again");
+    assert_eq!(
+        times(&world).0,
+        format!("{}m", 7 * 1440 + 10),
+        "ending a recurring window should end only the current occurrence"
+    );
     world.submit(None, Operation::DeleteWindow { id });
     assert!(world.state.windows.is_empty() && world.state.window_timers.is_empty());
 }
 
 #[test]
-fn an_edit_does_not_bring_back_a_skipped_occurrence() {
+fn editing_recurring_window_does_not_restore_skipped_occurrence() {
     let daily = |minutes| {
         let duration = Duration::from_mins(minutes);
         Some(Some(Weekly {
@@ -213,7 +217,7 @@ fn world_in_daily_window() -> (World, MaintenanceWindowId) {
 }
 
 #[test]
-fn undoing_an_edit_does_not_restart_an_ended_occurrence() {
+fn reverting_edit_does_not_restart_ended_occurrence() {
     let (mut world, id) = world_in_daily_window();
     world.submit(None, Operation::EndWindow { id });
     for minute in [70, 10] {
@@ -223,7 +227,7 @@ fn undoing_an_edit_does_not_restart_an_ended_occurrence() {
 }
 
 #[test]
-fn a_new_end_applies_to_the_current_occurrence_only() {
+fn new_end_time_applies_only_to_current_occurrence() {
     for end_minute in [20, 15, 14] {
         let (mut world, id) = world_in_daily_window();
         let end = Some(START.plus(Duration::from_mins(end_minute)));

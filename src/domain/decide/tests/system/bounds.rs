@@ -12,7 +12,7 @@ use crate::id::IncidentNumber;
 use crate::incident::LogEntryKind;
 
 #[test]
-fn a_thousand_repeats_make_one_fact() {
+fn duplicate_triggers_in_one_batch_produce_single_fact() {
     let mut world = World::new();
     let first = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     world.decide(&[first]);
@@ -57,7 +57,7 @@ fn long_timeline_is_truncated_but_keeps_notes_and_indices() {
 }
 
 #[test]
-fn simultaneous_timers_are_decided_in_bounded_batches() {
+fn simultaneous_timers_are_processed_in_bounded_batches() {
     let mut world = World::new();
     let batch: Vec<_> =
         (0..600).map(|n| world.event(EventAction::Trigger, &n.to_string(), 1, Duration::ZERO)).collect();

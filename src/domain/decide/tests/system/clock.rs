@@ -12,7 +12,7 @@ use crate::evolve::snapshot;
 use crate::system::budget::Budget;
 use crate::system::clock_step::ClockStep;
 
-/// Sets the clock back, and returns the input that a process submits when it measures the step.
+/// Sets the clock back, and returns the input that a process submits when it detects the clock step.
 fn set_back(world: &mut World, minutes: u64) -> Input {
     let back_by = Duration::from_mins(minutes);
     world.now = world.now.minus(back_by);
@@ -25,7 +25,7 @@ fn remaining(world: &World) -> Vec<u64> {
 }
 
 #[test]
-fn timers_keep_their_remaining_time_after_a_measured_step() {
+fn timer_keeps_remaining_time_when_clock_is_set_back_by_known_amount() {
     for (scenario, back_by) in [
         ("4h trigger db; 260m", 180),
         ("4h trigger db; 260m", 5),
@@ -43,7 +43,7 @@ fn timers_keep_their_remaining_time_after_a_measured_step() {
 }
 
 #[test]
-fn a_snooze_from_before_the_clock_went_ahead_keeps_its_end() {
+fn snooze_set_before_clock_jump_keeps_its_end_time() {
     let mut world = run("0m trigger db; 1m ann snooze 1 8h; 4h trigger db; 4h trigger web; 250m").0;
     let back_by = Duration::from_hours(3);
     world.now = world.now.minus(back_by);
@@ -53,7 +53,7 @@ fn a_snooze_from_before_the_clock_went_ahead_keeps_its_end() {
 }
 
 #[test]
-fn a_correction_resumes_and_moves_each_timer_once() {
+fn interrupted_clock_correction_still_moves_each_timer_exactly_once() {
     let mut world = run("4h trigger a; 241m trigger b; 242m trigger c; 243m trigger d; 250m").0;
     let mut batch = vec![set_back(&mut world, 5)];
     let budget = Budget { facts: 1, ..Budget::FULL };
@@ -67,7 +67,7 @@ fn a_correction_resumes_and_moves_each_timer_once() {
 }
 
 #[test]
-fn unmeasured_step_is_estimated_from_latest_change() {
+fn unknown_clock_setback_is_estimated_from_latest_incident_change() {
     for (scenario, back_by, due_in) in [
         ("5h trigger db", 180, 30),
         ("5h trigger db", 10, 30),
@@ -77,7 +77,7 @@ fn unmeasured_step_is_estimated_from_latest_change() {
         ("4h trigger db; 260m trigger db", 180, 10),
         ("4h trigger db; 265m trigger web", 180, 5),
         ("4h trigger db; 241m ann snooze 1 2h; 331m trigger db", 180, 30),
-        // This snooze was set before the clock jumped ahead, so its end is unchanged.
+        // This snooze was set before the clock jumped ahead, so its end time is unchanged.
         ("0m trigger db; 1m ann snooze 1 8h; 4h trigger db", 180, 421),
     ] {
         let mut world = run(scenario).0;
@@ -101,7 +101,7 @@ fn heartbeat_deadline_is_corrected_only_if_certainly_wrong() {
     }
 }
 
-/// Sets the clock three hours ahead, and corrects it after one decision.
+/// Sets the clock three hours ahead, runs one decision, and then sets the clock back.
 fn jump_ahead_and_back(world: &mut World, is_measured: bool) {
     let back_by = Duration::from_hours(3);
     let correct_until = world.now;
@@ -113,7 +113,7 @@ fn jump_ahead_and_back(world: &mut World, is_measured: bool) {
 }
 
 #[test]
-fn a_dead_job_pages_after_the_clock_has_jumped_ahead_and_back() {
+fn missed_heartbeat_still_pages_after_temporary_clock_jump() {
     for is_measured in [true, false] {
         let mut world = run("heartbeat job 10m 1m; 0m ping job; 1m").0;
         jump_ahead_and_back(&mut world, is_measured);
@@ -123,7 +123,7 @@ fn a_dead_job_pages_after_the_clock_has_jumped_ahead_and_back() {
 }
 
 #[test]
-fn a_jump_ahead_resolves_no_incident() {
+fn forward_clock_jump_does_not_auto_resolve_incidents() {
     let mut world = run("auto-resolve 1h; 0m trigger db; 1m").0;
     jump_ahead_and_back(&mut world, true);
     let is_open = |world: &World| world.state.incidents.values().all(|incident| incident.is_open());

@@ -55,7 +55,11 @@ fn user_and_contact_method_changes_are_validated() {
     );
     let title = UserChange { job_title: Some(Some("SRE".into())), ..UserChange::default() };
     assert_done(&mut world, Operation::UpdateUser { id: ann, change: Box::new(title) });
-    assert_eq!(world.state.users[&ann].contact_methods.len(), 1, "an update keeps the contact methods");
+    assert_eq!(
+        world.state.users[&ann].contact_methods.len(),
+        1,
+        "updating a user should keep their contact methods"
+    );
 
     let method = |url: &str| Operation::CreateContactMethod { user: ann, method: Box::new(hook(url)) };
     let id = ContactMethodId::from(world.create(method("https://a.example")));
@@ -83,7 +87,11 @@ fn user_and_contact_method_changes_are_validated() {
         "start_delay must be between 0 and 86400 seconds (got 90000)",
     );
     assert_done(&mut world, Operation::DeleteContactMethod { user: ann, id });
-    assert_eq!(world.state.users[&ann].notification_rules.len(), 2, "its rules go with it");
+    assert_eq!(
+        world.state.users[&ann].notification_rules.len(),
+        2,
+        "deleting a contact method should delete its notification rules"
+    );
     assert_rejected(
         &mut world,
         Operation::DeleteNotificationRule { user: ann, id: rule },
@@ -120,11 +128,11 @@ fn objects_in_use_cannot_be_deleted() {
     assert!(!world.state.routing_keys.contains_key(&key()));
     assert_done(&mut world, Operation::DeletePolicy { id: policy });
     assert_done(&mut world, Operation::DeleteUser { id: cid });
-    assert_eq!(world.state.tokens.len(), 1, "its tokens go with it");
+    assert_eq!(world.state.tokens.len(), 1, "deleting a user should delete their tokens");
 }
 
 #[test]
-fn a_service_with_held_incidents_is_not_pruned() {
+fn service_with_held_incidents_cannot_be_pruned() {
     let mut world = World::new();
     let id = world.service;
     let pause = ServiceChange { auto_pause: Some(Some(Duration::from_secs(60))), ..ServiceChange::default() };
@@ -160,7 +168,11 @@ fn service_and_integration_changes_are_validated() {
         "auto_resolve_timeout must be between 1 and 31536000 seconds (got 0)",
     );
     assert_done(&mut world, Operation::UpdateService { id: service, change: Box::new(named("Web")) });
-    assert_eq!(world.state.services[&service].integrations.len(), 1, "an update keeps the integrations");
+    assert_eq!(
+        world.state.services[&service].integrations.len(),
+        1,
+        "updating a service should keep its integrations"
+    );
     let new = |key| NewIntegration {
         setup: Default::default(),
         name: "n".into(),
@@ -189,7 +201,7 @@ fn service_and_integration_changes_are_validated() {
 }
 
 #[test]
-fn policies_keep_the_ids_of_their_levels() {
+fn policy_update_preserves_level_ids() {
     let mut world = World::new();
     let policy = world.policy;
     let ann = world.user("ann");
@@ -218,13 +230,13 @@ fn policies_keep_the_ids_of_their_levels() {
     assert!(ids[1] != second && ids[2] != ids[1] && ids[2] != second);
     assert!(
         world.create(Operation::CreateUser(Box::new(new_user("new")))) != ids[2].object_id(),
-        "ids are used once"
+        "IDs should not be reused"
     );
 }
 
 proptest! {
     #[test]
-    fn message_due_times_follow_notification_rules(delays in proptest::collection::vec(0u64..600, 0..5)) {
+    fn messages_are_scheduled_according_to_notification_rule_delays(delays in proptest::collection::vec(0u64..600, 0..5)) {
         let mut world = World::new();
         let ann = world.user("ann");
         let rules: Vec<_> = world.state.users[&ann].notification_rules.iter().map(|rule| rule.id).collect();

@@ -1,4 +1,5 @@
-//! Tests that indices return the same results as a linear scan, in the same order, and without extra work.
+//! Tests that index lookups return the same results, in the same order, as a linear scan, and that they do no
+//! unnecessary work.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -95,9 +96,9 @@ proptest! {
         prop_assert_eq!(all.iter().copied().cloned().collect::<Table<_>>(), table.clone());
     }
 
-    /// Pages of results are requested one after another while time passes.
+    /// Simulates a client that requests successive pages of results while the clock advances.
     #[test]
-    fn cached_result_pages_match_a_fresh_query(
+    fn cached_on_call_pagination_agrees_with_fresh_query(
         all in prop::collection::vec(schedules(), 1..4),
         from in 0..300u64,
         waits in prop::collection::vec(0..40u64, 1..6),
@@ -125,7 +126,7 @@ fn everything(range: Span) -> OnCallQuery {
     OnCallQuery { users: Vec::new(), policies: Vec::new(), schedules: Vec::new(), range, first_only: false }
 }
 
-/// Returns a state with one policy for each schedule. Only the last set of absences is used.
+/// Returns a state with one policy for each schedule. The state's absences are taken from the last pair in `all`.
 fn on_call(all: Vec<(Schedule, Absences)>) -> State {
     let mut state = State::default();
     for (n, (schedule, absences)) in (0..).zip(all) {
@@ -154,7 +155,7 @@ fn on_call(all: Vec<(Schedule, Absences)>) -> State {
 }
 
 #[test]
-fn pagination_renders_each_schedule_once() {
+fn on_call_pagination_renders_each_schedule_once() {
     let schedule = Schedule {
         id: ScheduleId::from(object(0)),
         name: "primary".into(),
@@ -209,13 +210,13 @@ fn indexed_lookups_do_not_scan_the_table() {
     for n in 0..1_000 {
         table.insert(Arc::new(Counted(TeamId::from(object(n)), format!("name {n}"), name_reads.clone())));
     }
-    assert_eq!(name_reads.swap(0, Ordering::Relaxed), 1_000, "one for each that came");
+    assert_eq!(name_reads.swap(0, Ordering::Relaxed), 1_000, "each insert should read exactly one name");
     assert_eq!(table.with_name(" NAME 77").count(), 1);
     assert_eq!(table.referrers(object(0)).take(5).count(), 5);
     assert_eq!(name_reads.swap(0, Ordering::Relaxed), 0);
 }
 
-/// Applying a file that gives a team 100 policies records the whole team once, not 100 times.
+/// Applying a file that assigns 100 policies to a team records the updated team once, not once per policy.
 #[test]
 fn team_changes_are_recorded_once_per_command() {
     let mut world = World::new();

@@ -13,7 +13,7 @@ fn is_done(world: &mut World, operation: Operation) -> bool {
 }
 
 #[test]
-fn the_chosen_last_resort_is_paged_when_nobody_else_can_be() {
+fn last_resort_user_is_paged_when_nobody_is_reachable() {
     let mut world = World::new();
     let cid = world.user("cid");
     let eve = world.user("eve");
@@ -26,7 +26,7 @@ fn the_chosen_last_resort_is_paged_when_nobody_else_can_be() {
 }
 
 #[test]
-fn accepted_event_is_decided_after_its_routing_key_expires() {
+fn queued_event_is_processed_after_its_routing_key_expires() {
     let mut world = World::new();
     let service = world.service;
     let id = world.state.services[&world.service].integrations[0].id;
@@ -36,7 +36,7 @@ fn accepted_event_is_decided_after_its_routing_key_expires() {
     };
     let waiting = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     let accepted = (100..120).filter(|byte| is_done(&mut world, replace(*byte))).count();
-    assert_eq!(accepted, 10, "no key is forgotten that has just ended");
+    assert_eq!(accepted, 10, "key replacement should be rejected rather than evict a recently expired key");
     world.decide(&[waiting]);
     assert_eq!((world.state.open_alerts.len(), world.state.quarantined_total), (1, 0));
 

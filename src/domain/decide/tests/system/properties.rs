@@ -32,8 +32,8 @@ pub(crate) enum Step {
     Merge(u64, u64),
     Urgency(u64, bool),
     Undo(u8),
-    /// A collaboration action, followed by the incident number, the user, and the timeline entry that it applies
-    /// to.
+    /// A collaboration action. The remaining fields are the incident number, the user, and the timeline entry that
+    /// the action applies to.
     User(UserStep, u64, u8, u32),
     Settle(usize, bool, bool),
     Message(u8, usize),
@@ -140,7 +140,8 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
     proptest::collection::vec(step, 0..60)
 }
 
-/// Setup that enables the timeouts and uses a policy with three levels, one of them empty, that repeats once.
+/// A setup script that enables the timeouts and defines a three-level policy. The policy repeats once, and its
+/// second level is empty.
 const BUSY: &str = "ack-timeout 10m; auto-resolve 5h; reminders 4m; reopen 20m; hours 9 17; hand-over; policy ann,bob 10m / nobody 5m / cid 10m x1";
 
 fn busy_world() -> World {
@@ -333,19 +334,19 @@ fn check_numbers(mut last: u64, facts: &[Fact]) -> u64 {
 }
 
 pub(crate) fn check_state(state: &State) {
-    // Every index must equal the one rebuilt from a snapshot.
+    // Every index must be equal to the same index rebuilt from a snapshot.
     assert_eq!(&restore(records(state)), state);
     let mut open = BTreeSet::new();
     for incident in state.incidents.values() {
         for alert in incident.alerts.iter().filter(|alert| alert.is_open()) {
             let key: (IntegrationId, DedupKey) = (alert.integration, alert.dedup_key.clone());
             assert!(incident.is_open(), "an open alert in a closed incident");
-            assert!(open.insert(key), "two open incidents with one key");
+            assert!(open.insert(key), "two open incidents have the same dedup key");
         }
         check_incident(state, incident);
     }
     let known = |key: &(IntegrationId, DedupKey)| open.contains(key);
-    assert!(state.open_alerts.keys().all(known), "an open alert that is nowhere");
+    assert!(state.open_alerts.keys().all(known), "an open alert does not belong to any incident");
     for ((service, key), number) in &state.groups {
         let incident = &state.incidents[number];
         let group = incident.group.as_ref().expect("a group has an incident that knows of it");
@@ -360,18 +361,21 @@ fn check_incident(state: &State, incident: &Incident) {
         Status::Triggered => {
             let pending = incident.escalation.pages.iter().any(|page| page.state == PageState::Pending);
             let quiet = [incident.unacknowledge_at, incident.remind_at, incident.hand_over_at];
-            assert!(!incident.snoozed && quiet == [None; 3], "acknowledged and triggered: {incident:#?}");
+            assert!(
+                !incident.snoozed && quiet == [None; 3],
+                "a triggered incident still has snooze or acknowledgment state: {incident:#?}"
+            );
             let is_explained = incident.timeline.iter().any(|entry| {
                 matches!(entry.what, LogEntryKind::PathExhausted | LogEntryKind::Assigned { .. })
             });
             let held = incident.hold.is_some();
             assert!(
                 !held || !escalates && incident.escalation.pages.is_empty(),
-                "held, and paged: {incident:#?}"
+                "a held incident should not page or escalate: {incident:#?}"
             );
             assert!(
                 held || escalates || pending || is_explained,
-                "nobody is paged, and nothing says why: {incident:#?}"
+                "nobody is being paged and no reason is recorded: {incident:#?}"
             );
         }
         Status::Acknowledged => {
@@ -411,7 +415,7 @@ proptest! {
     }
 
     #[test]
-    fn invariants_hold_for_held_incidents(steps in steps()) {
+    fn invariants_hold_while_incidents_are_on_hold(steps in steps()) {
         run_held(&steps);
     }
 

@@ -1,4 +1,4 @@
-//! Tests for contact methods: test messages, which are sent immediately and never retried, and bundling windows.
+//! Tests for contact method test messages, which are sent immediately and never retried, and for bundling windows.
 
 use super::*;
 
@@ -38,7 +38,7 @@ fn test_message_bypasses_bundling_and_is_not_retried() {
 }
 
 #[test]
-fn first_page_does_not_delay_a_due_bundle() {
+fn first_page_for_a_service_does_not_delay_due_bundle() {
     let began = Timestamp::from_millis(1_000_000_000_000);
     let capacity =
         Input::Capacity { process: US, channels: vec![(Channel::Email, 9)], excluded: Arc::default() };
@@ -59,7 +59,7 @@ fn first_page_does_not_delay_a_due_bundle() {
 }
 
 #[test]
-fn delayed_notifications_and_claims_follow_a_clock_correction() {
+fn clock_correction_reschedules_notifications_and_claim_deadlines() {
     let began = Timestamp::from_millis(1_000_000_000_000);
     let channels = vec![(Channel::Email, 9), (Channel::Phone, 9)];
     let capacity = Input::Capacity { process: US, channels, excluded: Arc::default() };
@@ -80,7 +80,11 @@ fn delayed_notifications_and_claims_follow_a_clock_correction() {
         show(&step(&state, std::slice::from_ref(&capacity), now.plus(Duration::from_secs(seconds))).facts)
     };
     assert_eq!(after(40), "");
-    assert_eq!(after(294), "unknown 1-0; unreached 1 unknown", "the email's sender never reported a result");
+    assert_eq!(
+        after(294),
+        "unknown 1-0; unreached 1 unknown",
+        "the outcome should be unknown when the sending process never reports a result"
+    );
     assert!(after(295).ends_with("us claims 2-0"), "{}", after(295));
 }
 
@@ -101,6 +105,6 @@ fn setting_the_clock_back_does_not_delay_pages() {
         let output = show(&decision.facts);
         assert_eq!(output.contains("us claims 2-0"), is_sent, "{seconds_back} s: {output}");
         let later = show(&step(&decision.state, &[page(3, now), capacity()], now).facts);
-        assert!(!later.contains("claims"), "bundling goes on: {later}");
+        assert!(!later.contains("claims"), "later pages should still be bundled: {later}");
     }
 }

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn quiet_service_skips_ahead_of_webhook_flood() {
+fn low_volume_service_bypasses_webhook_backlog() {
     let start = Timestamp::from_millis(1_767_225_600_000);
     let page = |n: u64, after_ms: u64| {
         let at = start.plus(Duration::from_millis(after_ms));

@@ -1,4 +1,4 @@
-//! Properties that hold for any inputs in any order.
+//! Property tests for invariants that must hold for any inputs in any order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,7 +81,7 @@ fn batches() -> impl Strategy<Value = Vec<(u64, Vec<Op>)>> {
     prop::collection::vec((pause_ms, prop::collection::vec(op(), 0..6)), 1..40)
 }
 
-/// A model of the stage's environment, which observes only inputs and facts.
+/// A model of the stage's environment. It observes only inputs and facts.
 #[derive(Default)]
 struct Model {
     state: State,
@@ -99,7 +99,7 @@ struct Model {
     settled: BTreeMap<PageId, bool>,
     /// Receipts of messages that may have arrived.
     sent: BTreeMap<PageId, BTreeSet<Arc<str>>>,
-    /// All receipts, with the incident and the user.
+    /// All receipts, each with its incident and user.
     receipts: Vec<(IncidentNumber, UserId, Arc<str>)>,
     /// Number of outcomes.
     outcomes: u64,
@@ -192,7 +192,7 @@ impl Model {
         let text: Vec<_> =
             records(&self.state).map(|record| serde_json::to_string(&record).unwrap()).collect();
         let restored = restore(text.iter().map(|text| serde_json::from_str::<Record>(text).unwrap()));
-        assert_eq!(restored, self.state, "the snapshot differs");
+        assert_eq!(restored, self.state, "the restored snapshot should equal the original state");
     }
 
     fn observe(
@@ -215,14 +215,14 @@ impl Model {
             Fact::NotificationsClaimed { ids, process, .. } => {
                 let channel = self.channels[&ids[0]];
                 let room = room.get_mut(&(*process, channel)).unwrap();
-                assert!(*room > 0, "claimed beyond the room");
+                assert!(*room > 0, "more notifications were claimed than the capacity allows");
                 *room -= 1;
                 assert!(ids.len() == 1 || channel.spec().bundles);
                 self.check_order(ids, channel);
                 for id in ids {
                     assert!(self.due[id] <= self.now, "{id} claimed before it is due");
                     assert_eq!(self.channels[id], channel);
-                    assert!(!self.ended.contains(id), "{id} claimed after its end");
+                    assert!(!self.ended.contains(id), "{id} was claimed after it had finished");
                     let twice = self.open.insert(*id, (*process, ids.clone()));
                     assert!(twice.is_none(), "{id} claimed twice");
                 }
@@ -235,7 +235,7 @@ impl Model {
                 for id in ids {
                     assert!(
                         retried.contains(id) || self.channels[id].spec().deduplicates,
-                        "{id} may be repeated"
+                        "{id} was postponed in a way that risks duplicate delivery"
                     );
                     assert!(self.open.remove(id).is_some());
                     self.due.insert(*id, *due);
@@ -278,8 +278,8 @@ impl Model {
         self.sent.get(&page).is_some_and(|receipts| !receipts.is_empty())
     }
 
-    /// Checks that no ordinary message is claimed while an urgent notification is due, unless an earlier urgent
-    /// message holds that notification back.
+    /// Checks that no ordinary message is claimed while an urgent notification is due, unless that notification is
+    /// being delayed by an earlier urgent message.
     fn check_order(&mut self, ids: &[NotificationId], channel: Channel) {
         let is_urgent = |id: &NotificationId| self.ranks[&id.page()] == Rank::Urgent;
         if ids.iter().any(is_urgent) {
@@ -294,7 +294,7 @@ impl Model {
             let waits = *due <= self.now && !self.open.contains_key(id) && !self.ended.contains(id);
             assert!(
                 !(waits && is_urgent(id) && self.channels[id] == channel && is_free()),
-                "{ids:?} goes before {id}"
+                "{ids:?} was claimed ahead of the waiting urgent notification {id}"
             );
         }
     }
@@ -307,7 +307,7 @@ impl Model {
 
     fn end(&mut self, id: NotificationId) {
         self.open.remove(&id);
-        assert!(self.ended.insert(id), "{id} ended twice");
+        assert!(self.ended.insert(id), "{id} finished twice");
     }
 
     /// Fails all open notifications until none are left.
@@ -340,7 +340,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(192))]
 
     #[test]
-    fn messages_are_sent_once_and_pages_settle_once(batches in batches()) {
+    fn every_notification_and_page_completes_exactly_once(batches in batches()) {
         let mut model = Model { now: Timestamp::from_millis(1_000_000_000_000), state: new_state(), ..Model::default() };
         for (pause_ms, ops) in batches {
             model.now = model.now.plus(Duration::from_millis(pause_ms));
@@ -348,7 +348,7 @@ proptest! {
             model.run(&inputs);
         }
         model.drain();
-        // Skip ahead until no delivery reports are awaited.
+        // Advance the clock past the deadline of every pending delivery report.
         model.now = model.now.plus(Duration::from_secs(7_200));
         let why = (Urgency::High, Purpose::Triggered);
         let last = model.input(Op::Page { user: 0, steps: Vec::new(), spare: Vec::new(), why });

@@ -53,8 +53,8 @@ fn at(seconds: f64) -> Timestamp {
     Timestamp::from_millis(1_000_000_000_000).plus(Duration::from_secs_f64(seconds))
 }
 
-/// Runs a script of `(seconds, inputs, expected facts)` steps. If `drained`, every message must have ended
-/// afterward.
+/// Runs a script of `(seconds, inputs, expected facts)` steps. If `drained` is set, also checks that every message
+/// has ended by the end of the script.
 fn check(name: &str, drained: bool, script: Vec<(f64, Vec<In>, &str)>) {
     check_from(new_state(), name, drained, script);
 }
@@ -94,7 +94,7 @@ fn check_from(mut state: State, name: &str, drained: bool, script: Vec<(f64, Vec
 }
 
 #[test]
-fn a_page_is_planned_and_claimed_in_one_entry() {
+fn notification_is_claimed_once_due_and_capacity_is_available() {
     check(
         "due at once",
         true,
@@ -144,7 +144,7 @@ fn a_page_is_planned_and_claimed_in_one_entry() {
             (59.9, vec![Offer(US, ROOM)], ""),
             (60.0, vec![Offer(US, ROOM)], "us claims 1-1"),
             (61.0, vec![sent("1-1")], "sent 1-1"),
-            // The page is kept until no delivery report can arrive.
+            // The page stays in the state until its wait for a delivery report has ended.
             (3_662.0, vec![Page(2, &[], &[])], "page 2; unreached 2"),
         ],
     );
@@ -226,7 +226,7 @@ fn unneeded_notifications_are_canceled() {
 }
 
 #[test]
-fn failed_attempts_retry_or_use_next_contact_method() {
+fn failed_attempt_is_retried_or_next_contact_method_is_used() {
     const STEPS: &[(u64, Channel)] = &[(0, EMAIL), (60, SMS)];
     check(
         "tried again, and then it goes",
@@ -290,7 +290,7 @@ fn failed_attempts_retry_or_use_next_contact_method() {
 }
 
 #[test]
-fn unknown_outcomes_are_resent_only_to_deduplicating_receivers() {
+fn message_with_unknown_outcome_is_resent_only_if_receiver_deduplicates() {
     check(
         "the next planned contact method, then a spare one",
         true,
@@ -388,7 +388,7 @@ fn unknown_outcomes_are_resent_only_to_deduplicating_receivers() {
 }
 
 #[test]
-fn storms_are_bundled() {
+fn alert_storms_are_bundled() {
     const STEP: &[(u64, Channel)] = &[(0, EMAIL)];
     check(
         "the first page of each service at once, the others together",
@@ -439,7 +439,7 @@ fn storms_are_bundled() {
 }
 
 #[test]
-fn large_storm_respects_claim_and_bundle_limits() {
+fn large_alert_storm_stays_within_claim_and_bundle_limits() {
     let page = |n| {
         Input::Incidents(IncidentsFact::UserPaged(Box::new(paged(n, at(0.0), &[(0, EMAIL), (0, HOOK)], &[]))))
     };

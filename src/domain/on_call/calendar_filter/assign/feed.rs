@@ -13,7 +13,7 @@ pub(super) struct Feed {
     pub(super) kind: FeedKind,
     /// Whether the feed is one person's everyday calendar.
     pub(super) is_personal: bool,
-    /// Whether some events are labeled as leave, which suggests that the others are not leave.
+    /// Whether some events are labeled as leave, which suggests that the unlabeled events are not leave.
     pub(super) has_leave: bool,
     /// Whether a title with only a name may be a shift rather than time off.
     pub(super) has_doubtful_names: bool,
@@ -43,7 +43,8 @@ impl Assigner<'_> {
         Feed {
             names_people,
             kind: FeedKind::of(self.publisher, &time_off, signals),
-            // People copy their leave into their colleagues' calendars.
+            // A leave announcement suggests a personal calendar, because people send these invitations to their
+            // colleagues' calendars.
             is_personal: self.is_personal || events.iter().any(ClassifiedEvent::is_announcement),
             has_leave,
             has_doubtful_names: has_leave && !is_leave_feed,
@@ -59,7 +60,8 @@ impl Assigner<'_> {
             }
             for name in self.names(classified) {
                 if !name.users.is_empty() {
-                    // A user may be called Noel or May, so a first name in a holiday's title proves nothing.
+                    // A user may be called Noel or May, so a first name in a holiday's title does not show that the
+                    // feed names people.
                     if classified.is_leave() || name.words.len() > 1 || !resembles_holiday(classified.title) {
                         return true;
                     }
@@ -71,7 +73,8 @@ impl Assigner<'_> {
                 }
             }
         }
-        // In one person's calendar, a single `Vacation: New York` is more likely a place.
+        // Require two unknown names in one person's calendar, where a single title such as `Vacation: New York`
+        // more likely names a place.
         let strangers_needed = if self.owner().is_some() { 2 } else { 1 };
         strangers.len() >= strangers_needed || has_name_column(events)
     }

@@ -105,8 +105,8 @@ impl Assigner<'_> {
             Err(IgnoreReason::UnknownName(_) | IgnoreReason::NoName) if may_be_holiday => {
                 Err(IgnoreReason::NotEveryones)
             }
-            // A bare name is time off, but the remark in `Ann Lee: Customer visit` marks the event as something
-            // else.
+            // A title with only a name is time off, but an added remark, as in `Ann Lee: Customer visit`, indicates
+            // some other kind of event.
             Ok(_)
                 if kind == TimeOffKind::Unlabeled
                     && (classified.has_remark() || feed.has_doubtful_names)
@@ -129,13 +129,13 @@ impl Assigner<'_> {
             && title.segments[1..].iter().any(is_user)
     }
 
-    /// Whether the event applies to all of the calendar's users, whoever they are.
+    /// Whether the event applies to all of the calendar's users rather than to specific people.
     fn applies_to_everyone(&self, classified: &ClassifiedEvent<'_>, kind: TimeOffKind, feed: &Feed) -> bool {
         // `Ann - Public holiday` is a day that only Ann has off.
         let starts_with_person = classified.leading_name().is_some_and(|name| {
             !self.directory.named(name).is_empty() || feed.people_on_leave.contains(&title::as_typed(name))
         });
-        // HR tools invite the one person that a holiday applies to.
+        // When a holiday applies to only one person, HR tools add that person as an attendee.
         if starts_with_person || (self.mode == PeopleMode::Auto && self.has_invited_user(classified.event)) {
             return false;
         }
@@ -162,8 +162,8 @@ impl Assigner<'_> {
         if kind == TimeOffKind::Included && resembles_holiday(classified.title) {
             return true;
         }
-        // `Ann's Big Day` looks like a holiday name. Titles that start with a user's name, even `Victoria Day`, are
-        // trusted only in a public holiday feed.
+        // `Ann's Big Day` looks like the name of a holiday. A title that starts with a user's name therefore only
+        // counts as a holiday in a public holiday feed, even if it is a real one such as `Victoria Day`.
         let starts_like_user =
             classified.title.words.get(..1).is_some_and(|first| !self.directory.named(first).is_empty());
         !feed.names_people

@@ -22,10 +22,12 @@ impl Name<'_> {
 }
 
 impl Assigner<'_> {
-    /// Returns the names in the first part of the title that has any.
+    /// Returns the possible names in the first segment of the title that plausibly names someone. Falls back to the
+    /// first segment that has any possible name.
     pub(super) fn names<'e>(&self, classified: &ClassifiedEvent<'e>) -> Vec<Name<'e>> {
         let title: &'e Title = classified.title;
-        // `May Day` does not name May, but `May day off` does.
+        // Only look for a name inside a phrase if the event is labeled as time off. `May Day` does not refer to the
+        // user May, but `May day off` does.
         let has_label = classified.is_leave()
             || matches!(
                 classified.kind,
@@ -54,7 +56,8 @@ impl Assigner<'_> {
                 parts.pop();
             }
             let parts = parts.into_iter().flat_map(|words| {
-                // HR tools create a separate event for each person.
+                // Do not split an HR tool's title into a list of names, because these tools create a separate event
+                // for each person.
                 if title.is_from_hr_tool() { vec![words] } else { self.split_list(words, has_conjunction) }
             });
             let names = parts.filter(|words| !words.is_empty()).map(|words| Name {
@@ -64,12 +67,14 @@ impl Assigner<'_> {
                 is_in_phrase: words.len() < segment.len(),
             });
             let names: Vec<Name<'e>> = names.collect();
-            // In `Sick leave: Zed (Ann Lee)`, the name that stands alone is the absent person's.
+            // In `Sick leave: Zed (Ann Lee)`, the absent person is Zed, whose name is the first to fill a whole
+            // segment.
             let stands_alone = index > 0
                 && has_label
                 && !title.has_amount()
                 && matches!(&names[..], [name] if name.words.len() == segment.len() && title::is_capitalized(&name.words[0]));
-            // In `Zed OOO (Ann)` and `Zed - OOO - Ann`, Ann is probably the contact.
+            // In `Zed OOO (Ann)` and `Zed - OOO - Ann`, Zed is the absent person, and Ann is probably the person to
+            // contact.
             let is_followed_by_leave =
                 title.segments.get(1).is_some_and(|next| title::possible_names(next).is_empty());
             let is_subject = classified.is_leave()
@@ -92,8 +97,8 @@ impl Assigner<'_> {
         fallback
     }
 
-    /// Splits a comma-separated list of names. `Ann, Bob` is two users, but `Lee, Ann` is one, and `Martin, Sam`
-    /// may be someone other than the user Martin.
+    /// Splits a comma-separated list of names. `Ann, Bob` names two users, whereas `Lee, Ann` is one person's name.
+    /// `Martin, Sam` is not split, because it may be the name of someone other than the user Martin.
     fn split_list<'w>(&self, words: &'w [Word], has_conjunction: bool) -> Vec<&'w [Word]> {
         let items: Vec<&[Word]> = words.chunk_by(|_, next| !next.follows_comma).collect();
         let is_user = |name: &[Word]| !self.directory.named(name).is_empty();

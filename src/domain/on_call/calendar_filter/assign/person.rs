@@ -31,8 +31,8 @@ impl Assigner<'_> {
         }
         let stranger = names.iter().find(|name| self.is_stranger(classified, name, names_people));
         if let Some(stranger) = stranger {
-            // `Annie` matches the attendee ann@example.org. The name must match, because a manager is also invited
-            // to Carl's leave.
+            // An unknown name can still identify the sole attendee, as `Annie` does for ann@example.org. The name
+            // must resemble the address, because the attendee could also be the absent person's manager.
             let attendee =
                 sole_attendee(classified.event).filter(|email| resembles_address(stranger.words, email));
             let attendee = attendee.and_then(|email| self.directory.with_email(email));
@@ -50,8 +50,8 @@ impl Assigner<'_> {
     /// `Priya (Will OOO)`.
     fn is_someone_elses_leave(&self, classified: &ClassifiedEvent<'_>, names: &[Name<'_>]) -> bool {
         let names_other = |segment: &Vec<Word>| {
-            // Before most words for leave, an unknown word is just as likely to be a kind of leave, as in
-            // `Garden leave`.
+            // Treat an unknown word as a name only next to one of these phrases. Before most other leave terms, it
+            // is just as likely to be a kind of leave, as in `Garden leave`.
             let is_personal = vocabulary::contains(segment, &["ooo", "out of office", "is"]);
             title::possible_names(segment).into_iter().any(|words| {
                 let users = self.directory.named(words);
@@ -65,8 +65,8 @@ impl Assigner<'_> {
             && with_leave.any(names_other)
     }
 
-    /// Whether the title mentions a user and leave without being that user's time off, as in `Ann holiday duty` and
-    /// `Bob PTO approval`.
+    /// Whether the title mentions both a user and leave but does not describe that user's time off, as in
+    /// `Ann holiday duty` and `Bob PTO approval`.
     fn is_about_something_else(&self, classified: &ClassifiedEvent<'_>) -> bool {
         let is_confirmed = classified.is_included
             || classified.title.is_from_hr_tool()
@@ -135,8 +135,8 @@ impl Assigner<'_> {
         })
     }
 
-    /// Rejects an event whose other words may change what its label means, as in `Office closed due to snow`,
-    /// `PTO blackout` and `Vacation rental`.
+    /// Rejects an event if extra words in its title may change the meaning of its label, as in
+    /// `Office closed due to snow`, `PTO blackout` and `Vacation rental`.
     fn check_remarks(
         &self,
         classified: &ClassifiedEvent<'_>,
@@ -149,8 +149,8 @@ impl Assigner<'_> {
         if classified.kind == Ok(TimeOffKind::PublicHoliday) {
             return Err(IgnoreReason::NotEveryones);
         }
-        // In a personal calendar, `Sick - flu` is the owner's leave. In a shared one, `PTO (sam)` may not be the
-        // organizer's.
+        // In a personal calendar, `Sick - flu` is the owner's leave. In a shared calendar, `PTO (sam)` may be the
+        // leave of someone other than the organizer.
         let is_doubtful = self.owner().is_none() || remarks.iter().any(|remark| remark.is_in_phrase);
         if classified.is_leave() && is_doubtful && !self.has_invited_user(event) {
             return Err(IgnoreReason::NotMarked);
@@ -165,7 +165,8 @@ impl Assigner<'_> {
         names_people: bool,
     ) -> Result<UserId, IgnoreReason> {
         let event = classified.event;
-        // An HR tool invites the person on leave, but a colleague invites whoever needs to know.
+        // The attendee only identifies the absent person if an HR tool sent the invitation. A colleague who
+        // announces their own leave invites whoever needs to know.
         let is_their_own = |colleague: &&str| {
             let first_segment = classified.title.segments.first();
             classified.is_leave() || first_segment.is_some_and(|words| resembles_address(words, colleague))
@@ -173,7 +174,8 @@ impl Assigner<'_> {
         if let Some(colleague) = self.organizing_stranger(classified).filter(is_their_own) {
             return Err(IgnoreReason::UnknownName(colleague.to_owned()));
         }
-        // An out-of-office status belongs to the calendar's owner, unless it came with an invitation to someone's leave.
+        // An out-of-office status refers to the calendar's owner, unless the event is an invitation that announces
+        // someone's leave.
         let is_invitation_to_leave = classified.is_leave() && event.organizer.is_some();
         let is_own_status = is_out_of_office(event) && !names_people && !is_invitation_to_leave;
         if let Some(owner) = self.owner().filter(|_| is_own_status) {
@@ -182,7 +184,7 @@ impl Assigner<'_> {
         let stranger = sole_attendee(event).filter(|email| self.directory.with_email(email).is_none());
         let participants = self.participants(classified);
         match (&participants[..], stranger, self.owner()) {
-            // A manager may have entered the attendee's leave.
+            // The organizer may be a manager who entered the leave on behalf of the attendee.
             ([_], Some(email), None) => Err(IgnoreReason::UnknownName(email.to_owned())),
             ([user], ..) => Ok(*user),
             ([_, _, ..], ..) => Err(IgnoreReason::AmbiguousName(String::new(), participants)),
@@ -204,12 +206,13 @@ impl Assigner<'_> {
         }
         let is_full_name = title::is_full_name(name.words);
         if is_out_of_office(classified.event) && self.owner().is_some() {
-            // An invitation such as `Sam OOO` keeps its sender's status in everyone's calendar.
+            // An invitation such as `Sam OOO` shows the sender's out-of-office status in every recipient's
+            // calendar, so the status does not prove that the owner is absent.
             if name.starts_title && classified.is_leave() && title::is_capitalized(&name.words[0]) {
                 return true;
             }
-            // In a calendar with appointments, `Lake District` is a location. In a team's leave calendar, it is a
-            // name.
+            // A title such as `Lake District` is taken to be a location in a calendar with appointments, but a
+            // person's name in a team's leave calendar.
             return is_full_name && names_people && !self.has_appointments;
         }
         if self.owner().is_some() || !self.participants(classified).is_empty() {
@@ -228,7 +231,8 @@ impl Assigner<'_> {
     /// invites the whole team, so attendees count only if there is exactly one.
     pub(super) fn participants(&self, classified: &ClassifiedEvent<'_>) -> Vec<UserId> {
         let event = classified.event;
-        // Holidays also have an organizer, but that is just the person who entered them.
+        // Only count the organizer for personal leave. The organizer of a holiday is just the person who entered
+        // it.
         let is_own_leave = classified.is_leave() || (is_out_of_office(event) && self.owner().is_none());
         let organizer = event.organizer.as_deref().filter(|_| is_own_leave);
         let emails = organizer.into_iter().chain(sole_attendee(event));

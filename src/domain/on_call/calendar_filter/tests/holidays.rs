@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn public_holidays_apply_to_everyone_even_if_they_resemble_a_name() {
+fn public_holiday_applies_to_everyone_even_if_title_resembles_a_name() {
     let observance = "Observance\nTo hide observances, go to Google Calendar Settings > Holidays in Examplia";
     let cases = [
         (day("May Day"), "everyone"),
@@ -21,7 +21,7 @@ fn public_holidays_apply_to_everyone_even_if_they_resemble_a_name() {
 }
 
 #[test]
-fn shared_holiday_needs_evidence_from_title_or_feed() {
+fn holidays_are_recognized_only_by_title_or_feed_name() {
     let titles = ["Christmas Day", "Founders Day", "Karfreitag", "Matariki"];
     let shared_count = |publisher: &str, titles: &[&str]| {
         let feed = FeedContent {
@@ -39,9 +39,10 @@ fn shared_holiday_needs_evidence_from_title_or_feed() {
     assert_eq!(shared_count("Holidays", &["Yara", "Zed", "Yara Christmas", "Boxing Day"]), 1);
 }
 
-/// Holidays and observances change how the rest of a feed is read, so every combination of them is tried.
+/// Holidays and observances change how the rest of a feed is interpreted, so this test tries every combination of
+/// them.
 #[test]
-fn personal_events_stay_personal_in_calendar_with_holidays() {
+fn personal_event_in_holiday_feed_never_applies_to_everyone() {
     let groups: [&[&str]; 6] = [
         &["Valentine's Day"],
         &["Christmas Day", "Boxing Day", "Good Friday", "Easter Monday", "New Year's Day", "Labor Day"],
@@ -62,7 +63,10 @@ fn personal_events_stay_personal_in_calendar_with_holidays() {
             for (title, decision) in titles.iter().zip(decisions) {
                 let applies_to_everyone = matches!(decision, Decision::Everyone(_));
                 let is_holiday = !personal.contains(title) && *title != "Valentine's Day";
-                assert_eq!(applies_to_everyone, is_holiday, "{title} among {titles:?} in `{publisher}`");
+                assert_eq!(
+                    applies_to_everyone, is_holiday,
+                    "wrong holiday classification for {title} among {titles:?} in `{publisher}`"
+                );
             }
         }
     }
@@ -120,7 +124,7 @@ fn duty_on_a_holiday_is_not_time_off() {
 }
 
 #[test]
-fn site_or_personal_holiday_does_not_apply_to_everyone() {
+fn regional_and_personal_holidays_do_not_apply_to_everyone() {
     let at = |location: &str| CalendarEvent { location: location.to_owned(), ..day("Public holiday") };
     let cases = [
         (at("India"), "RegionalHoliday"),

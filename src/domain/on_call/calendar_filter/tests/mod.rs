@@ -51,8 +51,8 @@ fn invited(title: &str, organizer: &str, attendees: &[&str]) -> CalendarEvent {
     CalendarEvent { organizer: Some(email(organizer)), attendees, ..day(title) }
 }
 
-/// Processes the events as one feed, and checks each result against the expected absent users or reason for
-/// ignoring it.
+/// Processes the events as one feed. Each case gives the expected result for its event: either the absent users, or
+/// the reason why the event is ignored.
 #[track_caller]
 fn check(filter: &CalendarFilter, users: &[usize], cases: &[(CalendarEvent, &str)]) {
     let events = cases.iter().map(|(event, _)| event.clone()).collect();
@@ -115,7 +115,7 @@ fn company_feed_applies_each_event_to_named_person() {
 }
 
 #[test]
-fn a_company_feed_for_one_user_ignores_everyone_else() {
+fn single_user_calendar_ignores_colleagues_in_company_feed() {
     let cases = [
         (day("Ann Lee (Vacation - 3 days)"), "Ann Lee"),
         (day("Bob O'Brien (Vacation - 3 days)"), "unlisted Bob O'Brien"),
@@ -130,7 +130,7 @@ fn a_company_feed_for_one_user_ignores_everyone_else() {
 }
 
 #[test]
-fn requests_and_work_in_a_leave_calendar_are_not_time_off() {
+fn leave_calendar_ignores_unapproved_requests_and_work_events() {
     let cases = [
         (day("Ann Lee (Vacation - 3 days)"), "Ann Lee"),
         (day("Ann Lee - Vacation request (approved)"), "Ann Lee"),
@@ -165,7 +165,7 @@ fn email_addresses_identify_the_absent_person() {
 }
 
 #[test]
-fn only_out_of_office_counts_in_a_personal_calendar() {
+fn only_explicit_time_off_counts_in_personal_calendar() {
     let tentative = CalendarEvent { status: EventStatus::Tentative, ..day("Vacation") };
     let canceled = CalendarEvent { status: EventStatus::Canceled, ..day("Vacation") };
     let cases = [
@@ -194,7 +194,7 @@ fn only_out_of_office_counts_in_a_personal_calendar() {
 }
 
 #[test]
-fn filters_override_the_automatic_decisions() {
+fn explicit_filters_override_automatic_classification() {
     let terms = |term: &str| vec![term.to_owned()];
     let filter = CalendarFilter {
         include: terms("scotland"),
@@ -218,7 +218,7 @@ fn filters_override_the_automatic_decisions() {
 }
 
 #[test]
-fn leave_never_takes_everyone_off_call() {
+fn personal_leave_never_takes_everyone_off_call() {
     for cases in [
         &[("Ann - AL", "Ann Lee"), ("Yara - AL", "unknown Yara")][..],
         &[("Annie OOO", "unknown Annie")],
@@ -247,14 +247,14 @@ fn leave_never_takes_everyone_off_call() {
 }
 
 #[test]
-fn other_peoples_names_do_not_apply_to_sole_user() {
+fn event_naming_someone_else_does_not_apply_to_calendar_owner() {
     let cases =
         [(day("Ann"), "Ann Lee"), (day("Yara"), "unknown Yara"), (day("Zed Stone"), "unknown Zed Stone")];
     check(&auto(), ANN, &cases);
 }
 
 #[test]
-fn a_user_who_is_only_mentioned_stays_on_call() {
+fn user_mentioned_in_passing_stays_on_call() {
     for (event, expected) in [
         (day("Ann covers Bob's vacation"), "Meeting"),
         (day("Ann for Bob (holiday)"), "Meeting"),
@@ -294,7 +294,7 @@ fn a_user_who_is_only_mentioned_stays_on_call() {
 }
 
 #[test]
-fn invitation_to_colleagues_leave_keeps_owner_on_call() {
+fn calendar_owner_stays_on_call_during_colleagues_leave() {
     for (event, expected) in [
         (day("Zed OOO"), "unknown Zed"),
         (invited("Zed in Spain", "zed", &["ann"]), "unknown zed@example.org"),
@@ -311,7 +311,7 @@ fn invitation_to_colleagues_leave_keeps_owner_on_call() {
 }
 
 #[test]
-fn mere_mention_of_leave_or_closure_is_ignored() {
+fn title_that_only_mentions_leave_or_closure_is_not_time_off() {
     for title in ["Vacation requests due", "PTO blackout", "Urlaub buchen", "Leave for airport"] {
         check(&auto(), EVERYONE, &[(invited(title, "ann", &[]), "NotMarked")]);
         check(&auto(), ANN, &[(day(title), "NotMarked")]);
@@ -343,7 +343,7 @@ fn ambiguous_leave_is_not_assigned_to_organizer_or_namesake() {
 }
 
 #[test]
-fn a_date_in_a_title_is_not_a_name() {
+fn date_in_title_is_not_treated_as_name() {
     for title in ["OOO May 3-7", "OOO 30/4 - 4 May", "Vacation Feb 1-5", "OOO Mon-Fri", "PTO (Thu-Fri)"] {
         check(&auto(), EVERYONE, &[(invited(title, "ann", &[]), "Ann Lee")]);
         check(&auto(), ANN, &[(day(title), "Ann Lee")]);
@@ -364,7 +364,7 @@ fn a_date_in_a_title_is_not_a_name() {
 }
 
 #[test]
-fn a_stand_in_stays_on_call() {
+fn user_named_as_backup_stays_on_call() {
     for (title, expected) in [
         ("Zed OOO (Ann)", "unknown Zed"),
         ("Zed OOO / Ann", "unknown Zed"),
@@ -405,7 +405,7 @@ fn unlabeled_event_in_mixed_calendar_is_ignored() {
 }
 
 #[test]
-fn a_title_can_list_several_people() {
+fn title_can_list_several_people() {
     for title in ["Ann, Bob OOO", "Ann/Bob OOO", "Ann, Bob and Zed OOO"] {
         check(&auto(), EVERYONE, &[(day(title), "Ann Lee, Bob O'Brien")]);
     }

@@ -7,7 +7,7 @@ use crate::span::Span;
 const WEEK: (&str, &str) = ("2026-01-05 00:00", "2026-01-12 00:00");
 
 #[test]
-fn users_rotate_each_turn() {
+fn rotation_hands_off_to_next_user_after_each_shift() {
     check(
         "Europe/Berlin; ann bob every 7d from 2026-01-05 09:00",
         "2026-01-05 00:00",
@@ -175,7 +175,8 @@ fn absent_user_gets_a_stand_in() {
          Tue 06 00:00 dan
          Wed 07 00:00 ann",
     );
-    // If everyone is absent, the scheduled user stays on call, because a calendar never creates a gap.
+    // If everyone is absent and there is no lower layer, the scheduled user stays on call. Time off never creates a
+    // gap.
     check(
         "Europe/Berlin; ann bob every 7d from 2026-01-05 00:00; away ann 2026-01-06 00:00 + 1d;
          away bob 2026-01-06 00:00 + 2d",
@@ -197,7 +198,7 @@ fn absent_user_gets_a_stand_in() {
 }
 
 #[test]
-fn fully_absent_layer_is_reported() {
+fn layer_is_reported_when_all_its_users_are_absent() {
     let report = |text: &str| {
         let (schedule, absences) = parse(text);
         let rota = ResolvedSchedule::new(&schedule, &absences);
@@ -250,7 +251,8 @@ fn handoffs_follow_wall_clock_time() {
             &format!("Fri {fri} 12:00 bob\nSat {sat} 09:00 ann\nSun {sun} 09:00 bob\nMon {mon} 09:00 ann"),
         );
     }
-    // A 12-hour turn is elapsed time, so the handoff is an hour later after the DST change.
+    // A 12-hour turn is measured in elapsed time, so after the DST change the handoff is an hour later on the local
+    // clock.
     check(
         "Europe/Berlin; ann bob every 12h from 2026-03-28 08:00",
         "2026-03-28 08:00",
@@ -272,7 +274,7 @@ fn handoffs_follow_wall_clock_time() {
 }
 
 #[test]
-fn skipped_or_repeated_handoff_time_uses_earliest_instant() {
+fn handoff_in_dst_transition_uses_earliest_instant() {
     check(
         "Europe/Berlin; ann bob every 1d from 2026-03-27 02:30",
         "2026-03-28 00:00",
@@ -304,7 +306,7 @@ fn skipped_or_repeated_handoff_time_uses_earliest_instant() {
 }
 
 #[test]
-fn layer_with_own_time_zone_ignores_schedule_dst() {
+fn layer_with_own_time_zone_ignores_dst_in_schedule_time_zone() {
     check(
         "Europe/Berlin; ann every 7d from 2026-03-23 00:00; bob every 7d from 2026-03-23 01:00 daily 08:00+12h zone Asia/Singapore",
         "2026-03-28 00:00",

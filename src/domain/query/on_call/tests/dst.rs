@@ -19,8 +19,8 @@ use crate::span::Span;
 
 const DAY: u64 = 24 * 60 * 60;
 
-/// Returns every UTC offset transition with the name of its zone. Only one of the zones with identical transitions
-/// is included.
+/// Returns every UTC offset transition with the name of its zone. If several zones have identical transitions, only
+/// one of them is included.
 fn changes() -> Vec<(String, Timestamp)> {
     let from: jiff::Timestamp = "2024-01-01T00:00Z".parse().unwrap();
     let until: jiff::Timestamp = "2029-01-01T00:00Z".parse().unwrap();
@@ -88,7 +88,7 @@ fn assert_covers(zone: &str, shifts: &[Shift], range: Span) {
 }
 
 /// Returns three times of day: one in or near the skipped or repeated hour, one at the transition, and one
-/// elsewhere. `n` varies them between transitions.
+/// unrelated to it. `n` is used to pick different times for each transition.
 fn times_of_day(zone: &Zone, change: Timestamp, n: usize) -> [DateTime; 3] {
     let shown = zone.civil(change);
     let before = zone.civil(change.minus(Duration::from_secs(1)));
@@ -102,7 +102,7 @@ fn times_of_day(zone: &Zone, change: Timestamp, n: usize) -> [DateTime; 3] {
 }
 
 #[test]
-fn time_zone_database_has_enough_transitions() {
+fn time_zone_database_has_enough_transitions_for_dst_tests() {
     let changes = changes();
     assert!(changes.len() > 200, "{}", changes.len());
     let zones: BTreeSet<_> = changes.iter().map(|(zone, _)| zone).collect();
@@ -110,7 +110,7 @@ fn time_zone_database_has_enough_transitions() {
 }
 
 #[test]
-fn whole_day_turns_follow_wall_clock() {
+fn whole_day_shifts_follow_wall_clock_time() {
     for (n, (name, change)) in changes().into_iter().enumerate() {
         let zone = Zone::named(&name).unwrap();
         for (civil, days) in times_of_day(&zone, change, n).into_iter().zip([1, 1, [2, 7][n % 2]]) {
@@ -143,7 +143,7 @@ fn whole_day_turns_follow_wall_clock() {
 }
 
 #[test]
-fn partial_day_turns_use_elapsed_time() {
+fn partial_day_shifts_use_elapsed_time() {
     for (n, (name, change)) in changes().into_iter().enumerate().step_by(5) {
         let turn = [3600, 12 * 3600, 36 * 3600 + 60][n % 3];
         let layer = layer(change.minus(Duration::from_secs(n as u64 * 977)), turn, Vec::new());

@@ -91,7 +91,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
 
     #[test]
-    fn rendered_shifts_match_point_lookups((schedule, absences) in schedules(), from in 0..300u64, hours in 1..200u64) {
+    fn rendered_shifts_agree_with_point_in_time_lookups((schedule, absences) in schedules(), from in 0..300u64, hours in 1..200u64) {
         let rota = ResolvedSchedule::new(&schedule, &absences);
         let range = Span { start: at(from), end: at(from + hours) };
         let shifts = rota.shifts(range);
@@ -118,7 +118,8 @@ proptest! {
             let served = rota.on_call(at);
             let shown = shifts.iter().find(|shift| shift.span.contains(at)).map(|shift| shift.on_call);
             prop_assert_eq!(served, shown);
-            // An override wins, then the highest layer with an available user, and finally an absent user.
+            // Precedence: an override, then the highest layer with an available user, and as a last resort an
+            // absent user.
             let overriding = overrides.iter().find(|shift| shift.span.contains(at)).map(|shift| shift.on_call);
             let serving = layers.iter().rev().find_map(|(_, shifts)| {
                 shifts.iter().find(|shift| shift.span.contains(at)).map(|shift| shift.on_call)
@@ -136,13 +137,14 @@ proptest! {
     }
 
     #[test]
-    fn shift_extends_to_true_start_and_end((schedule, absences) in schedules(), hour in 0..400u64) {
+    fn shift_lookup_returns_unclipped_start_and_end((schedule, absences) in schedules(), hour in 0..400u64) {
         let rota = ResolvedSchedule::new(&schedule, &absences);
         if let Some(shift) = rota.shift(at(hour)) {
             prop_assert!(shift.span.contains(at(hour)));
             let same = |at| rota.on_call(at).is_some_and(|other| other.user == shift.on_call.user);
             prop_assert!(same(shift.span.start));
-            // The search for the start and end is limited to a number of pieces, which 20 days never exceed.
+            // The search for a shift's start and end gives up after a fixed number of pieces. That limit is never
+            // reached within 20 days, so check only boundaries within that distance.
             let near = |other: Timestamp| other.as_millis().abs_diff(at(hour).as_millis()) < 20 * 24 * 3_600_000;
             prop_assert!(!near(shift.span.start) || !same(shift.span.start.minus(Duration::from_millis(1))));
             if near(shift.span.end) {

@@ -1,4 +1,4 @@
-//! Tests for providers that hang or fail, or only appear to.
+//! Tests for providers that hang or fail, and for failures that are not the provider's fault.
 
 use super::*;
 
@@ -60,12 +60,12 @@ async fn hanging_gateway_does_not_starve_another_gateway() {
         assert_eq!(gateways.seen.lock().unwrap().iter().filter(|message| hangs(message)).count(), 8);
         assert_eq!(harness.state.claims.len(), 16, "{pages_per_decision}");
         let next = harness.dispatcher.next_claim(&harness.state, Channel::Gateway, &BTreeSet::new());
-        assert_eq!(next, None, "the stage would decide again and again");
+        assert_eq!(next, None, "no claim should be due, or the stage would busy-loop");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn timeouts_while_this_process_is_suspended_do_not_open_the_circuit() {
+async fn timeouts_during_process_suspension_do_not_open_circuit() {
     for (suspended_for, expected) in [(20, 3), (0, 0)] {
         let requests = AtomicUsize::new(0);
         let respond = move |_: &Message| {
@@ -91,7 +91,7 @@ async fn timeouts_while_this_process_is_suspended_do_not_open_the_circuit() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_url_that_hangs_does_not_delay_other_users_on_its_host() {
+async fn hanging_url_does_not_delay_others_on_same_host() {
     let respond =
         |message: &Message| after(if message.to.address.ends_with("/x") { 3_600_000 } else { 20 }, sent());
     let mut harness = Harness::new(&[fake(Channel::Webhook, Box::new(respond))]);
@@ -114,7 +114,7 @@ async fn run_for(harness: &mut Harness, duration: Duration) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_page_behind_an_open_circuit_moves_on_with_the_providers_error() {
+async fn notification_blocked_by_open_circuit_records_last_provider_error() {
     let email = fake(Channel::Email, Box::new(|_| after(5, connection_refused())));
     let mut harness = Harness::new(&[Arc::clone(&email)]);
     for n in 1..=5 {
@@ -135,12 +135,16 @@ async fn a_page_behind_an_open_circuit_moves_on_with_the_providers_error() {
         _ => None,
     });
     assert_eq!(reason, Some("paused after repeated failures: connection refused"));
-    assert_eq!(email.seen.lock().unwrap().len(), attempts, "the relay is left alone");
+    assert_eq!(
+        email.seen.lock().unwrap().len(),
+        attempts,
+        "the paused relay should receive no further attempts"
+    );
     assert_eq!(harness.counts(Channel::Email).provider_errors, attempts as u64);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_rejected_recipient_is_not_a_provider_error() {
+async fn rejected_recipient_is_not_counted_as_provider_error() {
     let rejected = || transport::Outcome::Permanent { reason: "no such user".to_owned() };
     let mut harness = Harness::new(&[fake(Channel::Email, Box::new(move |_| after(5, rejected())))]);
     harness.page(1, &[Channel::Email]);
@@ -150,7 +154,7 @@ async fn a_rejected_recipient_is_not_a_provider_error() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_full_mailbox_is_retried_and_is_not_a_provider_error() {
+async fn full_mailbox_causes_retry_but_is_not_a_provider_error() {
     let full =
         || transport::Outcome::Deferred { reason: "mailbox full".to_owned(), after: Duration::from_secs(30) };
     let email = fake(Channel::Email, Box::new(move |_| after(5, full())));
@@ -163,7 +167,7 @@ async fn a_full_mailbox_is_retried_and_is_not_a_provider_error() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn seven_webhook_receivers_that_hang_do_not_delay_another() {
+async fn hanging_webhook_receivers_do_not_delay_healthy_receiver() {
     let hangs = |message: &Message| message.to.address.contains("slow");
     let respond = move |message: &Message| after(if hangs(message) { 3_600_000 } else { 20 }, sent());
     let hooks = fake(Channel::Webhook, Box::new(respond));

@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn in_flight_messages_are_finished_at_shutdown() {
+async fn shutdown_waits_for_in_flight_messages() {
     let email = fake(Channel::Email, Box::new(|_| after(2_000, sent())));
     let mut harness = Harness::new(&[email]);
     harness.page(1, &[Channel::Email]);
@@ -18,7 +18,7 @@ async fn in_flight_messages_are_finished_at_shutdown() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn in_flight_messages_finish_without_spinning_after_stage_exits() {
+async fn dispatcher_finishes_sending_without_busy_looping_after_stage_exits() {
     let email = fake(Channel::Email, Box::new(|_| after(2_000, sent())));
     let (mut harness, mut work) = Harness::unstarted(&[Arc::clone(&email)]);
     harness.page(1, &[Channel::Email]);
@@ -38,7 +38,7 @@ async fn in_flight_messages_finish_without_spinning_after_stage_exits() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_claim_that_is_being_appended_at_shutdown_is_still_sent() {
+async fn message_claimed_during_shutdown_is_still_sent() {
     let mut harness = Harness::new(&[fake(Channel::Email, Box::new(|_| after(20, sent())))]);
     harness.page(1, &[Channel::Email]);
     harness.dispatcher.begin_claiming();

@@ -1,4 +1,4 @@
-//! Notifications that their provider defers. They are still retried, but the page does not wait for them.
+//! Tests for notifications that a provider defers. They are still retried, but the page does not wait for them.
 
 use super::*;
 
@@ -9,7 +9,7 @@ fn deferred(ids: &'static str) -> In {
 }
 
 #[test]
-fn deferred_notification_does_not_block_the_page() {
+fn deferred_notification_does_not_delay_next_contact_method() {
     check(
         "the next contact method at once, then the next level, and the mail goes on",
         true,

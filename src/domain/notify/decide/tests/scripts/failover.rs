@@ -1,9 +1,9 @@
-//! Notifications whose process fails while it is sending them.
+//! Tests for a process that fails while it is sending notifications.
 
 use super::*;
 
 #[test]
-fn a_failed_process_releases_its_webhooks_but_not_its_emails() {
+fn process_failure_releases_webhook_claims_but_not_email_claims() {
     check(
         "the webhook is sent again immediately, and the email never",
         true,
@@ -22,7 +22,7 @@ fn a_failed_process_releases_its_webhooks_but_not_its_emails() {
 }
 
 #[test]
-fn a_suspended_process_cannot_settle_a_released_claim() {
+fn outcome_from_process_that_lost_its_claim_is_ignored() {
     check(
         "only the outcome of the new claim counts",
         true,
@@ -36,7 +36,7 @@ fn a_suspended_process_cannot_settle_a_released_claim() {
 }
 
 #[test]
-fn a_subscription_waits_for_its_claim_to_expire() {
+fn subscription_event_is_resent_only_after_claim_expires() {
     const SUBSCRIPTION: Channel = Channel::Subscription;
     check(
         "its events are ordered",

@@ -1,4 +1,5 @@
-//! Journals in formats 1 to 3. Replay preserves their meaning, and the first decision migrates the state.
+//! Tests for journals in formats 1 to 3. They are replayed with their original semantics, and the first decision
+//! migrates the state.
 
 use super::reports::{sent_as, undelivered};
 use super::*;
@@ -18,7 +19,7 @@ fn legacy_state(script: Vec<(f64, Vec<In>, &str)>) -> State {
 }
 
 #[test]
-fn format_follows_incidents_stage_and_never_decreases() {
+fn format_version_follows_incidents_stage_and_never_decreases() {
     let enable = |format| vec![In::Incidents(IncidentsFact::FormatEnabled { format, at: at(0.0) })];
     let script =
         vec![(0.0, enable(2), "format 6"), (1.0, enable(NEWEST), "format 8"), (2.0, enable(NEWEST), "")];
@@ -26,7 +27,7 @@ fn format_follows_incidents_stage_and_never_decreases() {
 }
 
 #[test]
-fn a_legacy_bundling_window_holds_back_urgent_pages_until_it_ends() {
+fn legacy_bundling_window_still_delays_urgent_pages() {
     const BY_EMAIL: &[(u64, Channel)] = &[(0, EMAIL)];
     let state = legacy_state(vec![(0.0, vec![Low(1, BY_EMAIL), Offer(US, ROOM)], "page 1; us claims 1-0")]);
     let script = vec![
@@ -41,7 +42,7 @@ fn a_legacy_bundling_window_holds_back_urgent_pages_until_it_ends() {
 }
 
 #[test]
-fn delivery_reports_count_only_for_messages_sent_after_the_migration() {
+fn delivery_reports_for_pre_migration_messages_are_ignored() {
     let state = legacy_state(vec![
         (0.0, vec![Page(1, &[(0, SMS), (60, CALL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
         (1.0, vec![sent_as("1-0", "SM1")], "sent 1-0; reached 1"),

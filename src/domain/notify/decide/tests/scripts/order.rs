@@ -15,7 +15,7 @@ fn urgent_page_never_waits_behind_low_urgency_page() {
             (1.0, vec![sent("3-0")], "sent 3-0; reached 3"),
             (40.0, vec![Low(1, EMAIL_RULE), Offer(US, ROOM)], "page 1; us claims 1-0"),
             (41.0, vec![Low(2, EMAIL_RULE), Offer(US, ROOM)], "page 2"),
-            // Not the first page of its service. The waiting page is bundled with it.
+            // Page 13 is not its service's first page, so it is bundled with the waiting low-urgency page.
             (42.0, vec![Page(13, EMAIL_RULE, &[]), Offer(US, ROOM)], "page 13; us claims 13-0,2-0"),
             (43.0, vec![Page(23, EMAIL_RULE, &[]), Low(12, EMAIL_RULE), Offer(US, ROOM)], "page 23; page 12"),
             // The bundling window of the first low-urgency message has closed, and the urgent page joins the
@@ -35,7 +35,7 @@ fn urgent_page_never_waits_behind_low_urgency_page() {
 }
 
 #[test]
-fn urgent_pages_get_capacity_first() {
+fn urgent_pages_are_sent_first_when_capacity_is_limited() {
     const ONE: &[(Channel, usize)] = &[(SMS, 1), (HOOK, 1)];
     check(
         "whoever is paged, and on channels that do not bundle, too",
@@ -57,7 +57,7 @@ fn urgent_pages_get_capacity_first() {
 }
 
 #[test]
-fn reminder_does_not_count_as_first_page_of_service() {
+fn reminder_does_not_delay_first_page_for_its_service() {
     let reminder = || {
         let purpose = Purpose::Reminder;
         In::Incidents(IncidentsFact::UserPaged(Box::new(UserPaged {
@@ -143,20 +143,32 @@ fn pages_over_hourly_limit_are_sent_as_one_summary() {
         assert_eq!(phone.page(n * 31, &[Low]), [1], "message {n}");
     }
     let after = max * 31;
-    assert_eq!(phone.page(after, &[Low, Low]), [0; 0], "ordinary pages wait");
+    assert_eq!(
+        phone.page(after, &[Low, Low]),
+        [0; 0],
+        "low-urgency pages should be held once the hourly limit is reached"
+    );
     // Bundled even though they are the first pages of two different services.
-    assert_eq!(phone.page(after + 1, &[High, High]), [4], "urgent ones do not, and have all that waits");
+    assert_eq!(
+        phone.page(after + 1, &[High, High]),
+        [4],
+        "urgent pages should bypass the limit and include all held pages"
+    );
     assert_eq!(phone.page(after + 60, &[High, Low]), [0; 0]);
-    assert_eq!(phone.page(after + 301, &[]), [2], "every five minutes");
+    assert_eq!(
+        phone.page(after + 301, &[]),
+        [2],
+        "over the limit, urgent pages should be sent every five minutes"
+    );
     assert_eq!(phone.page(after + 400, &[Low, Low, Low]), [0; 0]);
     assert_eq!(phone.page(3_599, &[]), [0; 0]);
-    assert_eq!(phone.page(3_600, &[]), [3], "the summary");
-    assert_eq!(phone.page(3_700, &[Low]), [1], "the next hour");
+    assert_eq!(phone.page(3_600, &[]), [3], "held pages should be sent as one summary when the hour ends");
+    assert_eq!(phone.page(3_700, &[Low]), [1], "pages should be sent normally in the next hour");
     assert!(phone.state.notifications.is_empty());
 }
 
 #[test]
-fn storm_of_first_pages_is_capped_by_hourly_limit() {
+fn hourly_limit_applies_even_to_first_page_for_each_service() {
     let max = usize::try_from(SMS.spec().hourly_max.unwrap()).unwrap();
     let mut phone = Phone::new();
     // Use 100 services, because each service's first page is sent as a separate message.
@@ -187,5 +199,9 @@ fn rejected_messages_do_not_count_toward_hourly_limit() {
     for n in 0..max {
         assert_eq!(phone.page(100 + n * 31, &[Urgency::Low]), [1], "message {n}");
     }
-    assert_eq!(phone.page(100 + max * 31, &[Urgency::Low]), [0; 0], "one that may have arrived counts");
+    assert_eq!(
+        phone.page(100 + max * 31, &[Urgency::Low]),
+        [0; 0],
+        "a message with an unknown outcome should count toward the hourly limit"
+    );
 }

@@ -1,4 +1,4 @@
-//! Tests for delivery reports, in which a provider reports that a message it accepted was not delivered.
+//! Tests for delivery reports, which a provider sends when it could not deliver a message that it had accepted.
 
 use super::*;
 
@@ -22,7 +22,7 @@ pub(super) fn undelivered(n: u64, receipt: &str) -> In {
 }
 
 #[test]
-fn delivery_failure_advances_to_next_method_then_next_level() {
+fn undelivered_message_triggers_fallback_to_next_contact_method() {
     check(
         "a text message, then a call; a report that is repeated changes nothing",
         true,
@@ -56,7 +56,7 @@ fn delivery_failure_advances_to_next_method_then_next_level() {
 }
 
 #[test]
-fn no_fallback_while_another_message_may_be_delivered() {
+fn fallback_waits_while_another_message_may_still_arrive() {
     check(
         "an accepted mail",
         true,
@@ -103,7 +103,7 @@ fn delivery_reports_are_ignored_after_an_hour() {
 }
 
 #[test]
-fn undelivered_bundle_advances_each_of_its_pages() {
+fn undelivered_bundle_triggers_fallback_for_each_bundled_page() {
     check(
         "two incidents in one text message",
         true,
@@ -132,7 +132,7 @@ fn undelivered_bundle_advances_each_of_its_pages() {
 }
 
 #[test]
-fn nothing_is_sent_for_a_page_from_before_a_restore() {
+fn page_created_before_restore_sends_no_further_messages() {
     let epoch = || In::Incidents(IncidentsFact::EpochStarted { epoch: 1, at: at(9.0) });
     check(
         "its incident escalates instead",

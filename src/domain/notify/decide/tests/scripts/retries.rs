@@ -1,4 +1,4 @@
-//! How long a failing notification is retried, and how the failure is reported.
+//! Tests for how long a failing notification is retried, and how the failure is reported.
 
 use super::*;
 use crate::notification::limits::{ATTEMPTS_MAX, URGENT_ATTEMPTS_MAX};
@@ -40,7 +40,7 @@ fn urgent_pages_get_more_attempts_than_other_notifications() {
 }
 
 #[test]
-fn a_throttled_claim_does_not_use_up_the_last_attempt() {
+fn throttled_send_does_not_consume_last_attempt() {
     let mut script = until_attempt(Low(1, &[(0, HOOK)]), ATTEMPTS_MAX);
     script.push((8.0, vec![throttled("1-0")], "postpone 1-0 700ms"));
     script.push((9.0, vec![Offer(US, ROOM)], "us claims 1-0"));
@@ -49,7 +49,7 @@ fn a_throttled_claim_does_not_use_up_the_last_attempt() {
 }
 
 #[test]
-fn abandoned_page_reports_receiver_error() {
+fn abandoned_notification_records_receiver_error_not_throttling() {
     let mut script = until_attempt(Page(1, &[(0, HOOK)], &[]), 2);
     script.push((2.0, vec![throttled("1-0")], "postpone 1-0 700ms"));
     script.push((599.0, vec![Offer(US, ROOM)], "us claims 1-0"));
@@ -78,7 +78,7 @@ fn only_urgent_webhook_failures_mark_receiver_as_failing() {
 
 #[test]
 fn only_latest_page_per_incident_is_retried() {
-    // Page 2 is for either the same incident as page 1 or a different one.
+    // Page 2 is for the same incident as page 1 in the first case, and for a different incident in the second.
     for (incident, expected) in [(1, "failed 1-0; unreached 1"), (2, "postpone 1-0 700ms")] {
         let number = Some(IncidentNumber::new(incident));
         let repeat =

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn slow_provider_triggers_next_contact_method() {
+fn slow_provider_causes_fallback_to_next_contact_method() {
     let page = || Page(1, &[(0, EMAIL), (120, EMAIL), (300, SMS), (600, CALL)], &[]);
     check(
         "two silent providers, of which the first answers late",
@@ -34,7 +34,7 @@ fn slow_provider_triggers_next_contact_method() {
 }
 
 #[test]
-fn rule_and_bundling_delays_do_not_count_as_slowness() {
+fn intentional_delays_do_not_count_as_provider_latency() {
     check(
         "a first rule with a delay",
         false,
