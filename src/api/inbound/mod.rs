@@ -1,5 +1,5 @@
-//! The endpoints for alert sources that do not use Events API v2. Each one finds the integration, has `pd_sources`
-//! translate the body, and responds in the source's own format once the events are stored.
+//! The endpoints for alert sources that do not use Events API v2. Each endpoint looks up the integration,
+//! translates the body with `pd_sources`, and responds in the source's own format once the events are stored.
 
 mod call;
 pub mod email;
@@ -33,6 +33,9 @@ use pd_pipeline::intake_journal::RawEvents;
 use pd_pipeline::keyring::Keyring;
 use pd_sources::Translator;
 use url::Url;
+
+/// The documented log target for alert sources. Operators filter on it with `PD_LOG`, so it must not follow the module path.
+const LOG_TARGET: &str = "pd_senders::inbound";
 
 /// Maximum number of integrations whose compiled settings are cached.
 const TRANSLATORS_MAX: usize = 1_000;
@@ -96,7 +99,8 @@ impl Inbound {
         &self.deps.intake
     }
 
-    /// Looks up the integration with this key. An unknown key is rejected with the status code `unknown`.
+    /// Looks up the integration with this key. If there is no such integration, the request is rejected with the
+    /// status code given in `unknown`.
     async fn integration(
         &self,
         key: Option<RoutingKey>,
@@ -124,10 +128,10 @@ impl Inbound {
         {
             return Arc::clone(cached);
         }
-        // Settings are validated when they are saved, so only a different release can find them invalid. Alerts
-        // must still be accepted.
+        // Settings are validated when they are saved, so they can only be invalid here if a different release saved
+        // them. Fall back to the defaults, because alerts must still be accepted.
         let translator = Arc::new(Translator::new(&integration.settings).unwrap_or_else(|error| {
-            tracing::error!(integration = %integration.id, error, "ignoring invalid integration settings");
+            tracing::error!(target: LOG_TARGET, integration = %integration.id, error, "ignoring invalid integration settings");
             Translator::default()
         }));
         let mut cache = self.translators.lock();
@@ -154,7 +158,7 @@ fn parse_key(text: &str) -> Option<RoutingKey> {
     text.trim().replace('-', "").parse().ok()
 }
 
-/// Returns the source's ID for a request, which stays the same across retries.
+/// Returns the idempotency key or delivery ID that the alert source sent, which stays the same across retries.
 fn delivery_id(headers: &HeaderMap) -> Option<String> {
     let id = ["idempotency-key", "x-github-delivery"]
         .into_iter()

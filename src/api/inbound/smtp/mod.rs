@@ -1,4 +1,5 @@
-//! The SMTP server. It accepts email for integrations and replies to pages, and never relays or sends email.
+//! The SMTP server. It receives email addressed to integrations, as well as users' replies to pages. It never
+//! relays or sends email.
 
 mod data;
 mod progress;
@@ -18,7 +19,10 @@ use tokio_util::sync::CancellationToken;
 use super::Inbound;
 use super::email::{ORIGIN, Replies};
 
-/// How long to pause after accepting a connection fails, for example because file descriptors have run out.
+/// See [`super::LOG_TARGET`].
+const LOG_TARGET: &str = "pd_senders::inbound::smtp";
+
+/// How long to pause after a failed `accept`, for example when file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 pub struct Server {
@@ -36,7 +40,7 @@ pub struct Server {
 
 type Clients = Arc<Mutex<BTreeMap<IpAddr, u64>>>;
 
-/// Counts a connection until it is dropped.
+/// A guard that counts toward the connection limits until it is dropped.
 struct Connection(Clients, IpAddr);
 
 impl Connection {
@@ -65,9 +69,9 @@ impl Server {
         let server = Arc::new(self);
         let clients = Clients::default();
         while let Some(accepted) = server.shutdown.run_until_cancelled(listener.accept()).await {
-            let Ok((stream, peer)) =
-                accepted.inspect_err(|error| tracing::warn!(%error, "cannot accept an SMTP connection"))
-            else {
+            let Ok((stream, peer)) = accepted.inspect_err(
+                |error| tracing::warn!(target: LOG_TARGET, %error, "cannot accept an SMTP connection"),
+            ) else {
                 server.inbound.deps.clock.sleep(ACCEPT_PAUSE).await;
                 continue;
             };
@@ -84,7 +88,7 @@ impl Server {
             let server = Arc::clone(&server);
             tokio::spawn(async move {
                 if let Err(error) = session::run(&server, stream, peer.ip()).await {
-                    tracing::debug!(%error, "SMTP connection closed");
+                    tracing::debug!(target: LOG_TARGET, %error, "SMTP connection closed");
                 }
                 drop(connection);
             });
