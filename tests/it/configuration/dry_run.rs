@@ -43,7 +43,11 @@ fn dry_run_describes_changes_without_making_them() {
     for key in ["one", "two"] {
         assert_eq!(rig.trigger(key).status, 202);
     }
-    rig.wait_until("both are there", Duration::from_secs(40), || pd(&rig, "list -q").lines().count() == 2);
+    rig.wait_until("both incidents are open", Duration::from_secs(40), || {
+        pd(&rig, "list -q").lines().count() == 2
+    });
+    // An unacknowledged incident would keep paging, and add to its timeline while the test runs.
+    pd(&rig, "ack 1 2");
     let note = pd(&rig, "note 1 hello -q");
     let note = note.trim();
     let nothing = "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:x\r\nEND:VCALENDAR\r\n";
@@ -99,7 +103,11 @@ fn dry_run_describes_changes_without_making_them() {
     would("context add lab --url http://127.0.0.1:1", "would add lab to ");
     would("drill run provider --channel console --for 5s", "would run provider for 5 s");
     let (stdout, _, code) = run(&rig, "rule remove flood --dry-run");
-    assert_eq!((stdout.as_str(), code), ("", 0), "no rule would be left");
+    assert_eq!(
+        (stdout.as_str(), code),
+        ("", 0),
+        "a dry run that removes the only rule should print an empty list"
+    );
     for (line, what) in [
         ("merge 2 --into 77", "incident 77 not found"),
         ("calendar delete P1A2B3C", "P1A2B3C"),
@@ -108,7 +116,10 @@ fn dry_run_describes_changes_without_making_them() {
         ("maintenance delete P1A2B3C", "P1A2B3C"),
     ] {
         let (_, stderr, code) = run(&rig, &format!("{line} --dry-run"));
-        assert!(code == 5 && stderr.contains(what), "what is named must be there: {line}: {stderr}");
+        assert!(
+            code == 5 && stderr.contains(what),
+            "a dry run should fail if the named object does not exist: {line}: {stderr}"
+        );
     }
     let (_, stderr, code) = run(&rig, "feed create");
     assert!(code == 2 && stderr.contains("<--user <USER>|--schedule <SCHEDULE>|--board <TEAM>>"), "{stderr}");

@@ -41,7 +41,8 @@ impl Server {
         self.output.lock().unwrap().clone()
     }
 
-    /// Waits until the server logs its listen address. If it does not, returns its output as the error.
+    /// Waits until the server logs its listen address, and returns the address. If the server exits or times out
+    /// first, returns its output as the error.
     pub(super) fn address(&mut self, limit: Duration) -> Result<String, String> {
         let mut found = None;
         poll(limit, || {
@@ -104,8 +105,10 @@ fn listen_address(output: &str) -> Option<String> {
 
 /// Opens a pseudo-terminal. Returns the user's end and the program's end, in that order.
 pub fn pseudo_terminal() -> (File, File) {
-    use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
-    let ours = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
+    use rustix::fs::{Mode, OFlags, open};
+    use rustix::pty::{grantpt, ptsname, unlockpt};
+    // Without `CLOEXEC`, the terminal would leak into the processes that other tests start.
+    let ours = open("/dev/ptmx", OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC, Mode::empty()).unwrap();
     grantpt(&ours).unwrap();
     unlockpt(&ours).unwrap();
     let path = ptsname(&ours, Vec::new()).unwrap().into_string().unwrap();
