@@ -1,5 +1,5 @@
 //! Shared `list`, `show` and `delete` commands for configuration objects. Each command describes its kind of object
-//! with an [`Object`].
+//! with an `Object`.
 
 use anyhow::Context as _;
 use clap::Arg;

@@ -1,7 +1,7 @@
 //! How one credential derives from another. Tokens, sessions, sign-in codes, invitations and feeds record their
 //! [`Origin`], and never have more permissions or a longer lifetime than the credential that created them.
 //!
-//! [`destinations`] decides where sign-in codes may be sent. [`revocation`] decides which credentials are revoked
+//! [`destinations`](crate::query::access::destinations) decides where sign-in codes may be sent. [`revocation`](crate::query::access::revocation) decides which credentials are revoked
 //! when a device is lost or a user leaves.
 
 use std::time::Duration;

@@ -30,7 +30,7 @@ pub fn check(needed: u16, current: u16) -> Result<(), Rejection> {
 impl Operation {
     /// Returns the oldest format in which this release may submit the operation.
     ///
-    /// A new operation needs [`NEWEST`]. So does a new field or variant in an existing operation, because a server
+    /// A new operation needs [`NEWEST`](crate::format::NEWEST). So does a new field or variant in an existing operation, because a server
     /// running the previous release would silently drop the field.
     pub fn min_format(&self) -> u16 {
         match self {

@@ -11,7 +11,7 @@ use crate::id::{IncidentNumber, IntegrationId, PolicyId, PriorityId, ServiceId};
 use crate::service::support_hours::UrgencyChange;
 use crate::user::Urgency;
 
-/// The initial data of a new incident. See [`Fact::IncidentOpened`].
+/// The initial data of a new incident. See [`Fact::IncidentOpened`](crate::fact::Fact::IncidentOpened).
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct IncidentOpened {
     pub number: IncidentNumber,

@@ -11,7 +11,7 @@ use crate::incident::PageId;
 use crate::object::sealed::Sealed;
 use crate::user::{Channel, ContactMethod, NotificationRule, Occasion, Urgency, User};
 
-/// The data that the notify stage needs to page one recipient. See [`Fact::UserPaged`].
+/// The data that the notify stage needs to page one recipient. See [`Fact::UserPaged`](crate::fact::Fact::UserPaged).
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct UserPaged {
     pub page: PageId,

@@ -1,6 +1,6 @@
 //! The notify stage's state machine: planning, claims, retries and outcomes.
 //!
-//! Reading order: [`Fact`] and [`NotificationId`], [`limits`], [`state`], `queue`, [`evolve()`], [`input`], [`decide`],
+//! Reading order: [`Fact`] and [`NotificationId`](crate::notification::id::NotificationId), [`limits`](crate::notification::limits), [`state`], `queue`, [`evolve()`], [`input`], [`decide`],
 //! [`snapshot`].
 
 pub mod decide;

@@ -1,7 +1,7 @@
 //! Schedules: who is on call when.
 //!
 //! A [`Schedule`] consists of [`Layer`]s and of [`Override`]s, which take precedence over the layers.
-//! [`ResolvedSchedule`] computes who is on call at a point in time, and renders the shifts in a time range. Where
+//! [`ResolvedSchedule`](crate::query::on_call::ResolvedSchedule) computes who is on call at a point in time, and renders the shifts in a time range. Where
 //! PagerDuty's behavior is unspecified, these rules apply:
 //!
 //! - **Order.** Layers are stored from lowest to highest. The highest layer in which someone is on call wins. An
