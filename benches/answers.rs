@@ -24,8 +24,8 @@ use pd_kit::bench::rules::{NOW, command, event, installation, median, submit, us
 use uuid::Uuid;
 
 const OPEN_INCIDENT_COUNTS: [usize; 2] = [1_000, 100_000];
-/// Maximum allowed slowdown with 100 times as many incidents. Lookups slow down only slightly, because the state's
-/// trees get just two-thirds deeper, whereas a scan of all incidents would take 100 times as long.
+/// Maximum allowed slowdown with 100 times as many incidents. Tree lookups stay within this bound, because the
+/// trees in the state get only about two-thirds deeper. A scan of all incidents would take 100 times as long.
 const RATIO_MAX: f64 = 3.0;
 const ROUNDS: usize = 1_001;
 
@@ -55,7 +55,7 @@ fn measure(state: &State, reply: Reply, number: IncidentNumber) -> Duration {
     median(ROUNDS, || decide(state, &batch, NOW))
 }
 
-/// Returns an installation with `count` open incidents that are assigned to its owner.
+/// Returns an installation with `count` open incidents, all assigned to the account owner.
 fn with_incidents(count: usize) -> State {
     let state = installation();
     let events: Vec<_> = (0..count).map(event).collect();

@@ -59,7 +59,7 @@ impl Bench {
         });
     }
 
-    /// Simulates an open app that refreshes until `has_ended` is set, and counts the full responses in `pages`.
+    /// Simulates an open app that keeps refreshing until `has_ended` is set. Each full response increments `pages`.
     fn keep_open(&self, app: u32, has_ended: &AtomicBool, pages: &AtomicU32) {
         let mut connection = Connection::open(&self.address).unwrap();
         let mut shown = "0".to_owned();
@@ -123,7 +123,7 @@ fn time_screens(bench: &Bench) -> bool {
     passed
 }
 
-/// Alternates between rounds without and with open apps. Returns whether the apps' effect on latency is within
+/// Runs alternating rounds with and without open apps. Returns whether the apps' effect on latency is within
 /// bounds.
 fn time_storm(bench: &Bench, rig: &Rig, pager: &Server) -> bool {
     let mut pages = [Vec::new(), Vec::new()];

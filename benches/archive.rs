@@ -1,4 +1,5 @@
-//! Measures the latency of the deepest page of each kind of list, in an archive of a million incidents.
+//! Measures how long it takes to fetch the deepest page of each kind of incident list from an archive of a million
+//! incidents.
 //!
 //! `cargo bench --bench archive [-- COUNT]` fills a temporary archive, then prints one line per query with the
 //! median and the slowest of several runs. The deepest page has offset 9,900 and limit 100. The query also fetches
@@ -142,8 +143,8 @@ async fn fill(archive: &SqliteArchive, count: u64) {
     }
 }
 
-/// Generates one incident of a 400-day history, which has both busy and quiet services. Most incidents are resolved
-/// within an hour, and some only after months.
+/// Generates one incident in a 400-day history that has both busy and quiet services. Most incidents are resolved
+/// within an hour, but some take months.
 fn incident(number: u64, count: u64) -> Closed {
     let random = mix(number);
     let part = |shift: u32, modulus: u64| (random >> shift) % modulus;

@@ -6,8 +6,8 @@
 //!
 //! - `--rate` is the number of events per second for each server.
 //! - `--drills SECONDS` runs each `pd drill` for that long instead of the scenarios, and prints its report.
-//! - `--store postgres` runs two servers on three Patroni nodes instead. It kills a server, switches the primary
-//!   over, and then kills the primary's node.
+//! - `--store postgres` runs two servers on three Patroni nodes instead. It kills a server, performs a switchover,
+//!   and then kills the primary's node.
 //! - `--buffer` enables the outage buffer.
 //!
 //! The exit code is 1 if anything was lost or duplicated or a bound was exceeded, and 2 if a scenario is unknown.

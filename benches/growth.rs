@@ -20,8 +20,9 @@ const USERS: usize = 1_000;
 /// The largest permitted ratio.
 const RATIO_MAX: f64 = 15.0;
 const ROUNDS: usize = 5;
-/// Minimum CPU time to spend repeating an operation, because the kernel reports CPU time only in hundredths of a
-/// second. Operations that cannot be repeated, such as the first `pd apply`, are measured once per round.
+/// The minimum CPU time for which an operation is repeated. The kernel reports CPU time only in hundredths of a
+/// second, so a single run may be too short to measure. Operations that cannot be repeated, such as the first
+/// `pd apply`, are measured once per round.
 const DURATION_MIN: Duration = Duration::from_millis(300);
 const TICK: Duration = Duration::from_millis(10);
 /// Number of services that group alerts. The grouping operation runs only once, so it needs enough work to span
@@ -172,7 +173,7 @@ impl Installation {
         });
     }
 
-    /// Measures creating time-off calendars. Each user belongs to several of them.
+    /// Measures creating time-off calendars. Each user appears in several calendars.
     fn calendars(&mut self) {
         let users = self.list("/users", "users", self.users);
         let now = SystemClock::new().now();

@@ -1,9 +1,9 @@
-//! Measures importing an account with 2,800 users, 1,200 schedules and 1,000 services. The account is imported
-//! twice from each supported product, using a mock server.
+//! Measures importing an account with 2,800 users, 1,200 schedules and 1,000 services. For each supported product,
+//! the account is imported twice from a mock server.
 //!
-//! Before these imports, an initial attempt loses its connection and has to be resumed. The benchmark fails if the
-//! imported shifts differ from the source, if the second import changes anything, or if an import takes longer than
-//! `MAX`.
+//! Before these imports, the benchmark cuts the connection during an initial attempt, so the import has to resume.
+//! The benchmark fails if the imported shifts differ from the source, if the second import changes anything, or if
+//! an import takes longer than `MAX`.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::time::Duration;

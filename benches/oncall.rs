@@ -139,7 +139,8 @@ impl Installation {
         self.state.command_results[&id].clone()
     }
 
-    /// Reverses the first layer in place, as Terraform would. An even number of edits restores the original order.
+    /// Reverses the user order of the schedule's first layer, updating the layer in place as Terraform would. An
+    /// even number of edits restores the original order.
     fn edit(&mut self, id: ScheduleId) {
         let layer = self.state.schedules[&id].layers[0].clone();
         let fields = LayerFields {

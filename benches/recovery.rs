@@ -1,5 +1,5 @@
-//! Measures how soon paging resumes after a failure, with 100,000 open incidents and full bundles in flight on
-//! every channel.
+//! Measures how soon paging resumes after a failure. When the failure occurs, 100,000 incidents are open, and every
+//! channel is sending full bundles of notifications.
 //!
 //! `cargo bench --bench recovery [-- kill|freeze|database…]` runs the named scenarios, or all of them. `kill` and
 //! `freeze` kill or freeze a server that runs on SQLite, and `database` crashes the server's PostgreSQL database.
@@ -28,7 +28,8 @@ const OPEN_INCIDENTS: u64 = 100_000;
 const USERS_PER_CHANNEL: usize = 8;
 /// Number of alerts that fill one user's bundle.
 const BUNDLE_SIZE: u64 = 200;
-/// The time between two messages to a user. It is twice as long for phone calls.
+/// The bundle window, which is the minimum time between two messages to a user. Phone calls use a window twice as
+/// long.
 const BUNDLE_WINDOW: Duration = Duration::from_secs(30);
 /// The longest provider timeout that all channels allow.
 const PROVIDER_TIMEOUT: Duration = Duration::from_secs(8);
@@ -55,7 +56,7 @@ struct Installation {
     providers: Providers,
     database: Option<postgres::Server>,
     responders: Vec<Responder>,
-    /// One more responder per channel, who is paged only after the failure.
+    /// One additional responder per channel. These responders are paged only after the failure.
     probes: Vec<Responder>,
 }
 
@@ -132,15 +133,15 @@ impl Installation {
         wait_done(&self.rig, TIMEOUT).expect("the incidents are paged");
     }
 
-    /// Puts every channel into a state where it is sending full bundles to a provider that hangs.
+    /// Makes the providers hang, and queues enough pages that every channel is stuck sending full bundles.
     fn fill_bundles(&self) {
         let trigger_each = |count: u64, includes: &dyn Fn(Channel) -> bool| {
             for responder in self.responders.iter().filter(|responder| includes(responder.channel)) {
                 self.trigger(&responder.routing_key, count);
             }
         };
-        // The first page to a user starts their bundle window. Phone windows are twice as long, so start them
-        // earlier to make all windows end together.
+        // The first page to a user starts that user's bundle window. Phone windows are twice as long, so page the
+        // phone users first. That way, all windows end together.
         trigger_each(1, &|channel| channel == Channel::Phone);
         sleep(BUNDLE_WINDOW);
         let clock = SystemClock::new();
@@ -166,8 +167,8 @@ impl Installation {
             address,
             connections: count.min(32) as usize,
             end: End::Accepted(count),
-            // Each service receives two batches of different sizes, so deriving the offset from `count` gives the
-            // batches distinct dedup keys.
+            // Each service receives two batches of different sizes. Deriving the first key from `count` therefore
+            // keeps their dedup keys from overlapping.
             keys_from: Some(count * 10),
             pause: Duration::from_millis(50),
             every: Duration::ZERO,
@@ -177,7 +178,7 @@ impl Installation {
     /// Injects the failure, and lets the providers recover halfway through it. Returns a clock that starts when the
     /// failure ends.
     fn interrupt(&mut self, scenario: Scenario) -> SystemClock {
-        // Long enough for every claim to expire.
+        // The failure lasts long enough for every claim to expire.
         let duration = Duration::from_secs(if scenario == Scenario::Database { 600 } else { 75 });
         match scenario {
             Scenario::Kill => self.rig.kill9(),
@@ -199,7 +200,7 @@ impl Installation {
         clock
     }
 
-    /// Opens an incident for each probe. Returns, for each channel, the time at which its page was recorded as
+    /// Opens an incident for each probe responder. Returns the time at which each channel's page was recorded as
     /// sent.
     fn page_every_channel(&self, clock: &SystemClock) -> BTreeMap<Channel, Option<Duration>> {
         let dedup_key = |channel: Channel| format!("probe-{}", channel.name());
@@ -226,9 +227,10 @@ impl Installation {
         timeline["log_entries"].as_array().is_some_and(|entries| entries.iter().any(is_sent))
     }
 
-    /// Returns the time at which the last unreached incident was paged, or `None` on timeout. Incidents in the
-    /// bundles that were in flight count as unreached only after their claims expire, so a single reading of zero
-    /// is not enough: the unreached count must stay at zero for a while.
+    /// Returns the time at which the last unreached incident was paged, or `None` on timeout.
+    ///
+    /// The unreached count must stay at zero for a while. A single reading of zero is not enough, because the
+    /// incidents in an interrupted bundle count as unreached only after their claims expire.
     fn wait_until_caught_up(&self, clock: &SystemClock) -> Option<Duration> {
         let mut unreached_at = clock.monotonic();
         let has_caught_up = poll(TIMEOUT, || {

@@ -11,8 +11,9 @@
 //!
 //! In `jobs`, one second represents a minute, so a page that takes more than 5 s counts as taking more than five
 //! minutes. Data that is normally archived after a day is archived after 20 s. In the other scenarios, a page is
-//! late after 60 s. Recovery may take up to 60 s of real time. The exit code is 1 if a bound was exceeded or the
-//! unprotected run caused no harm, and 2 for an unknown argument.
+//! late after 60 s. Recovery may take up to 60 s of real time.
+//!
+//! The exit code is 1 if a bound was exceeded or the unprotected run caused no harm, and 2 for an unknown argument.
 //!
 //! `--against PROGRAM` skips the replay and only compares the capacity with that of another release. The option can
 //! be given more than once.
@@ -90,8 +91,8 @@ fn main() -> ExitCode {
     if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Measures the capacity of each binary in interleaved rounds. For each binary, prints its median and the ratio of
-/// the first binary's median to that value.
+/// Measures the capacity of each binary in interleaved rounds. Prints each binary's median capacity, and the first
+/// binary's median divided by it.
 fn compare(cluster: &Cluster, programs: &[String], phase_duration: Duration) {
     let mut rates = vec![Vec::new(); programs.len()];
     for _ in 0..ROUNDS {

@@ -1,6 +1,6 @@
 //! Sends an alert storm through the real binary: 5,000 events on 50 services, for 20 people with push, SMS and
-//! email. Halfway through, the push provider stops responding. In a second phase, enough of one person's services
-//! fail to reach the hourly SMS cap.
+//! email. Halfway through, the push provider stops responding. In a second phase, so many services page one person
+//! that the hourly SMS cap is reached.
 //!
 //! `cargo bench --bench storm` prints what the providers received, and fails if a bound is exceeded.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
@@ -119,8 +119,9 @@ struct Capped {
 }
 
 /// Triggers incidents on all services, with one person on call for all of them. Each service's first page is a
-/// separate message until the hourly SMS cap is reached. This phase uses a separate server, because it needs a
-/// controllable clock, which is slower to read.
+/// separate message until the hourly SMS cap is reached.
+///
+/// This phase needs a controllable clock. Reading that clock is slower, so the phase runs on a separate server.
 fn beyond_the_cap() -> Capped {
     let sms = twilio::Server::start();
     let mut rig = Rig::prepare("");
@@ -194,8 +195,8 @@ fn storm(address: &str, providers: &Providers) -> Vec<Duration> {
     [before, wave(SERVICES / 2..SERVICES)].concat()
 }
 
-/// Reads the timelines, and returns the number of incidents that were not in any accepted message and the number
-/// that were sent twice on the same channel.
+/// Reads the timelines and returns two counts: incidents that no accepted message mentioned, and incidents that
+/// were sent twice on the same channel.
 fn mentions(rig: &Rig, incidents_total: usize) -> (usize, usize) {
     let mut result = (0, 0);
     poll(TIMEOUT, || {

@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-/// Replaces the system allocator, which is slow when one thread frees memory that another allocated, as the stages
-/// often do.
+/// Replaces the system allocator, which is slow to free memory that another thread allocated. The stages often free
+/// memory that way.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

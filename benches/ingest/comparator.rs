@@ -1,6 +1,5 @@
-//! Baselines, called comparators, to measure the server against: its HTTP stack alone, and its HTTP stack in front
-//! of a minimal store. Each runs in a separate process, by starting this benchmark's binary with a special
-//! argument.
+//! Comparators: baseline servers to measure `pd` against. One is just `pd`'s HTTP stack, and the other adds a
+//! minimal store. Each comparator is a separate process that runs this benchmark's binary with a special argument.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};

@@ -86,7 +86,7 @@ fn load_on(rig: &Rig, options: &Options, end: End) -> Plan {
     plan(options.connections, &rig.context().address, server::template(rig), end)
 }
 
-/// Measures ingest rates as fractions of a baseline server that does nothing but group-commit events.
+/// Measures ingest rates relative to a baseline server that only group-commits events.
 fn accepting(program: &str, options: &Options) -> Figures {
     let end = End::After(options.seconds);
     let measure_baseline = || {
@@ -154,8 +154,8 @@ fn burst(receiver: &Receiver, plan: &Plan) -> f64 {
     accepted as f64 / (receiver.wait(before + accepted, TIMEOUT).unwrap().last - began).as_secs_f64()
 }
 
-/// Measures the storage and memory cost of open incidents that have escalated through two levels, and the startup
-/// time with those incidents.
+/// Opens many incidents and lets them escalate through two levels. Measures their storage and memory cost, and how
+/// long the server then takes to start.
 fn many_open(program: &str, options: &Options) -> Figures {
     let mut rig = start(prepare(program, ""));
     let idle = server::resident(rig.pid());
@@ -188,8 +188,8 @@ fn many_open(program: &str, options: &Options) -> Figures {
     ])
 }
 
-/// Returns Alertmanager's webhooks per second with one group per alert, or `None` if Debian's Alertmanager package
-/// is not installed.
+/// Returns how many webhooks per second Alertmanager sends when each alert is its own group. Returns `None` if
+/// Debian's Alertmanager package is not installed.
 fn alertmanager(options: &Options) -> Option<f64> {
     let folder = tempfile::tempdir().unwrap();
     let receiver = Receiver::start();

@@ -16,10 +16,10 @@
 //! `--against PROGRAM` compares end-to-end performance with another release, and with Alertmanager if it is
 //! installed.
 //!
-//! The server is configured as on a first start, with one user whose only contact method is the console. `pd serve`
-//! runs on a terminal, so each incident's page is printed there. For comparison, the server is also run without a
-//! terminal. In that case each page fails immediately and its incident escalates through all levels, which is more
-//! than twice the work.
+//! The server has the configuration of a fresh installation: one user, whose only contact method is the console.
+//! `pd serve` runs on a terminal, so each incident's page is printed there. For comparison, the server is also run
+//! without a terminal. In that case each page fails immediately and its incident escalates through all levels,
+//! which is more than twice the work.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 #![allow(clippy::cast_precision_loss, reason = "figures for people")]
 
@@ -48,7 +48,7 @@ use comparator::Comparator;
 use receiver::Receiver;
 
 const CONNECTIONS: u64 = 64;
-/// Number of connections to use with Cassandra, where each request takes longer.
+/// Number of connections to use with Cassandra. Requests take longer on Cassandra, so more connections are needed.
 const CLUSTER_CONNECTIONS: u64 = 256;
 const RETRYING_CONNECTIONS: usize = 256;
 /// Maximum time to wait for the server to work through its backlog.

@@ -1,6 +1,6 @@
 //! Sends the server several times as many events as it can handle. Most of the load comes from one noisy alert
 //! source that ignores `Retry-After`, and the rest from a few quiet sources. Measures whether the quiet sources are
-//! affected, how many events are accepted, and how quickly the others are rejected.
+//! affected, how many events are accepted, and how quickly excess events are rejected.
 
 use std::time::Duration;
 
@@ -16,7 +16,8 @@ const CONFIG: &str = "[limits]\nwaiting = \"1MiB\"\n";
 
 /// Padding per event, in bytes. Large events reach the queue limit without using much CPU.
 const PADDING_BYTES: usize = 16 << 10;
-/// Enough connections to fill two batches, which keeps the store busy.
+/// Number of connections used to measure peak throughput. This is enough to fill two batches and keep the store
+/// busy.
 const PEAK_CONNECTIONS: usize = 32;
 /// Number of connections from the noisy source, each with one event in flight at a time.
 const NOISY_CONNECTIONS: usize = 256;

@@ -1,5 +1,5 @@
-//! The ingest benchmark on PostgreSQL. Compares one server with plain inserts, and checks that truncation reclaims
-//! disk space.
+//! The ingest benchmark on PostgreSQL. Compares the throughput of one server with that of plain inserts, and checks
+//! that truncation reclaims disk space.
 
 use std::time::Duration;
 
@@ -40,8 +40,8 @@ pub(crate) fn run(options: &Options) -> bool {
         server::wait_done(&rig, TIMEOUT);
         let paged = run(&rig, Some(1));
         rig.kill9();
-        // Nothing listens at the default store's address, so the stages have no store. `--without-controls` keeps
-        // the resulting backlog from throttling the intake.
+        // Measure the intake alone: nothing listens at the default store's address, so the stages cannot run.
+        // `--without-controls` keeps the resulting backlog from throttling the intake.
         let intakes = url(&[primary.address], &schema);
         rig.configure(&format!("[store]\ndefault = \"postgres://127.0.0.1:1/nowhere\"\ndoors = {intakes:?}"));
         rig.add_arguments(&["--without-controls"]);

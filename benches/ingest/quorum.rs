@@ -1,5 +1,6 @@
-//! The ingest benchmark on five Cassandra nodes. Compares one server with plain inserts of the same bodies, and
-//! measures the statements per event, the tombstones that reads encounter, and the load from three idle servers.
+//! The ingest benchmark on five Cassandra nodes. Compares the throughput of one server with that of plain inserts
+//! of the same bodies. Also measures the statements per event, the tombstones that reads encounter, and the load
+//! from three idle servers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -106,7 +107,7 @@ fn pipeline(driver: &Driver, installation: &Installation, options: &Options) -> 
     rates
 }
 
-/// Measures ingestion alone, on a server whose stages have no store.
+/// Measures ingestion alone. The server's stages cannot run, because their store is unreachable.
 fn accepting_alone(cluster: &Cluster, installation: &mut Installation, options: &Options) -> Load {
     let intakes = cluster.url(&installation.keyspace, Datacenter::One);
     // Nothing listens at this address.
@@ -120,7 +121,7 @@ fn accepting_alone(cluster: &Cluster, installation: &mut Installation, options: 
     load::run(&plan(options.connections, &rig.context().address, server::template(rig), end))
 }
 
-/// Starts a server that can store events but not process them. It never becomes ready to page.
+/// Starts a server that can store events but not process them. The server never reports that it is ready.
 pub(crate) fn start_intake_only(rig: &mut Rig) {
     rig.listen().unwrap();
     // The first event blocks until the journal is open. Send it now, so that the delay is not measured.

@@ -1,5 +1,5 @@
-//! A webhook receiver that records arrival times. It responds immediately and stores nothing, because it shares the
-//! machine with the server.
+//! A webhook receiver that records arrival times. It responds immediately and discards the payloads, so that it
+//! takes little CPU time away from the server on the same machine.
 
 use std::sync::Arc;
 use std::time::Duration;

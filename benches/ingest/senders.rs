@@ -1,4 +1,4 @@
-//! Compares the throughput of the other alert source endpoints with `/v2/enqueue`, and measures the speed and
+//! Compares the throughput of each alert source endpoint with that of `/v2/enqueue`, and measures the speed and
 //! memory use of email ingestion.
 
 use pd_base::clock::{Clock as _, SystemClock};

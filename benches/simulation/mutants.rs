@@ -7,7 +7,8 @@ use std::thread;
 use pd_base::mutants::{self, Mutant};
 use pd_simulator::{Mode, Report, run};
 
-/// Number of failing seeds to compare for each mutant. The test suite should use the seed with the shortest run.
+/// Number of failing seeds to collect for each mutant. The seed with the shortest run is reported, for use in the
+/// test suite.
 const CANDIDATES: usize = 8;
 
 /// For each mutant, tries up to `seeds` seeds starting at `from`, and prints the seed that detects the mutant in

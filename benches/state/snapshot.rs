@@ -14,7 +14,7 @@ use crate::{figure, millis, plan};
 const WINDOW: Duration = Duration::from_millis(500);
 /// The time between events on each connection, chosen to keep the machine busy without saturating it.
 const SEND_INTERVAL: Duration = Duration::from_millis(50);
-/// Minimum number of windows without snapshot activity, which serve as the baseline.
+/// Minimum number of windows without snapshot activity. These windows serve as the baseline.
 const QUIET_WINDOWS: usize = 10;
 
 /// Keeps the server under load until it has written a snapshot of the incidents, or until `limit` has elapsed.

@@ -42,8 +42,8 @@ const MISSING_ABILITIES: [&str; 6] = [
     "team_responders",
 ];
 
-/// Resources that `pd` lacks but that clients request incidentally. Each entry is a path and the JSON key of the
-/// empty list that it returns.
+/// Resources that `pd` lacks, but that clients request in the course of other work. They are served as empty lists.
+/// Each entry is a path and the list's JSON key.
 const EMPTY_LISTS: [(&str, &str); 13] = [
     ("/addons", "addons"),
     ("/event_orchestrations", "orchestrations"),

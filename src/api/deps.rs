@@ -45,7 +45,7 @@ pub struct Deps {
     /// `incidents`.
     pub state_reader: Arc<dyn StateReader>,
     pub archive: Arc<dyn Archive>,
-    /// Events as they were received.
+    /// Reads events in the form in which they were received.
     pub events: Arc<dyn EventSource>,
     pub commands: Arc<dyn Commands>,
     /// The routes that accept events.
@@ -128,7 +128,7 @@ pub trait StateReader: Send + Sync + 'static {
     fn current(&self) -> StateAt;
 }
 
-/// A state with its position in the incidents' journal.
+/// A state of the incidents stage, together with its journal position.
 #[derive(Clone, Debug)]
 pub struct StateAt {
     /// The slot of the next entry.
@@ -156,7 +156,8 @@ pub trait Commands: Send + Sync + 'static {
 }
 
 pub trait ActivityRecorder: Send + Sync + 'static {
-    /// Waits until the state includes this process's activity so far, but gives up if that takes too long.
+    /// Waits until the activity that this process has seen so far is recorded in the state. Gives up after a
+    /// timeout.
     fn catch_up(&self) -> BoxFuture<'_, ()>;
 }
 
@@ -165,8 +166,8 @@ pub trait AlertSources: Send + Sync + 'static {
     /// Returns this process's ingest records that follow the record with ID `after`.
     fn ingest_records(&self, after: u64) -> Vec<Arrival>;
 
-    /// Returns this process's ingest records since `since`, plus records of events that had no effect, whichever
-    /// process received them. If `service` is given, records for other services are omitted.
+    /// Returns this process's ingest records since `since`. The result also includes events that had no effect,
+    /// regardless of which process received them. If `service` is given, records for other services are omitted.
     fn ingest_records_since(&self, since: Timestamp, service: Option<&str>) -> Vec<Arrival>;
 
     /// Accepts an incoming email, and returns once its events are durable.
@@ -204,7 +205,7 @@ pub trait Drills: Send + Sync + 'static {
     /// All recorded drills, oldest first.
     fn all(&self) -> Vec<Drill>;
 
-    /// Returns every kind of drill, along with the reason if that kind cannot be started.
+    /// Returns every kind of drill. If a kind cannot be started, its entry includes the reason.
     fn kinds(&self) -> BoxFuture<'_, Result<Vec<DrillKind>, DrillRequestError>>;
 
     /// Starts a drill, and returns once it is recorded.
@@ -246,7 +247,7 @@ pub enum DrillRequestError {
     NotFound(String),
 }
 
-/// Why a command has no result.
+/// The reason why submitting a command produced no result.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum SubmitError {
     /// The store failed. The command was not stored; it can be sent again later.

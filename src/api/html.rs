@@ -1,4 +1,4 @@
-//! Shared by all HTML pages: the stylesheet, the security headers, and the escaping of user-supplied text.
+//! Code that all HTML pages share: the stylesheet, the security headers, and the escaping of user-supplied text.
 
 use std::sync::LazyLock;
 
@@ -47,8 +47,8 @@ pub(crate) fn link_headers() -> Headers {
     headers(&POLICY, "no-referrer")
 }
 
-/// Renders a template. Templates escape HTML but not Unicode bidirectional controls, which could reverse the text
-/// that follows, so those are replaced with visible escape sequences.
+/// Renders a template, replacing Unicode bidirectional controls with visible escape sequences. HTML escaping leaves
+/// these characters alone, and they could reverse the text that follows them.
 pub fn render(page: &impl Template) -> Result<String, String> {
     let is_bidi_control = |c: char| matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     let html = page.render().map_err(|error| error.to_string())?;
@@ -69,8 +69,8 @@ pub struct Notice {
     pub(crate) text: String,
     /// The button's label, and the form fields that it submits.
     pub(crate) button: Option<(&'static str, Vec<(&'static str, String)>)>,
-    /// The label and URL of a link that leaves the page. It is needed because an installed web app has no back
-    /// button.
+    /// The label and URL of a link that leads away from the page. An installed web app has no back button, so the
+    /// user would be stuck without this link.
     pub(crate) way_on: Option<Box<(&'static str, String)>>,
 }
 

@@ -230,8 +230,8 @@ async fn assign_request_id(Extract(api): Extract<Arc<Api>>, request: Request, ne
     response
 }
 
-/// Returns the request's path without secrets, for logging. Feed URLs and reply tokens are secrets, and an unknown
-/// path may contain a misplaced key.
+/// Returns the request's path with secrets removed, for logging. Feed URLs and reply tokens are secrets. Unknown
+/// paths are hidden as well, because they may contain a misplaced key.
 fn redacted_path(request: &Request) -> &str {
     let path = request.uri().path();
     match request.extensions().get::<MatchedPath>().map(MatchedPath::as_str) {

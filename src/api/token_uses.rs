@@ -9,7 +9,7 @@ use pd_base::time::Timestamp;
 use pd_domain::id::TokenId;
 use pd_domain::state::State;
 
-/// A token's last use is persisted at most this often, so that a polling client does not keep the disk busy.
+/// The minimum interval between writes of a token's last use. It stops a polling client from keeping the disk busy.
 const STORED_EVERY: Duration = Duration::from_secs(60 * 60);
 
 #[derive(Default)]

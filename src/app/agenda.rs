@@ -45,7 +45,7 @@ impl Agenda {
         Self::new(cx, entries, range.end, |entry| entry.user.as_ref().map(|user| user.name()))
     }
 
-    /// Collapses everything after the first `days` days, until the user expands it.
+    /// Hides everything after the first `days` days in a section that the user can expand.
     pub(crate) fn folded_after(mut self, days: usize) -> Self {
         self.folded = self.first.split_off(days.min(self.first.len()));
         self

@@ -15,8 +15,8 @@ use super::middleware::compress;
 pub(crate) const STYLE: &str = include_str!("assets/app.css");
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 
-/// The app's script with its comments stripped. Comments make up a fifth of its compressed size, and the script
-/// must fit in the first round trip together with a page.
+/// The app's script with its comments stripped. The script and a page must both fit in the first round trip, and
+/// comments would make up a fifth of the script's compressed size.
 static SCRIPT: LazyLock<String> = LazyLock::new(|| without_comment_lines(include_str!("assets/app.js")));
 
 /// Returns the security headers for a page that loads these files.

@@ -1,5 +1,5 @@
-//! `/board/SECRET`: a wallboard with a team's open incidents and who is on call. It shows no incident details or
-//! contact data.
+//! `/board/SECRET`: a wallboard that shows a team's open incidents and who is on call. It shows no incident details
+//! or contact information.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ use crate::sign_in::browser::Browser;
 /// The wallboard's route. The parameter must be named `secret`, so that the request log redacts it.
 pub(crate) const PATH: &str = "/board/{secret}";
 
-/// Limits that make the board fit on one screen.
+/// Maximum number of incidents to show. This limit and the two below keep the board on one screen.
 const ROWS_MAX: usize = 6;
 const POLICIES_MAX: usize = 6;
 const LEVELS_MAX: usize = 2;

@@ -47,7 +47,7 @@ pub(crate) struct Frame {
     pub(crate) root: String,
     pub(crate) section: Section,
     pub(crate) title: String,
-    /// This page's path without the outcome parameter, for forms that redirect back to it.
+    /// This page's path, without the outcome parameter. Forms use it to redirect back to this page.
     pub(crate) here: String,
     pub(crate) zone: String,
     /// Number of incidents that are waiting for the user to respond.

@@ -15,8 +15,8 @@ use pd_domain::id::ObjectId;
 
 use crate::{HOME, PROFILE_PAGE};
 
-/// Middleware that redirects browsers. API clients are unaffected and can still get a 401, because they either send
-/// a token or do not accept HTML.
+/// Middleware that redirects browsers to the app. API clients either send a token or do not accept HTML, so they
+/// are not redirected and can still get a 401.
 pub(crate) async fn redirect(State(api): State<Arc<Api>>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     let accepted = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();

@@ -1,4 +1,5 @@
-//! `/app/incidents/N`: one incident. Its summary and primary action fit on the first screen of a phone.
+//! `/app/incidents/N`: the page for a single incident. On a phone, the summary and primary action are visible
+//! without scrolling.
 
 use askama::Template;
 use axum::extract::Path;
@@ -28,7 +29,7 @@ const NAMES_MAX: usize = 6;
 /// Maximum length of the heading, which is about three lines on a phone. A longer title is repeated in full further
 /// down.
 const HEADING_CHARS_MAX: usize = 60;
-/// Length limits for excerpts. The timeline has the full text.
+/// Maximum size of the excerpt from a responder request. The timeline has the full text.
 const REQUEST_BYTES_MAX: usize = 160;
 const NOTE_BYTES_MAX: usize = 400;
 
@@ -43,7 +44,7 @@ struct IncidentPage<'a> {
     row: Row,
     /// A sentence that says who acknowledged or resolved the incident, and when.
     status: String,
-    /// Who is waiting for the reader's help, and why.
+    /// The responder request that the current user has yet to reply to, with its sender and message.
     request: Option<String>,
     briefing: Briefing,
     /// The rest of the summary, as labels and values.

@@ -15,7 +15,7 @@ use super::context::AppContext;
 use super::incident_changes;
 use super::outcome::Outcome;
 
-/// Maximum number of selected incidents, which is the most that one API request may change.
+/// Maximum number of incidents that can be selected at once. This matches the limit for a single API request.
 pub(crate) const SELECTED_MAX: usize = pd_api::incidents::MANY_MAX;
 const BULK_TEXT_BYTES_MAX: usize = 4 << 10;
 
@@ -33,7 +33,7 @@ pub(crate) enum Act {
     Snooze,
     Escalate,
     Assign,
-    /// Assigns the incident to the reader.
+    /// Assigns the incident to the current user.
     TakeOver,
     Raise,
     Lower,
@@ -43,7 +43,7 @@ pub(crate) enum Act {
     Bridge,
     /// Merges the selected incidents into the oldest of them.
     Merge,
-    /// Merges the incidents whose numbers the user entered into the current incident.
+    /// Merges other incidents into the current one. The user enters their numbers.
     MergeHere,
     Note,
     Update,

@@ -242,7 +242,7 @@ impl Change<'_> {
         let update = StatusUpdateCreate { message: self.form.text.clone(), subject: None };
         let One(sent) = self.cx.call(endpoints::CREATE_STATUS_UPDATE.send_to(&self.id(), update)).await?;
         let outcome = Outcome::new(format!("Status update posted on #{}.", self.number));
-        // Recipients are not recorded until a rolling upgrade has finished.
+        // While a rolling upgrade is in progress, recipients are not recorded.
         Ok(match &sent.recipients {
             Some(recipients) => outcome.notifying(recipients),
             None => outcome,
@@ -309,7 +309,8 @@ impl Change<'_> {
         Ok(incident)
     }
 
-    /// Returns the users paged by the timeline entries that this change added, with their destinations.
+    /// Returns the users that this change paged, and their destinations. The users are read from the new timeline
+    /// entries.
     fn newly_paged(&mut self) -> Result<Recipients, Error> {
         self.cx.reload();
         let number = IncidentNumber::new(self.number);
@@ -335,8 +336,8 @@ impl Change<'_> {
         Ok(self.cx.cx.view()?.paged_recipients(paged, incident.urgency))
     }
 
-    /// Adds the paged users, if any, to the outcome. Use this for changes that do not always page, so that the
-    /// outcome has no warning when nobody is paged.
+    /// Adds any paged users to the outcome, without warning if there are none. Use this for changes that do not
+    /// always page someone.
     fn add_any_pages(&mut self, outcome: Outcome) -> Result<Outcome, Error> {
         let paged = self.newly_paged()?;
         Ok(if paged == Recipients::default() { outcome } else { outcome.paging(&paged) })

@@ -18,7 +18,7 @@ use super::incident_actions::Act;
 use super::row::{Choices, by_name, choices, merged_into};
 
 const AUDIENCE_MAX: usize = 10;
-/// Incidents with this priority or a more severe one are expected to have status updates.
+/// The least severe priority level at which an incident is expected to have status updates.
 const MAJOR_PRIORITY: u8 = 2;
 
 /// All actions, in menu order.
@@ -52,7 +52,7 @@ const FREQUENT: [Act; 3] = [Act::Decline, Act::Note, Act::Resolve];
 
 pub(crate) struct Controls<'a> {
     pub(crate) primary: Option<Control<'a>>,
-    /// The primary action of a resolved incident: a label and a path.
+    /// The label and path of the link that serves as the primary action once the incident is resolved.
     pub(crate) primary_link: Option<(String, String)>,
     pub(crate) frequent: Vec<Control<'a>>,
     pub(crate) menu: Vec<Control<'a>>,
@@ -72,13 +72,13 @@ pub(crate) struct Control<'a> {
 pub(crate) struct Fields {
     number: IncidentNumber,
     title: String,
-    /// The idempotency key for the forms, so that a note that is submitted twice is added once. It changes whenever
-    /// the incident does.
+    /// The idempotency key for the forms, which changes whenever the incident does. It prevents a resubmitted form
+    /// from adding the same note twice.
     form_id: u32,
     reader_id: String,
     has_bridge: bool,
     next_level: u8,
-    /// People first, then escalation policies.
+    /// The possible assignees: first users, then escalation policies.
     assignees: [Choices; 2],
     priorities: Vec<(String, String)>,
     /// The recipients of a status update, or an empty string if there are none.

@@ -15,7 +15,8 @@ use pd_wire::rest::summary::{AlertGroup, GroupedAlert};
 use super::context::AppContext;
 use super::row::name_some;
 
-/// Display limits. `pd show` and `pd log` show everything.
+/// Number of alert groups that are visible before the list is expanded. This and the limits below apply only to the
+/// web page; `pd show` and `pd log` show everything.
 const GROUPS_VISIBLE: usize = 3;
 const GROUPS_MAX: usize = 20;
 const GROUP_ALERTS_MAX: usize = 50;

@@ -57,7 +57,8 @@ struct List {
     tabs: Vec<Tab>,
     owners: [Choices; 2],
     rows: Vec<Row>,
-    /// The comma-separated incident numbers of all rows. "Select all" submits them, so it needs no JavaScript.
+    /// The comma-separated incident numbers of all rows. "Select all" submits this value, so that it works without
+    /// JavaScript.
     all_numbers: String,
     /// The query string for the next page, if there is one.
     more: Option<String>,

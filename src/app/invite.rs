@@ -59,7 +59,7 @@ async fn show(cx: AppContext) -> ApiResult {
 }
 
 async fn invite(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
-    // Pass an invalid address on unchanged, so that the API rejects it with an explanation.
+    // If the address is invalid, send it unchanged, so that the API rejects it with an explanation.
     let email = address::email(&form.email).unwrap_or(form.email);
     let name = match form.name.trim() {
         "" => email.split('@').next().unwrap_or_default(),

@@ -40,8 +40,8 @@ use axum::routing::get;
 use axum::{Extension, Router};
 
 use pd_api::deps::Deps;
-// This import is needed because the page frame template, which this crate shares with `pd-api`, refers to
-// `crate::html`.
+// The page frame template is shared with `pd-api` and refers to `crate::html`, so that module must be imported
+// here.
 use pd_api::html;
 use pd_api::rest::context::Api;
 use pd_api::routes::Routes;

@@ -1,9 +1,9 @@
 //! Middleware that renders a page off the intake threads, redacts keys that the user may not see, and compresses
 //! the result.
 //!
-//! A live page polls every two seconds, sending the version that it currently shows. These refreshes run one at a
-//! time, each followed by a pause, so that any number of open tabs leaves enough CPU for paging and
-//! acknowledgments.
+//! A live page refreshes itself every two seconds by sending the version that it currently shows. Refreshes run one
+//! at a time, with a pause after each. This leaves enough CPU for paging and acknowledgments, however many tabs are
+//! open.
 
 use std::io::Write as _;
 use std::sync::Arc;
@@ -28,8 +28,8 @@ use tokio::sync::Semaphore;
 use crate::outcome;
 use crate::sign_in::browser::{Browser, render};
 
-/// The header that carries the version of the state that a page shows, in both requests and responses. A request
-/// with this header is a refresh.
+/// The request and response header that says which version of the state a page shows. A request with this header is
+/// a refresh.
 pub const SHOWN_HEADER: &str = "pd-shown";
 
 /// The pause after a refresh, as a multiple of the time that the refresh took.
@@ -53,8 +53,8 @@ impl Default for RefreshLimiter {
 pub(crate) async fn deliver(browser: Browser, request: Request, next: Next) -> Response {
     let api = Arc::clone(&browser.api);
     if request.method() == Method::POST {
-        // Form posts run inline, so that an acknowledgment never queues behind a report. They are not compressed,
-        // because the compressed size could leak a newly created token.
+        // Form posts run inline, so that an acknowledgment never queues behind a report. Their responses are not
+        // compressed, because the compressed size could leak a newly created token.
         return finish(&browser, request, next).await;
     }
     let version = || HeaderValue::from(api.deps.state_reader.current().next_slot);

@@ -29,11 +29,11 @@ use super::row::Row;
 
 /// Number of cards that fit on a phone's screen. If there are more incidents, most are shown as compact rows.
 const SCREEN_CARDS: usize = 3;
-/// Display limits. The incident list shows everything.
+/// Maximum number of incident cards. The incident list shows the incidents that do not fit on this page.
 const CARDS_MAX: usize = 8;
 const GROUPS_MAX: usize = 8;
-/// The total number of rows, which is divided among the groups so that one noisy service does not push the others
-/// far down the page.
+/// Number of rows to divide among the service groups. Dividing them keeps one noisy service from pushing the other
+/// services far down the page.
 const ROWS_MAX: usize = 10;
 const GROUP_ROWS_MIN: usize = 3;
 
@@ -64,7 +64,7 @@ struct Card {
     row: Row,
     /// The user's role in the incident, unless they are simply an assignee.
     role: Option<&'static str>,
-    /// The responder request, or else the latest status update.
+    /// The text of the responder request if there is one, and otherwise the latest status update.
     remark: Option<String>,
     is_request: bool,
     can_acknowledge: bool,
@@ -87,8 +87,8 @@ async fn show(cx: AppContext) -> ApiResult {
     let One(overview) = cx.call(endpoints::GET_OVERVIEW.call()).await?;
     let view = cx.cx.view()?;
     let reader = cx.user.id;
-    // Read the incidents from the state, because the overview lists only the first 50, whereas the groups and
-    // "Acknowledge all" need every incident.
+    // The overview lists only the first 50 incidents. The groups and "Acknowledge all" need every incident, so read
+    // the incidents from the state instead.
     let own = OwnIncidents::new(view.state, reader, cx.now);
     let all = view.state.incidents.values().map(Arc::as_ref);
     let mine = view
@@ -187,8 +187,8 @@ fn card(cx: &AppContext, view: &View<'_>, incident: &Incident, involvement: Opti
     }
 }
 
-/// Builds the "Acknowledge all" button. It covers only incidents that are assigned to the reader, so that it never
-/// stops an escalation to someone else.
+/// Builds the "Acknowledge all" button. It covers only incidents that are assigned to the current user, so it never
+/// stops an escalation that is paging someone else.
 fn acknowledge_all(view: &View<'_>, waiting: &[&Incident]) -> Option<AcknowledgeAll> {
     if waiting.len() < 2 {
         return None;

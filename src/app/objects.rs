@@ -166,7 +166,7 @@ async fn team(cx: AppContext, Path(id): Path<String>) -> ApiResult {
 
 async fn user(cx: AppContext, Path(id): Path<String>) -> ApiResult {
     let user = cx.cx.object::<User>(&id)?;
-    // The API decides which addresses this reader may see.
+    // The API decides which addresses the current user may see.
     let Many(methods) = cx.call(endpoints::LIST_CONTACT_METHODS.call_at(user.id.as_str())).await?;
     let methods =
         Vec::from_iter(methods.iter().map(|method| format!("{}: {}", method.label, method.address)));

@@ -41,11 +41,11 @@ pub(crate) const PATH: &str = "/app/on_call";
 /// Maximum number of schedules on the page. The others can be found by searching.
 const SCHEDULES_MAX: usize = 20;
 const LISTED_MAX: usize = 5;
-/// Number of days of the user's agenda that are shown before it is expanded.
+/// Number of days that the user's agenda shows until it is expanded.
 const OWN_DAYS: usize = 5;
 /// Maximum number of changed shifts that a message lists.
 const MOVES_MAX: usize = 2;
-/// Maximum cost of rendering one schedule, in the units of [`Schedule::cost`]. Keeps the page fast to load.
+/// Maximum cost of rendering one schedule, in the units of [`Schedule::cost`]. The limit keeps the page fast.
 const COST_MAX: u64 = 100_000;
 
 pub(crate) fn routes() -> Routes {
@@ -259,7 +259,8 @@ pub(crate) fn covers(cx: &AppContext, overview: &Overview) -> Vec<CoverRow> {
     rows.collect()
 }
 
-/// Extends the outcome with the user who is now on call for each reassigned shift.
+/// Adds a sentence to the outcome that says who now covers each reassigned shift. Warns about shifts that nobody
+/// covers.
 fn report_moves(cx: &AppContext, mut outcome: Outcome, effect: &Effect) -> Outcome {
     let mut covered = Vec::new();
     let mut gaps = Vec::new();

@@ -1,8 +1,8 @@
 //! The outcome of a form submission, carried across the redirect that follows it (a flash message).
 //!
 //! The message is stored in a cookie. A link cannot set a cookie, so a crafted URL cannot make the app display
-//! arbitrary text. The URL contains only the cookie's random ID, which keeps addresses out of logs and prevents the
-//! message from appearing in other tabs.
+//! arbitrary text. The URL contains only the cookie's random ID. This keeps contact addresses out of logs, and
+//! prevents the message from appearing in other tabs.
 
 use std::time::Duration;
 
@@ -59,7 +59,7 @@ impl Outcome {
         self.sending(recipients, "Paging", "Nobody was paged.")
     }
 
-    /// Like [`Self::paging`], but for a message that needs no response.
+    /// Like [`Self::paging`], but for a notification that does not need to be acknowledged.
     pub(crate) fn notifying(self, recipients: &Recipients) -> Self {
         self.sending(recipients, "Notifying", "Nobody was notified.")
     }

@@ -1,4 +1,5 @@
-//! `/app/on_call/override`: creates a schedule override for any user, after previewing it and its conflicts.
+//! `/app/on_call/override`: previews a schedule override and its conflicts, and then creates it. The override can
+//! be for any user.
 
 use askama::Template;
 use axum::Form;
@@ -56,7 +57,7 @@ struct Preview {
     new: OverrideCreate,
     user_name: String,
     when: String,
-    /// The same time in the schedule's zone, if that differs from the reader's.
+    /// The same time span in the schedule's time zone, if that differs from the current user's zone.
     when_in_schedule: Option<String>,
     /// Who is replaced, and when.
     replaced: Vec<(String, String)>,
@@ -156,8 +157,8 @@ pub(crate) async fn create(
     } else {
         format!("{} is", created.user.name())
     };
-    // Compare with the current time rather than the start of this request, because the server replaces a start time
-    // in the past with its own current time.
+    // If the requested start is in the past, the server starts the override when it processes the request. That is
+    // later than `cx.now`, so compare with a fresh timestamp.
     let text = if span.start <= view.now {
         format!("{who} now on call for {} until {}.", view.name(schedule), cx.time(span.end))
     } else {

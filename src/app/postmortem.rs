@@ -1,4 +1,4 @@
-//! `/app/incidents/N/postmortem`: the postmortem draft in the reader's time zone, to read or to download.
+//! `/app/incidents/N/postmortem`: shows or downloads the postmortem draft, with times in the user's time zone.
 
 use askama::Template;
 use axum::extract::Path;

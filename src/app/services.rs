@@ -1,5 +1,5 @@
-//! `/app/services`: a read-only list of services and escalation policies, each with its `pd check` findings and the
-//! command to edit it.
+//! `/app/services`: a read-only list of services and escalation policies. Each entry shows its `pd check` findings
+//! and the command that edits it.
 
 use askama::Template;
 use axum::extract::Query;

@@ -13,9 +13,9 @@ use super::agenda::Agenda;
 use super::context::AppContext;
 
 const COLORS: [&str; 9] = ["c0", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8"];
-/// Minimum width, in percent, at which a bar has room for a name on a phone.
+/// Minimum width at which a bar has room for a name on a phone, as a percentage of the chart's width.
 const LEGIBLE_WIDTH: f64 = 14.0;
-/// Number of agenda days shown in place of a chart whose bars are too narrow to read.
+/// Number of days in the agenda that replaces the chart when its bars are too narrow to read.
 const AGENDA_DAYS: usize = 3;
 /// Maximum number of bars. With more than this, they would be too thin to see.
 const BARS_MAX: usize = 400;

@@ -108,8 +108,8 @@ fn priority(known: &BTreeMap<String, PriorityId>, name: &str) -> Result<Priority
 /// Parses the `set` action of a rule, which maps field names to templates.
 ///
 /// # Errors
-/// Returns an error if `set` names a field that rules cannot set. The `severity` argument, a hint on how to set the
-/// severity, is appended to the message.
+/// Returns an error if `set` names a field that rules cannot set. The `severity` argument is appended to the error
+/// message, and should explain how to set the severity.
 pub fn replaced_fields(
     set: &BTreeMap<String, String>,
     severity: &str,

@@ -50,8 +50,8 @@ impl ConfigContext<'_> {
         Vendor::with_id(id, self.state.account.as_ref()?.id_key)
     }
 
-    /// Resolves a vendor's name or ID to its ID. As in the API, any well-formed ID is accepted, because PagerDuty
-    /// has hundreds of vendors.
+    /// Resolves a vendor's name or ID to its ID. PagerDuty has hundreds of vendors that `pd` does not know, so any
+    /// well-formed ID is accepted, as it is in the API.
     fn vendor_id(self, name: &str) -> Result<ObjectId, String> {
         match Vendor::named(name).zip(self.state.account.as_ref()) {
             Some((vendor, account)) => Ok(vendor.id(account.id_key)),
@@ -87,7 +87,7 @@ impl Reader<'_> {
             kind,
             routing_key,
             is_key_generated,
-            // Omit an unchanged vendor, so that only a real change requires the newest storage format.
+            // Setting a vendor requires the newest storage format, so omit the vendor if it has not changed.
             vendor: vendor.filter(|vendor| Some(*vendor) != old_vendor),
             setup: self.check(path, setup)?,
         })

@@ -106,7 +106,7 @@ fn section(kind: Kind) -> Option<Section> {
     })
 }
 
-/// Returns all sections, in the order in which their objects are created.
+/// Returns all sections, in the order that their objects are created.
 fn sections() -> impl DoubleEndedIterator<Item = Section> {
     Kind::ALL.iter().filter_map(|kind| section(*kind))
 }
@@ -143,7 +143,8 @@ fn export_all(cx: ConfigContext<'_>, secrets: Secrets<'_>) -> Configuration {
     file
 }
 
-/// Reads a configuration file. A redacted value, such as an export contains, means that the existing value is kept.
+/// Reads a configuration file. Wherever the file contains a redacted value from an export, the existing value is
+/// kept.
 ///
 /// # Errors
 /// Returns all errors in the file, each naming the object and the field.

@@ -20,7 +20,7 @@ pub(super) trait ConfigObject: InState {
     /// Returns the name that identifies an object in a file.
     const NAME: fn(&Self::File) -> &str;
     const DELETION: fn(Self::Id) -> Deletion;
-    /// Whether several objects may have the same name. They are matched with [`Reader::match_existing`].
+    /// Whether several objects may have the same name. Such objects are matched with [`Reader::match_existing`].
     const ALLOWS_DUPLICATE_NAMES: bool = false;
     /// Whether exports omit the list if it is empty. This keeps exports readable by older clients that do not know
     /// this kind of object.
@@ -56,7 +56,7 @@ pub(super) trait ConfigObject: InState {
     }
 }
 
-/// Selects the list of one kind of object in a file.
+/// A function that returns a file's list of objects of one kind.
 pub(super) type List<T> = fn(&mut Configuration) -> &mut Option<Vec<T>>;
 
 /// An existing object that a file omits, although the file has a section for that kind of object. Pruning deletes

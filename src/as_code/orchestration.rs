@@ -18,7 +18,7 @@ use super::ConfigContext;
 use super::reader::Reader;
 use super::text::parse_enum;
 
-/// Looks up a priority, by name for files and by ID for the API.
+/// A function that looks up a priority. Files refer to priorities by name, and the API refers to them by ID.
 type FindPriority<'a> = &'a dyn Fn(&str) -> Option<PriorityId>;
 
 /// Translates an orchestration to its domain type. The domain validates the structure later, when the orchestration
@@ -77,7 +77,7 @@ impl Parser<'_> {
         let mut report =
             |name: &str, error: &str| self.errors.push(format!("{path}.actions.{name}: {error}"));
         for (name, value) in &input.unsupported {
-            // Triggering is the default, so that action can be ignored.
+            // Ignore `event_action = "trigger"`, because triggering is the default.
             if is_set(value) && !(name == "event_action" && value == "trigger") {
                 report(name, "this action is not supported");
             }

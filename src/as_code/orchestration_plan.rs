@@ -41,8 +41,8 @@ pub(super) fn compare(before: Option<&Value>, after: Option<&Value>) -> Vec<Fiel
     if old_order != new_order {
         fields.push(field("orchestration order", Some(&old_order), Some(&new_order)));
     }
-    // Something other than a rule changed, such as an empty set. Report it anyway, because the update would not be
-    // applied if the plan listed no changes.
+    // Something other than a rule changed, such as an empty set. Report the change anyway, because an update is
+    // applied only if its plan lists a change.
     if fields.is_empty() {
         fields.push(field("orchestration", None, Some("its sets change, but no rule does")));
     }

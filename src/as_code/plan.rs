@@ -8,7 +8,7 @@ use pd_wire::configuration::{self, Change, Configuration, Field};
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 
-/// Lists that are shown as a whole, on one line.
+/// The names of the lists that a plan shows on one line, rather than item by item.
 const INLINE_LISTS: [&str; 7] =
     ["depends_on", "users", "members", "teams", "targets", "restrictions", "notification_rules"];
 /// The order in which fields are shown within an item of an inline list.
@@ -51,8 +51,8 @@ pub fn changes(before: &Configuration, after: &Configuration) -> Vec<Change> {
         let (old, new) = objects(kind, key);
         let removed = old.iter().filter(|(folded, _)| !new.contains_key(*folded));
         for (_, (name, value)) in removed {
-            // If several objects have the same name, the numeric suffix does not tell the reader which object is
-            // being removed, so list its fields as well.
+            // Objects with the same name are distinguished by a numeric suffix. The suffix alone does not tell the
+            // user which object is being removed, so list the object's fields as well.
             let mut fields = Vec::new();
             if value[key] != **name {
                 compare("", Some(value), Some(&Value::Object(Map::new())), &mut fields);
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn digest_depends_only_on_changes() {
+    fn digest_is_determined_by_the_changes() {
         let one = vec![change("create", "user", "ann", Vec::new())];
         assert_eq!(digest(&one), digest(&one.clone()));
         assert_ne!(digest(&one), digest(&[]));

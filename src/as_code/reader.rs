@@ -28,7 +28,8 @@ pub struct DesiredConfig {
     pub names: Vec<String>,
     /// Notes about parts of the file that have no effect.
     pub notes: Vec<String>,
-    /// The keys that were generated in case an integration turns out to be new.
+    /// The keys that were generated for integrations and heartbeats that have no key in the file. A generated key
+    /// is used only if its object turns out to be new.
     pub generated_keys: BTreeSet<String>,
     /// The existing objects that the file omits, in a safe order for removal: dependents come before the objects
     /// that they use.
@@ -42,10 +43,11 @@ pub(super) struct Reader<'a> {
     pub(super) config: DesiredConfig,
     /// For each kind in the file, maps object keys to their indexes in `config.desired`.
     pub(super) positions: BTreeMap<Kind, BTreeMap<String, Vec<usize>>>,
-    /// The existing objects that have been matched to an object in the file, for kinds whose names may repeat.
+    /// The existing objects that have already been matched to an object in the file. Used only for kinds that allow
+    /// duplicate names.
     pub(super) matched: BTreeSet<ObjectId>,
-    /// Entries that are applied after all objects, each with its path. They may refer to objects that come later in
-    /// the file.
+    /// Entries that are applied after all objects, each with its path. They are deferred because they may refer to
+    /// objects that come later in the file.
     pub(super) deferred: Vec<(String, Desired)>,
     errors: Vec<String>,
     /// The paths of objects that appear in the file more than once.
@@ -111,9 +113,11 @@ impl<'a> Reader<'a> {
         None
     }
 
-    /// Matches an object in the file to one of the existing objects with the same name, and returns the index of
-    /// the match among those objects. An index past the end means that a new object is created. The existing
-    /// objects have no meaningful order, so an object that satisfies `is_same` is preferred.
+    /// Matches an object in the file to an existing object with the same name, preferring one that satisfies
+    /// `is_same`. Position is only a tiebreaker, because existing objects have no meaningful order.
+    ///
+    /// Returns the index of the match among the existing objects with that name. An index past the end means that a
+    /// new object is created.
     pub(super) fn match_existing<T: ConfigObject>(
         &mut self,
         in_file: &T::File,
@@ -149,8 +153,8 @@ impl<'a> Reader<'a> {
         result.map_err(|error| self.report(path, error)).ok()
     }
 
-    /// Parses an optional field. Returns `None` if it is absent, or if it is invalid, in which case the error is
-    /// reported.
+    /// Parses an optional field. Returns `None` if the field is absent. If it is invalid, reports the error and
+    /// returns `None`.
     pub(super) fn field<I, T>(
         &mut self,
         path: &str,

@@ -1,4 +1,4 @@
-//! Notes in a plan that warn about side effects of schedule edits that are usually unintended.
+//! Adds notes to a plan when a schedule edit has side effects that are probably unintended.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -282,9 +282,11 @@ impl Reader<'_> {
         })
     }
 
-    /// Finds an existing contact method with exactly this address. A matching address is kept unchanged, so that
-    /// exports from older releases can be applied, and `pd check` reports any address that cannot work. Older
-    /// releases stored the country code as part of the phone number.
+    /// Finds an existing contact method with exactly this address. Also tries a phone number with its country code
+    /// included, because older releases stored numbers that way.
+    ///
+    /// An address that matches is kept unchanged, so that exports from older releases can still be applied. If the
+    /// address cannot work, `pd check` reports it.
     fn existing_method<'u>(
         &self,
         existing: Option<&'u User>,

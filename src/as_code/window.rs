@@ -112,8 +112,8 @@ impl ConfigObject for MaintenanceWindow {
     }
 }
 
-/// Returns when a one-time window from a file ended, if it has already run and is not currently open. `similar`
-/// holds the existing windows with the same description and services.
+/// If a one-time window from a file has already run and is not currently open, returns the time at which it ended.
+/// `similar` holds the existing windows with the same description and services.
 fn earlier_end(
     similar: &[&MaintenanceWindow],
     start: Option<Timestamp>,

@@ -1,4 +1,4 @@
-//! Exponential backoff. The delay between attempts is random, and its upper limit doubles until it reaches a
+//! Exponential backoff. The delay between attempts is random. Its upper limit doubles after each attempt, up to a
 //! maximum.
 
 use std::time::Duration;

@@ -29,7 +29,7 @@ pub struct SystemClock {
     offset: Offset,
 }
 
-/// Milliseconds that a drill adds to the wall clock. Clones share the value.
+/// An offset, in milliseconds, that a drill adds to the wall clock. Clones share the value.
 #[derive(Clone, Debug, Default)]
 pub struct Offset(Arc<AtomicI64>);
 

@@ -19,7 +19,8 @@ use self::alert_group::{Alert, AlertGroup, link_name};
 const DEPTH_MAX: usize = 6;
 /// Maximum length, in characters, of a list that is shown on one line.
 const LIST_CHARS_MAX: usize = 100;
-/// Truncation drops the partial word at the end if the cut is within this many bytes of the word's start.
+/// Maximum size of a partial word that truncation drops in order to cut between words. A longer word is cut in the
+/// middle.
 const WORD_BYTES_MAX: usize = 30;
 const LINKS_MAX: usize = 20;
 
@@ -316,7 +317,8 @@ fn entry(name: &str, value: &Value, depth: usize) -> Vec<String> {
     };
     match (&lines[..], value) {
         ([], _) => Vec::new(),
-        // Objects are excluded here: their fields have their own names, so they start on a new line.
+        // A scalar goes on the same line as its name. An object starts on a new line, because each of its fields is
+        // named.
         ([line], Value::String(_) | Value::Number(_) | Value::Bool(_)) => {
             vec![format!("{indent}{label}{}", line.trim_start())]
         }

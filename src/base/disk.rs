@@ -14,9 +14,9 @@ const CHUNK: usize = 1 << 20;
 /// Name of the temporary file that is written to test the disk.
 const PROBE: &str = ".pd-write-probe";
 
-/// Checks whether `folder` is writable by writing a probe file. Returns the reason if the file system is full or
-/// read-only, since both conditions may be temporary. Returns `None` if the write succeeds or fails for any other
-/// reason.
+/// Writes a probe file to `folder`, and returns a reason if the file system is full or read-only. Only these
+/// conditions are reported, because they may be temporary. Returns `None` if the write succeeds or fails for any
+/// other reason.
 pub fn unwritable_reason(folder: &Path) -> Option<&'static str> {
     let probe = folder.join(PROBE);
     let written = std::fs::write(&probe, [0; 4096]);

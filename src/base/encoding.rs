@@ -149,7 +149,7 @@ fn decode_self_describing(bytes: &[u8]) -> Option<Decoded<'_>> {
         };
         return Some(Decoded { text, read_as: read_as.or(Some(ReadAs::WithBom(UTF_8.name()))) });
     }
-    // A trailing odd byte is a line feed that another program appended.
+    // Ignore a leftover byte at the end. It is assumed to be a line feed that another program appended.
     let whole = &rest[..rest.len() & !1];
     let (text, _) = encoding.decode_without_bom_handling(whole);
     let name = encoding.name();
@@ -180,7 +180,7 @@ fn guess(bytes: &[u8]) -> &'static Encoding {
     detector.guess(None, Utf8Detection::Deny)
 }
 
-/// Whether most non-ASCII characters are valid UTF-8, which rarely happens by chance in other encodings.
+/// Whether most non-ASCII characters are valid UTF-8. Text in another encoding rarely passes this test by chance.
 fn is_mostly_utf8(bytes: &[u8]) -> bool {
     let mut valid = 0usize;
     let mut invalid = 0usize;
@@ -252,7 +252,7 @@ mod tests {
             assert_eq!(decode(&bytes, None).text, text, "{label}");
             assert_eq!(decode(&bytes, Some("utf-8")).text, text, "{label}");
         }
-        // This text is too short to detect its encoding, so the declared encoding is used.
+        // This text is too short for encoding detection, so the declared encoding is used.
         let bytes = encoded("iso-8859-7", "μ");
         assert_eq!(decode(&bytes, Some("ISO-8859-7")).text, "μ");
     }

@@ -1,4 +1,4 @@
-//! Makes text that quotes user input safe to show in an error, by shortening it and hiding passwords.
+//! Shortens error messages that quote user input, and hides any passwords in them.
 
 use std::ops::Range;
 
@@ -45,7 +45,8 @@ pub fn hide_passwords(text: &str) -> String {
     output
 }
 
-/// Like [`hide_passwords`], but for a single value such as a URL, where a space can be part of the password.
+/// Like [`hide_passwords`], but for a single value such as a URL. In a single value, a space can be part of the
+/// password.
 pub fn hide_passwords_in_value(value: &str) -> String {
     let output = hide_passwords(&format!("`{}`", hide_misplaced_password(value)));
     let output = output.strip_prefix('`').unwrap_or(&output);

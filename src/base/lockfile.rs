@@ -5,8 +5,9 @@ use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::Path;
 use std::time::Duration;
 
-/// Number of attempts, [`RETRY_PAUSE`] apart, before the lock is reported as held. A forked child keeps its
-/// parent's files open until it calls `exec`, so a lock that was just released may still appear to be held.
+/// Number of attempts, [`RETRY_PAUSE`] apart, before the lock is reported as held. Retrying is necessary because a
+/// lock that was just released may still appear to be held: a forked child keeps its parent's files open until it
+/// calls `exec`.
 const TRIES: u32 = 25;
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
@@ -62,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lock_is_exclusive_and_reports_holder_pid() {
+    fn second_acquire_fails_with_the_holders_pid() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("lock");
         let held = Lockfile::acquire(&path).unwrap();

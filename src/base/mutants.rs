@@ -49,8 +49,7 @@ mutants! {
     IdempotencyForgotten,
     /// Stalled work is never taken over.
     NeverTakesOver,
-    /// Clock skew is ignored when deciding whether a stored resolve was accepted after a trigger from another
-    /// intake.
+    /// Acknowledging an incident does not cancel its escalation timer.
     TimerKeptAfterAck,
     /// A stored resolve is matched to a trigger from another intake by comparing the two clocks with no tolerance.
     NoClockBound,
@@ -144,9 +143,9 @@ mutants! {
     NoSealOnTruncation,
     /// An intake accepts input as fast as the store can write it, no matter how far behind the stages are.
     BacklogWithoutBound,
-    /// Slow requests are hedged even when all requests are slow.
+    /// Requests are hedged even when the whole store is slow, not just a single request.
     HedgeWhenAllIsSlow,
-    /// An append that finds its own entry on PostgreSQL does not wait for the standby.
+    /// A retried append on PostgreSQL finds its entry already written, and returns without waiting for the standby.
     SettledWithoutFence,
     /// A read on PostgreSQL does not wait for the standby.
     ReadWithoutFence,

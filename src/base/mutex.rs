@@ -1,5 +1,4 @@
-//! A mutex that ignores poisoning, so that a panic stops only the task that caused it and not every task that needs
-//! the lock.
+//! A mutex that ignores poisoning. A panic stops only the task that caused it, not every task that needs the lock.
 
 use std::sync::{MutexGuard, PoisonError};
 

@@ -71,7 +71,8 @@ fn kernel_open_file_limit() -> Option<u64> {
 pub fn set_thread_user(uid: u32, gid: u32) -> io::Result<()> {
     use rustix::process::{Gid, Uid};
 
-    // Ask `id`, because only the system's lookup finds all supplementary groups, such as `ssl-cert`.
+    // Run `id` to list the groups, because only the system's own lookup finds all supplementary groups, such as
+    // `ssl-cert`.
     let listed = stdout_of("id", &["-G", &uid.to_string()]);
     let groups: Vec<Gid> =
         listed.split_whitespace().filter_map(|id| id.parse().ok().map(Gid::from_raw)).collect();
@@ -80,7 +81,7 @@ pub fn set_thread_user(uid: u32, gid: u32) -> io::Result<()> {
     Ok(rustix::thread::set_thread_uid(Uid::from_raw(uid))?)
 }
 
-/// Always fails on this platform, which has no safe API for per-thread credentials. Continuing as root instead
+/// Always fails, because this platform has no safe API for per-thread credentials. Silently continuing as root
 /// would hide permission errors.
 #[cfg(not(target_os = "linux"))]
 pub fn set_thread_user(uid: u32, _gid: u32) -> io::Result<()> {

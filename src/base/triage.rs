@@ -37,8 +37,8 @@ pub struct Triage {
     /// The priority level, where 1 is P1.
     pub priority: Option<u8>,
     pub is_urgent: bool,
-    /// The severity of the worst open alert, where 0 is critical. `None` if a person opened the incident, in which
-    /// case it ranks as critical.
+    /// The severity of the worst open alert, where 0 is critical. This is `None` for an incident that was opened
+    /// manually. Such incidents rank as critical.
     pub severity: Option<u8>,
     pub phase: Phase,
     pub number: u64,

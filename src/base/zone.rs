@@ -211,10 +211,10 @@ mod tests {
             // The clocks go back from 03:00 to 02:00.
             ("Europe/Berlin", "2026-10-25T02:30", "2026-10-25T02:30:00+02:00"),
             ("Europe/Berlin", "2026-10-25T03:00", "2026-10-25T03:00:00+01:00"),
-            // A half-hour change, and a change at midnight.
+            // Lord Howe changes its clocks by half an hour, and Santiago changes them at midnight.
             ("Australia/Lord_Howe", "2026-10-04T02:10", "2026-10-04T02:30:00+11:00"),
             ("America/Santiago", "2026-09-06T00:30", "2026-09-06T01:00:00-03:00"),
-            // A whole day that was skipped.
+            // Samoa skipped this entire day.
             ("Pacific/Apia", "2011-12-30T12:00", "2011-12-31T00:00:00+14:00"),
             ("Etc/UTC", "2026-03-29T02:30", "2026-03-29T02:30:00Z"),
             ("Asia/Kolkata", "2026-03-29T02:30", "2026-03-29T02:30:00+05:30"),

@@ -1,4 +1,4 @@
-//! Checks that the configured providers can send to an address that is otherwise valid.
+//! Checks whether the configured providers can send to a syntactically valid address.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use crate::{ContactAddress, check_address, ntfy, teams};
 /// configured.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AddressRules {
-    /// The phone channels whose providers all need international numbers.
+    /// The phone channels on which every provider requires a number in international format.
     pub(crate) needs_country_code: BTreeSet<Channel>,
     /// Whether ntfy topics must be URLs, because no default server is configured.
     pub(crate) needs_ntfy_url: bool,
@@ -69,8 +69,8 @@ impl AddressRules {
         Ok(parsed)
     }
 
-    /// Returns the reason, if any, why the server's address policy blocks this address. A blocked address is still
-    /// accepted, because the server's configuration can be changed afterward to allow it.
+    /// If the server's address policy blocks this address, returns the reason. A blocked address is still accepted,
+    /// because the server's configuration can be changed later to allow it.
     pub fn blocked_reason(&self, channel: Channel, address: &str) -> Option<String> {
         self.policies.get(&channel)?.blocked_reason(&parsed_url(address).ok()?)
     }

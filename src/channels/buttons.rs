@@ -6,7 +6,7 @@ use pd_pipeline::notify::transport::Message;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Button {
     pub(super) label: &'static str,
-    /// The action's name on the reply page, which `Choice::parse` also accepts.
+    /// The name of the action, as used on the reply page and accepted by `Choice::parse`.
     pub(super) choice: &'static str,
 }
 

@@ -24,7 +24,7 @@ use super::text::{escape_invisible, lines};
 
 /// Maximum number of pages queued for a paused terminal.
 const WAITING_MAX: usize = 64;
-/// How long a page waits to be printed.
+/// How long a send waits for its page to be printed.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) const DRIVER: Driver = Driver {
@@ -253,7 +253,8 @@ mod tests {
         assert_eq!(outcome, Outcome::Permanent { reason: "the server is not running in a terminal".into() });
     }
 
-    // The terminal never prints, so the sends time out. Virtual time advances whenever the test is idle.
+    // The terminal never prints, so every send times out. The timeouts take no real time, because the test uses
+    // virtual time.
     #[tokio::test(start_paused = true)]
     async fn paused_terminal_does_not_block_callers() {
         let (hold, held) = mpsc::channel();

@@ -39,8 +39,8 @@ pub(crate) enum Addresses {
     Phone,
 }
 
-/// How a channel is configured. Connecting fails if the system's certificates, or a file named in the settings,
-/// cannot be loaded.
+/// How a channel is configured and connected. Connecting fails if the channel cannot load the system's certificates
+/// or a file named in its settings.
 #[derive(Clone, Copy)]
 pub(crate) enum Setup {
     /// Reads the `[deliver.NAME]` section, except for `template_file`. The function also receives the settings that
@@ -80,7 +80,7 @@ pub(crate) struct Deps<'a> {
     pub(crate) settings: &'a Settings,
     pub(crate) clock: &'a SharedClock,
     pub(crate) email: Option<&'a Arc<Email>>,
-    /// The Twilio and gateway providers, which serve several channels.
+    /// The Twilio and gateway providers. Each can serve more than one channel.
     pub(crate) providers: &'a [(Channel, Provider)],
 }
 
@@ -96,9 +96,9 @@ pub(crate) struct Connection {
     pub(crate) route: Route,
     pub(crate) callbacks: Vec<Arc<dyn Callbacks>>,
     pub(crate) polled: Vec<Arc<dyn Polled>>,
-    /// Whether addresses must include a server URL, because no default server is configured.
+    /// Whether addresses must include a server URL. This is the case if no default server is configured.
     pub(crate) needs_url: bool,
-    /// The policy on which hosts may be contacted, for channels whose addresses are URLs that users enter.
+    /// The policy on which hosts may be contacted. Set only for channels whose addresses are user-supplied URLs.
     pub(crate) policy: Option<AddressPolicy>,
 }
 

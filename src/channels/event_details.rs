@@ -3,8 +3,8 @@
 use pd_base::details::Details;
 use pd_pipeline::notify::transport::AboutIncident;
 
-/// Returns the details of the events behind a message, limited to `bytes_left` bytes. Subtracts their size from
-/// `bytes_left`.
+/// Returns the details of an incident's events, truncated to a total of `bytes_left` bytes. Subtracts the bytes
+/// used from `bytes_left`.
 pub(super) fn event_details(about: &AboutIncident, bytes_left: &mut usize) -> Vec<Details> {
     let mut all = Vec::new();
     for event in &about.events {

@@ -18,7 +18,7 @@ use crate::Proxy;
 /// How far ahead a firing alert's end time is set. Without an explicit end time, Alertmanager resolves any alert
 /// that is not repeated within minutes.
 const FIRES_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
-/// Maximum number of details. Opsgenie accepts 8,000 characters of details in total.
+/// Maximum number of detail fields to forward. Opsgenie accepts 8,000 characters of details in total.
 const DETAILS_MAX: usize = 16;
 const DETAIL_CHARS_MAX: usize = 400;
 /// Prefix of the detail key that records which installation forwarded an event.
@@ -137,8 +137,8 @@ impl Forwarder {
     }
 }
 
-/// Whether the event originated at the destination. Each member of an Alertmanager cluster has a different address,
-/// so all Alertmanagers count as one source.
+/// Whether the event originated at the destination. All Alertmanagers are treated as the same source, because the
+/// members of a cluster have different addresses and cannot be recognized by URL.
 fn came_from(event: &Value, to: Receiver, url: &Url) -> bool {
     let source_url = event["client_url"].as_str().and_then(|client_url| Url::parse(client_url).ok());
     source_url.is_some_and(|source| source.origin() == url.origin())

@@ -30,16 +30,16 @@ use tokio::sync::watch;
 use crate::forward_client::{Client, Destination};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// Maximum number of forwards that send concurrently.
+/// Maximum number of forwarding queues that are drained concurrently.
 const CONCURRENT_FORWARDS_MAX: usize = 16;
 /// Maximum number of concurrent requests per forward.
 const CONCURRENT_REQUESTS_MAX: usize = 4;
-/// Maximum number of events in a round. Their results are recorded in one command.
+/// Maximum number of events to send in one round. A round's results are recorded in a single command.
 const ROUND_MAX: usize = 200;
 /// How long a node may keep starting requests after claiming a queue.
 const CLAIM: Duration = Duration::from_secs(30);
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
-/// How often to scan a queue for new events while every sendable event has already failed.
+/// How often to check a queue for new events when all of its sendable events are waiting for a retry.
 const SEARCH_EVERY: Duration = Duration::from_secs(1);
 /// Backoff for retries. An event is retried until it exceeds the backlog's maximum age.
 const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
@@ -201,8 +201,8 @@ impl Forwarding {
         }
         let retries_done = results.done.len();
         let retries_failed = results.failed.len();
-        // Keep going after failures. Trying each event once puts no more load on a failing receiver than a healthy
-        // receiver would get.
+        // Unlike retries, first attempts continue after a failure. Sending each event once puts no more load on a
+        // failing receiver than on a healthy one.
         for part in first.chunks(CONCURRENT_REQUESTS_MAX) {
             self.send_part(forward, part, &mut results).await;
         }

@@ -34,8 +34,9 @@ impl HttpClient {
         let client = proxy
             .client_builder()
             .redirect(redirect::Policy::limited(3))
-            // Keep this below the overall timeout, so that a connection failure is reported as such. Unlike a
-            // general timeout, it proves that nothing was delivered.
+            // Keep the connect timeout below the overall timeout, so that a failure to connect is reported as a
+            // connection error. A connection error proves that nothing was delivered, but an overall timeout does
+            // not.
             .connect_timeout(timeout * 2 / 3)
             .pool_max_idle_per_host(1)
             .build()?;

@@ -12,8 +12,8 @@ use crate::gateway::fields::{Request, document};
 use crate::ntfy::publication::Publication;
 use crate::{Transports, pushover};
 
-/// Returns the fields that control a message's priority and sound, or `None` if they are the same for all messages
-/// on the channel.
+/// Returns the fields that control a message's priority and sound, or `None` if the channel uses the same priority
+/// and sound for every message.
 fn loudness(channel: Channel, message: &Message) -> Option<Vec<Value>> {
     let (sent, names): (Value, &[&str]) = match channel {
         Channel::Ntfy => (json!(Publication::new("t".to_owned(), message)), &["priority", "tags"]),
@@ -37,7 +37,7 @@ fn loudness(channel: Channel, message: &Message) -> Option<Vec<Value>> {
 }
 
 #[test]
-fn test_message_is_as_loud_as_real_page_only_at_high_urgency() {
+fn only_high_urgency_test_messages_are_as_loud_as_a_page() {
     let kind = MessageKind::Test { code: Some("123456".to_owned()), urgency: Urgency::Low };
     let code = Message { kind, ..fixture::message() };
     for channel in Channel::for_users() {

@@ -61,7 +61,8 @@ impl MessageTemplate {
         Ok(Self { channel, template })
     }
 
-    /// Returns the message with the template's text, or unchanged if the template fails.
+    /// Returns a copy of the message with its text replaced by the rendered template. If rendering fails, the copy
+    /// is unchanged.
     pub(super) fn apply(&self, message: &Message) -> Message {
         let mut message = message.clone();
         // Skip messages that are not about incidents. They may contain a code, which a template could leave out.

@@ -24,7 +24,7 @@ pub(crate) const PHONE: Driver = Driver {
     setup: Setup::Section(|section, shared| Some(read(Channel::Phone, section, shared))),
 };
 
-/// Push notifications to PagerDuty's app. Devices are stored, but nothing is sent to them.
+/// The driver for push notifications to PagerDuty's app. Devices are stored, but nothing is sent to them.
 pub(crate) const PUSH: Driver = Driver {
     channel: Channel::Push,
     addresses: Addresses::Text(address::device),
@@ -32,7 +32,8 @@ pub(crate) const PUSH: Driver = Driver {
     setup: Setup::Shared(|_| Ok(Connection::providers(Vec::new()))),
 };
 
-/// Reads the list of provider names. It defaults to all providers that are configured for the channel.
+/// Reads the channel's list of provider names. The list defaults to all providers that are configured for the
+/// channel.
 fn read(channel: Channel, section: &mut Section<'_, '_>, shared: &Settings) -> Configured {
     let twilio = shared.twilio.iter().filter(|twilio| twilio.serves(channel)).map(|_| twilio::NAME);
     let gateways = shared.gateways.iter().filter(|gateway| gateway.serves(channel));

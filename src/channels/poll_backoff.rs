@@ -13,14 +13,14 @@ use crate::text;
 
 const PAUSE_MIN: Duration = Duration::from_secs(5);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// How long a problem is still reported after the last failure. This is longer than one backoff plus one request.
-/// If no further failure occurs in that time, either another process has taken over or there is nothing left to
-/// poll for.
+/// How long a problem continues to be reported after the last failure. This is longer than one backoff plus one
+/// request, so a problem expires only if this process has stopped polling. That happens when another process takes
+/// over, or when there is nothing left to poll for.
 const PROBLEM_KEPT: Duration = Duration::from_secs(180);
 
 pub(super) struct PollPause {
     provider: &'static str,
-    /// What is being polled for, as named in log messages.
+    /// What the provider is polled for, such as `replies`. Used in log messages.
     subject: &'static str,
     pause_min: Duration,
     clock: SharedClock,
@@ -49,8 +49,8 @@ impl PollPause {
         Self { pause_min, ..self }
     }
 
-    /// Records a failure and sleeps for the backoff. `todo` is what an administrator must change, if the problem
-    /// will not resolve itself.
+    /// Records a failure and sleeps until the next attempt is due. If the problem will not resolve itself, `todo`
+    /// says what an administrator must change.
     pub(super) async fn after_failure(&self, reason: &str, todo: Option<&'static str>) {
         let problem = PollProblem { provider: self.provider, reason: text::reason(reason, ""), todo };
         let pause = {

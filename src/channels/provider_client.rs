@@ -14,7 +14,8 @@ use url::form_urlencoded::Serializer;
 use super::http_client::causes;
 use super::proxy::{Proxy, proxy_auth_failure};
 
-/// Default size at which a response body is truncated. Most responses are read only for their status and reason.
+/// The default limit on the size of a response body. Longer bodies are truncated, which is usually harmless because
+/// only the status and the reason are needed.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024;
 
 pub(super) struct ProviderClient {
@@ -46,8 +47,8 @@ impl ProviderResponse {
 }
 
 impl ProviderClient {
-    /// Creates a client that applies `timeout` to each request from start to finish. Fails if the system's
-    /// certificates cannot be read.
+    /// Creates a client. `timeout` limits the total duration of each request. Fails if the system's certificates
+    /// cannot be read.
     pub(super) fn new(timeout: Duration, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
         let client = proxy
             .client_builder()
@@ -62,7 +63,8 @@ impl ProviderClient {
         })
     }
 
-    /// Sets the response size limit. Use this for responses that contain lists, which are useless when truncated.
+    /// Sets the response size limit. Use this when the provider returns a list, because a truncated list is
+    /// useless.
     pub(super) fn with_response_limit(self, response_bytes_max: usize) -> Self {
         Self { response_bytes_max, ..self }
     }

@@ -21,15 +21,16 @@ use super::text;
 
 /// How long to wait before the next attempt if no provider works.
 const DEFER_TIME: Duration = Duration::from_secs(30);
-/// How long a provider is tried last after it has had a problem.
+/// How long a provider stays at the back of the failover order after a failed send.
 const PROBLEM_TIME: Duration = Duration::from_secs(60);
-/// How long a provider is tried last after it reports a failed delivery. This is longer than `PROBLEM_TIME`,
-/// because each further attempt through that provider can delay a page until the next failure report arrives.
+/// How long a provider stays at the back of the failover order after it reports a failed delivery. This is longer
+/// than `PROBLEM_TIME` because each further attempt through that provider can delay a page until the next failure
+/// report arrives.
 const REPORTED_PROBLEM_TIME: Duration = Duration::from_mins(15);
-/// A problem from a delivery report is cleared once the provider accepts a later message and reports no failure for
-/// this long.
+/// How long to wait for a failure report after a failing provider accepts a message. If no report arrives in this
+/// time, the provider has recovered.
 const REPORT_WAIT: Duration = Duration::from_mins(2);
-/// A problem that does not recur for this long is forgotten.
+/// How long a problem is remembered after it last occurred.
 const PROBLEM_KEPT: Duration = Duration::from_secs(3600);
 
 /// One entry in a channel's list of providers.
@@ -83,8 +84,8 @@ pub struct ProviderProblem {
 struct KnownProblem {
     problem: ProviderProblem,
     at: Duration,
-    /// When the provider first accepted a message after a failed delivery report. For any other kind of problem,
-    /// accepting a message clears it immediately.
+    /// When the provider first accepted a message after a failed delivery report. Other kinds of problem do not
+    /// need this, because they are cleared as soon as the provider accepts a message.
     accepted_at: Option<Duration>,
 }
 
@@ -119,8 +120,8 @@ pub struct Providers {
     list: Vec<Provider>,
     /// The latest problem of each provider.
     problems: Mutex<Vec<Option<KnownProblem>>>,
-    /// The time of the latest delivery report that blamed each provider, so that a report from another server
-    /// counts only once.
+    /// For each provider, the time of the latest delivery report that blamed it. Used to avoid counting a report
+    /// from another server twice.
     latest_reports: Mutex<Vec<Option<Timestamp>>>,
     reported_errors: AtomicU64,
     clock: SharedClock,
@@ -202,8 +203,8 @@ impl Providers {
         let is_named = |provider: &Provider| address.split(':').next() == Some(&provider.name);
         let serves = |n: &usize| match self.list[*n].serves {
             Serves::All => true,
-            // If no provider can dial a local number, include this provider anyway, so that it reports why the
-            // number cannot be dialed.
+            // If every provider needs a country code, try them even for a local number. Their errors explain why
+            // the number cannot be dialed.
             Serves::International => address.starts_with('+') || self.need_country_code(),
             Serves::Named => is_named(&self.list[*n]),
             Serves::Rest => !self.list.iter().any(|other| other.serves == Serves::Named && is_named(other)),

@@ -1,5 +1,5 @@
-//! The proxy for all of the server's outbound HTTP requests, configured in `[deliver]` or else by environment
-//! variables.
+//! The proxy for the server's outbound HTTP requests. It is configured in `[deliver]`, with environment variables
+//! as a fallback.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -59,7 +59,7 @@ impl Proxy {
             set(upper.to_owned()).or_else(|| set(upper.to_lowercase()))
         };
         let mut proxy = Self::default();
-        // Parse the value separately, because the standard error message would quote it, including any password.
+        // Parse the URL outside `text`, whose error message would quote the value and reveal any password.
         match deliver.text("proxy", |text| Ok(text.to_owned())).as_deref() {
             Some("none") => {}
             Some(text) => {
@@ -83,7 +83,7 @@ impl Proxy {
         }
         proxy.exceptions = deliver.texts("no_proxy", Exception::parse).unwrap_or_else(|| {
             let list = variable("NO_PROXY").map(|(_, list)| list).unwrap_or_default();
-            // Other programs share this list and accept other formats, so skip entries that do not parse.
+            // Other programs also read `NO_PROXY` and accept other formats, so skip entries that do not parse.
             list.split(',').filter_map(|entry| Exception::parse(entry).ok()).collect()
         });
         proxy
@@ -106,8 +106,8 @@ impl Proxy {
         self.builder_with_alpn(&["h2", "http/1.1"])
     }
 
-    /// Returns a builder for an HTTP/1.1 client. Use this instead of calling [`ClientBuilder::http1_only`]
-    /// directly, which does not change the protocols offered in the TLS handshake.
+    /// Returns a builder for an HTTP/1.1 client. Calling [`ClientBuilder::http1_only`] alone is not enough, because
+    /// it does not change the protocols offered in the TLS handshake.
     pub(crate) fn http1_client_builder(&self) -> ClientBuilder {
         self.builder_with_alpn(&["http/1.1"]).http1_only()
     }

@@ -40,12 +40,11 @@ use crate::Proxy;
 const KEY_CHARS: usize = 30;
 /// Maximum number of recipients per message.
 const KEYS_MAX: usize = 50;
-/// Maximum text length. Pushover's limit is 1,024 characters, and counting bytes is safe because text never has
-/// more characters than bytes.
+/// Maximum text length in bytes. Pushover's limit is 1,024 characters, so a text of this many bytes always fits.
 const TEXT_BYTES_MAX: usize = 1024;
 const URL_CHARS_MAX: usize = 512;
-/// Maximum number of incident tags. If a message is about more incidents than this, it can be canceled only by the
-/// tags of the first incidents, or by its receipt.
+/// Maximum number of incident tags on a message. Any further incidents get no tag, so they cannot be used to cancel
+/// the message. Canceling by receipt still works.
 const TAGS_MAX: usize = 10;
 /// How long a message waits for a free request slot.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(8);
@@ -138,8 +137,7 @@ struct Pushover {
     clock: SharedClock,
     /// Limits the number of requests in flight.
     permits: Semaphore,
-    /// Allows only one receipt poll or cancellation at a time, so that background requests never occupy every
-    /// request slot and delay a message.
+    /// Allows only one receipt poll or cancellation at a time. This keeps a request slot free for sending messages.
     background_request: tokio::sync::Mutex<()>,
     /// The messages that are waiting to be acknowledged, by receipt.
     ringing: Mutex<BTreeMap<Arc<str>, Confirmable>>,
@@ -257,7 +255,7 @@ fn fields(message: &Message, settings: &Settings) -> Vec<(&'static str, String)>
 /// Returns the tags used to cancel a message that has no receipt. The list is empty if the message should not keep
 /// ringing.
 fn ringing_tags(message: &Message) -> Vec<String> {
-    // Ring only for triggered incidents. If someone is already working on the incident, the message would be
+    // Ring only for triggered incidents. For an incident that someone is already working on, the ringing would be
     // canceled immediately.
     let rings = |about: &AboutIncident| {
         let Incident { urgency, status, .. } = &*about.incident;
@@ -274,7 +272,8 @@ fn test_tag(user: UserId) -> String {
     format!("test{user}")
 }
 
-/// Returns the URL of the reply page for all of the message's incidents, or else the URL for the first incident.
+/// Returns the URL of the reply page that covers all of the message's incidents. Falls back to the first incident's
+/// reply page.
 fn reply_url(message: &Message) -> Option<String> {
     let Some(first) = message.about().first() else { return confirm_url(message) };
     message
@@ -378,7 +377,7 @@ impl Polled for Pushover {
         })
     }
 
-    /// Does nothing, because the user can see that the message has stopped ringing.
+    /// Does nothing. The user needs no confirmation, because the phone stops ringing.
     fn respond<'a>(&'a self, _: &'a Received, _: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {})
     }

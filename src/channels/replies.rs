@@ -13,14 +13,14 @@ use pd_domain::user::channel::Channel;
 use pd_domain::user::consent::Consent;
 use pd_pipeline::notify::transport::Fault;
 
-/// The query string that a button in a mobile app adds when it posts to a message's reply page. With this query,
-/// the server responds with a plain status instead of a page.
+/// The query string that a mobile app's button adds when it posts to a message's reply page. It makes the server
+/// respond with a plain status instead of a page.
 pub const APP_QUERY: &str = "app";
 
 /// An inbound HTTP request from a provider.
 #[derive(Clone, Copy, Debug)]
 pub struct Callback<'a> {
-    /// The URL exactly as the provider requested it, including the query, because signatures cover it.
+    /// The exact URL that the provider requested, including the query. It is needed to verify the signature.
     pub url: &'a str,
     pub headers: &'a HeaderMap,
     pub body: &'a [u8],
@@ -61,7 +61,7 @@ pub enum Received {
         /// The token of the original message.
         token: String,
     },
-    /// A recipient opted out of SMS or back in. The provider sends the confirmation itself.
+    /// A recipient opted out of SMS or opted back in. The provider sends the confirmation itself.
     Consent { from: String, consent: Consent, written_at: Option<Timestamp> },
     /// A message that the provider had accepted was not delivered.
     Undelivered {
@@ -122,14 +122,14 @@ pub trait Callbacks: Send + Sync + 'static {
     /// Returns an error if the callback is forged or malformed.
     fn read(&self, callback: &Callback<'_>) -> Result<Vec<Received>, CallbackError>;
 
-    /// Builds the response to a callback. `confirmations` contains one text per reply, which reports the current
-    /// status to the reply's author.
+    /// Builds the response to a callback. `confirmations` has one text for each reply, telling its author the
+    /// current status.
     fn respond(&self, callback: &Callback<'_>, confirmations: &[String]) -> CallbackResponse;
 }
 
 /// A provider that can be polled for replies, so that `pd` needs no public address.
 pub trait Polled: Send + Sync + 'static {
-    /// Returns the name under which the poller's owner and position are stored.
+    /// Returns the key under which the polling position and the process that owns the poller are stored.
     ///
     /// Returns `None` if every process polls. In that case, the provider must either deliver each reply to only one
     /// process, or return only delivery reports, which are idempotent.
@@ -147,7 +147,7 @@ pub trait Polled: Send + Sync + 'static {
         None
     }
 
-    /// Returns `None` unless this provider's messages keep ringing until they are acknowledged.
+    /// Returns the interface for controlling ringing messages, or `None` if this provider's messages do not ring.
     fn rings(&self) -> Option<&dyn Rings> {
         None
     }
@@ -207,7 +207,7 @@ impl Poll {
 pub struct RingingMessage {
     /// The provider's ID for the message, as recorded in its outcome.
     pub receipt: Arc<str>,
-    /// The token of the reply that is submitted when the recipient confirms the message.
+    /// The reply token to use when the recipient confirms the message.
     pub token: String,
 }
 

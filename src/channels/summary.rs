@@ -71,8 +71,8 @@ fn day_and_time(message: &Message, at: Timestamp) -> String {
     message.to.zone.format_spoken(at, message.at)
 }
 
-/// Returns a count such as `40 alerts`, or `None` for a single alert. The count is needed because a title describes
-/// only the first alert.
+/// Returns a count such as `40 alerts`, or `None` for a single alert. Messages show the count because an incident's
+/// title describes only its first alert.
 pub(super) fn alert_count(about: &AboutIncident) -> Option<String> {
     let count = about.incident.own_alerts().count();
     (count > 1).then(|| format!("{count} alerts"))

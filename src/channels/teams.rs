@@ -25,8 +25,9 @@ use super::receivers::{Receivers, Settings};
 use super::shared_room;
 use super::text::{cut, cut_bytes};
 
-/// Maximum card size, as measured by [`size`]. Teams allows 28 KiB, but it counts more bytes than are sent. An
-/// oversized card is also rejected only after the workflow has accepted it, so this limit leaves a margin.
+/// Maximum card size, as measured by [`size`]. Teams allows 28 KiB, but its count is higher than the number of
+/// bytes sent. The margin is generous because Teams rejects an oversized card only after the workflow has accepted
+/// it.
 const CARD_BYTES_MAX: usize = 20_000;
 /// Size limits for a card's details, tried in order until the card fits.
 const DETAILS_BYTES: [usize; 6] = [8_000, 4_000, 2_000, 1_000, 500, DETAILS_BYTES_MIN];
@@ -35,8 +36,8 @@ const DETAILS_BYTES_MIN: usize = 250;
 const INCIDENTS_MAX: usize = 6;
 const TITLE_CHARS_MAX: usize = 150;
 const FACT_BYTES_MAX: usize = 1_000;
-/// The URL suffix that marks a workflow as posting to a chat or channel that other people can read. This cannot be
-/// inferred from the rest of the URL.
+/// The suffix that marks a workflow URL as posting to a chat or channel that other people can read. The rest of the
+/// URL does not reveal who can read the posts.
 const SHARED_SUFFIX: &str = "#shared";
 
 pub(crate) const DRIVER: Driver = Driver {
@@ -63,7 +64,7 @@ fn check_address(text: &str) -> Result<String, AddressError> {
     if is_signed { Ok(plain + suffix) } else { reject("the `sig=` parameter at the end is missing") }
 }
 
-/// Returns a warning for a URL on the host that Microsoft has retired for Teams workflows. Such URLs are still
+/// Returns a warning if the URL uses the host that Microsoft has retired for Teams workflows. Such URLs are still
 /// accepted, because Azure Logic Apps continue to use that host.
 pub(crate) fn retired_url_warning(address: &str) -> Option<&'static str> {
     let url = Url::parse(address).ok()?;
@@ -117,7 +118,7 @@ impl Transport for Teams {
     }
 }
 
-/// Returns advice for an administrator on how to fix an error status.
+/// Returns troubleshooting advice for an HTTP error status.
 fn remedy(status: StatusCode) -> Option<&'static str> {
     match status {
         StatusCode::BAD_REQUEST => {
@@ -286,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn card_shows_incident_with_status_color_and_links() {
+    fn card_includes_incident_title_status_color_and_links() {
         let mut message = fixture::message();
         message.about_mut()[0].incident = {
             let mut incident = (*message.about()[0].incident).clone();

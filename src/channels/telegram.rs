@@ -36,8 +36,8 @@ use super::providers::Provider;
 use super::shared_room;
 use crate::Proxy;
 
-/// Maximum text length. Telegram's limit is 4,096 characters, and counting bytes is safe because text never has
-/// more characters than bytes, however characters are counted.
+/// Maximum text length in bytes. Telegram's limit is 4,096 characters, so a text of this many bytes always fits, no
+/// matter how Telegram counts characters.
 const TEXT_BYTES_MAX: usize = 4_096;
 const BUTTON_BYTES_MAX: usize = 64;
 /// Maximum number of per-incident buttons. These are used when a message covers too many incidents for a single
@@ -70,7 +70,8 @@ impl Settings {
         const URL: &str = "expected the Bot API URL, such as \"https://api.telegram.org\"";
         let token_file = section.text("token_file", path);
         let api = section.text("url", |text| url(text, URL));
-        // Capped because a message may need two requests, which must both fit within the standard provider timeout.
+        // Sending a message can take two requests. Cap the timeout so that both fit within the standard provider
+        // timeout.
         let limits =
             |text: &str| within(text, Duration::from_millis(100), Duration::from_secs(14), "100ms to 14s");
         let timeout = section.text("timeout", limits).unwrap_or(Duration::from_secs(10));
@@ -139,8 +140,8 @@ impl Telegram {
         let permanent = |reason: &str| Outcome::Permanent { reason: reason.to_owned() };
         let mut address = Address::parse(&message.to.address)
             .ok_or_else(|| permanent("the address is not a valid chat ID"))?;
-        // Retry once, because a group gets a new chat ID when it grows, and the error for the old chat includes the
-        // new ID.
+        // A group gets a new chat ID when it grows. The error for the old ID includes the new ID, so retry once
+        // with that.
         for _ in 0..2 {
             let body = addressed(message_body(message, &address.chat), &address);
             let response = self.request(&self.client, "sendMessage", &body).await?;
@@ -156,8 +157,8 @@ impl Telegram {
         Err(permanent("the group was migrated more than once"))
     }
 
-    /// Edits a message. Does nothing unless the receipt belongs to this chat, because in another chat the same
-    /// message ID would refer to a different message.
+    /// Edits a message. Does nothing if the receipt is from another chat, because message IDs are unique only
+    /// within a chat.
     async fn edit(&self, receipt: Receipt, mut chat: Chat, message: &Message) -> Result<(), Outcome> {
         if !receipt.is_in(&chat) {
             // The group may have migrated to a new chat ID. The error from `getChatMemberCount` includes the new
@@ -238,7 +239,7 @@ fn text(message: &Message) -> String {
 /// Builds the rows of buttons. Each button identifies its incidents with a token.
 fn keyboard(message: &Message) -> Vec<Vec<Value>> {
     let button = |label: String, choice: &str, token: &str| {
-        // Abbreviate the longest action name, to leave more room for the incidents in the token.
+        // Abbreviate the longest action name to leave more room for the token, which lists the incidents.
         let data = format!("{} {token}", if choice == "acknowledge" { "ack" } else { choice });
         (data.len() <= BUTTON_BYTES_MAX).then(|| json!({"text": label, "callback_data": data}))
     };
@@ -266,7 +267,7 @@ fn has_effect(button: Button, about: &AboutIncident) -> bool {
     }
 }
 
-/// Returns the result of a request, or the outcome that its failure maps to.
+/// Returns the `result` field of a successful response. An error response is mapped to an outcome.
 fn result(response: &ProviderResponse) -> Result<Value, Outcome> {
     let status = response.status;
     let mut json = response.json();

@@ -15,8 +15,8 @@ pub(super) fn lines(text: &str) -> String {
     text.replace("\r\n", "\n").chars().filter(|c| *c == '\n' || *c == '\t' || !invisible(*c)).collect()
 }
 
-/// Truncates `text` to at most `chars_max` characters, including `end`, which is appended if anything was removed.
-/// Cuts between words, and never inside a URL.
+/// Truncates `text` and appends `end` if anything was removed. The result has at most `chars_max` characters.
+/// Prefers to cut between words, and never cuts inside a URL.
 pub(super) fn cut(text: &str, chars_max: usize, end: &str) -> String {
     let Some((at, _)) = text.char_indices().nth(chars_max) else { return text.to_owned() };
     let Some(kept) = chars_max.checked_sub(end.chars().count()) else { return String::new() };

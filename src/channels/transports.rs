@@ -144,8 +144,8 @@ impl Transports {
         (driver_of(channel).preview)(templated.as_ref().unwrap_or(message))
     }
 
-    /// Returns every configured provider with its last known problem, followed by the providers whose replies
-    /// cannot be fetched. The latter have `answers` in place of a channel name.
+    /// Returns every configured provider with its last known problem. The list ends with an entry for each provider
+    /// whose replies cannot be fetched. Those entries use `answers` as the channel name.
     pub fn statuses(&self) -> Vec<status::Provider> {
         let relays =
             self.email.iter().flat_map(|email| email.relay_statuses()).map(|relay| status::Provider {
@@ -166,8 +166,8 @@ impl Transports {
         relays.chain(self.provider_statuses()).chain(polls).collect()
     }
 
-    /// Returns each provider, paired with the problem that an administrator must fix, if it has one. SMTP relays
-    /// are reported separately.
+    /// Returns each provider's name, along with any problem that an administrator must fix. SMTP relays are
+    /// reported separately.
     pub fn blocked(&self) -> Vec<(String, Option<String>)> {
         let blocked = |provider: status::Provider| {
             let problem =
@@ -177,7 +177,8 @@ impl Transports {
         self.provider_statuses().map(blocked).collect()
     }
 
-    /// Records a provider's status from another server, if that server has received a failed delivery report.
+    /// Records a provider status from another server. The status is ignored unless its problem came from a failed
+    /// delivery report.
     pub fn note_peer_status(&self, status: &status::Provider) {
         let reported_at = status.reported_at.as_deref().and_then(Timestamp::parse);
         let providers = self.providers.iter().find(|(channel, _)| channel.name() == status.channel);
@@ -190,8 +191,7 @@ impl Transports {
         }
     }
 
-    /// Describes why replies cannot be fetched from one or more providers, or returns `None` if there is no such
-    /// problem.
+    /// Describes why replies cannot be fetched, or returns `None` if no provider has a polling problem.
     pub fn reply_problem(&self) -> Option<String> {
         let describe = |PollProblem { provider, reason, todo }| match todo {
             Some(todo) => format!("{provider}: {reason}; {todo}"),

@@ -1,7 +1,7 @@
 //! Shell completion. Commands and options come from the clap definition, and object names from the server.
 //!
-//! Only completions are ever printed. If the server does not respond within [`RESPONSE_TIMEOUT`], the names cached
-//! from its last response are used, if there are any.
+//! This module prints only completions. If the server does not respond within [`RESPONSE_TIMEOUT`], any names
+//! cached from its last response are used instead.
 
 mod cache;
 mod names;
@@ -129,7 +129,7 @@ fn known_names(kind: NameKind) -> Vec<Name> {
         .map_or(RESPONSE_TIMEOUT, Duration::from_millis);
     let (tx, rx) = channel();
     std::thread::spawn(move || {
-        // Sending fails if the receiver has already timed out, which is harmless.
+        // Sending fails if the receiver has already timed out. That is harmless.
         let _ = tx.send(names::fetch_names(&session(), kind, timeout));
     });
     let session = session();
@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn completion_is_escaped_for_bash_or_omitted_if_unsupported() {
+    fn bash_completion_is_escaped_or_omitted_if_bash_would_garble_it() {
         for (word, expected) in [
             ("12", Some("12")),
             ("disk-db-1", Some("disk-db-1")),

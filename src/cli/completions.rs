@@ -1,4 +1,4 @@
-//! `pd completions`: prints the line that makes a shell call `pd` for completions.
+//! `pd completions`: prints the line that enables shell completion for `pd`.
 
 use std::path::PathBuf;
 
@@ -59,7 +59,8 @@ impl Shell {
         }
     }
 
-    /// Returns the contents of the completion file, which the shell reads on the first completion.
+    /// Returns the contents of the completion file. The shell loads this file the first time that it completes a
+    /// `pd` command.
     fn content(self) -> String {
         match self {
             // On the first completion, zsh runs the file itself as the completion function.

@@ -14,8 +14,8 @@ const VERB_SYNONYMS: [&[&str]; 4] =
 const TIME_SYNONYMS: [&[&str]; 2] = [&["start", "from", "since"], &["end", "until"]];
 const FLAG_SYNONYMS: [&[&str]; 1] = [&["watch", "follow"]];
 
-/// The value placeholders of options that accept keywords. A keyword never contains a comma, so clap can split
-/// keyword lists at commas. Names may contain commas, so lists of names are split by `lookup` instead.
+/// The value placeholders of options that accept keywords. Keywords never contain commas, so clap can split a list
+/// of keywords at each comma. Names may contain commas, so `lookup` splits lists of names instead.
 const KEYWORDS: [&str; 4] = ["STATUS", "CHANNEL", "KIND", "ACTION"];
 
 /// Adds the synonyms as aliases to a command and its subcommands. The aliases are hidden, so that the help shows

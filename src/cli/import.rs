@@ -248,8 +248,8 @@ async fn import(
     ) -> Result<TranslatedAccount, pd_client::Error>,
 ) -> anyhow::Result<Exit> {
     options.to.as_deref().map(files::check_empty).transpose()?;
-    // Responses are saved so that an interrupted import can be resumed. If they cannot be saved, the import still
-    // works.
+    // Save the responses so that an interrupted import can be resumed. The import still works if they cannot be
+    // saved.
     let saved = session
         .directories()
         .ok()
@@ -311,7 +311,7 @@ async fn import_and_verify(
         && let Err(error) =
             id_table::write(session, client, &account.source_ids, options.ids.as_deref()).await
     {
-        // Only record the error, because the import itself succeeded and its checks must still run.
+        // Record the error and continue. The import itself succeeded, and its checks must still run.
         account
             .skipped
             .push(format!("the table of old and new IDs ({error:#}); repeat with --finish --ids FILE"));

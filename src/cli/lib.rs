@@ -221,7 +221,8 @@ fn parse_or_translate(args: &[OsString]) -> Result<Cli, ExitCode> {
         let is_native = match &translation {
             Translation::Translated(_) => false,
             Translation::NotApplicable => true,
-            // If the community CLI's options were used, the translator's error is more helpful than ours.
+            // If the arguments use the community CLI's options, the translator gives a more helpful error than
+            // clap.
             Translation::Unsupported(_) => parse(&expanded).err().is_none_or(|error| {
                 !error.use_stderr() || error.kind() == clap::error::ErrorKind::MissingRequiredArgument
             }),
@@ -393,7 +394,8 @@ impl Command {
     }
 }
 
-/// Prints help and version to standard output, and usage errors to standard error, as JSON if requested.
+/// Prints a clap error. Help and version text go to standard output. Usage errors go to standard error, as JSON if
+/// requested.
 fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitCode {
     if !error.use_stderr() {
         // Long help goes through the pager. A closed pipe is not an error.

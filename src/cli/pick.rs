@@ -1,5 +1,4 @@
-//! An interactive incident picker. It is shown in a terminal when incidents are the only arguments missing from a
-//! command line.
+//! An interactive incident picker. It opens in a terminal when a command is missing only its incident arguments.
 
 mod model;
 mod screen;
@@ -123,7 +122,7 @@ impl IncompleteCommand {
     }
 }
 
-/// Fetches the incidents whose status allows the command to act on them. Each row is paired with its searchable
+/// Fetches the incidents that the command can act on, based on their status. Each row is paired with its searchable
 /// text.
 async fn candidates(client: &Client, command: &str) -> anyhow::Result<Vec<(String, Row)>> {
     let statuses: &[&str] = match command {

@@ -1,5 +1,5 @@
-//! The user's contexts, each of which describes a server. They are stored in one TOML file that only its owner can
-//! read.
+//! The user's contexts, each of which describes a server. They are stored in a single TOML file that is readable
+//! only by the user.
 //!
 //! ```toml
 //! current = "default"
@@ -61,13 +61,13 @@ pub struct Context {
     pub server: Option<ServerKind>,
     /// Whether the terminal UI disables actions.
     pub read_only: bool,
-    /// The color of the context's name in the terminal UI.
+    /// The background color of the context's name in the terminal UI.
     pub accent: Option<String>,
 }
 
 impl Context {
-    /// Resolves the context to a target. This may read the token file, or run the token command, which may prompt
-    /// the user.
+    /// Resolves the context to a target. This may read the token file or run the token command. The command may
+    /// prompt the user.
     ///
     /// # Errors
     /// Returns [`Error::NoToken`] if the token cannot be obtained.

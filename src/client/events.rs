@@ -15,8 +15,8 @@ use super::typed::Typed;
 /// The event field that holds the service's name until its routing key has been looked up.
 pub const SERVICE_FIELD: &str = "service";
 
-/// Looks up a service's routing key. Users who are not allowed to see the key get a masked version, which the
-/// server accepts for testing events.
+/// Looks up a service's routing key. A user who is not allowed to see the key gets a masked version of it. The
+/// server accepts a masked key for testing events.
 ///
 /// # Errors
 /// Returns an error if `name` does not match exactly one service, if the service has no integration, or if the

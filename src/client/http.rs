@@ -30,7 +30,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 pub struct Timeouts {
     /// Timeout for a single attempt.
     pub attempt: Duration,
-    /// Time limit for all attempts combined. No attempt starts after it has passed.
+    /// Time limit for all attempts combined. No new attempt starts once this limit is reached.
     pub total: Duration,
 }
 
@@ -138,8 +138,8 @@ impl Client {
         Self { timeouts, ..self.clone() }
     }
 
-    /// Makes the client serve requests from `saved` when possible, and save every new response there. Use this only
-    /// for a read-only client.
+    /// Makes the client serve requests from `saved` when possible. Every new response is added to `saved`. Use this
+    /// only for a read-only client.
     pub fn with_saved(self, saved: Arc<SavedResponses>) -> Self {
         Self { saved: Some(saved), ..self }
     }
@@ -209,8 +209,9 @@ impl Client {
     async fn send_to_any(&self, request: &Request, limit: Duration) -> Result<Response, Failure> {
         let mut last = None;
         for base in &self.target.urls {
-            // A command may have to wait for a failover, so the last server gets the full attempt timeout. This
-            // does not apply to events (the requests without a token), because they can be spooled instead.
+            // A command may have to wait for a failover, so the last server gets the full attempt timeout. Events
+            // do not get the extra time, because they can be spooled instead. A request without a token is an
+            // event.
             let is_last = self.target.urls.last() == Some(base);
             let limit = if is_last && request.with_token { self.timeouts.attempt } else { limit };
             match self.send_to(base, request, limit).await {
@@ -370,15 +371,15 @@ impl Client {
     }
 }
 
-/// Builds the `Authorization` header value. PagerDuty has two kinds of token, which use different schemes. API keys
-/// are recognized by being 20 characters long.
+/// Builds the `Authorization` header value. PagerDuty's API keys and OAuth tokens use different schemes. A token of
+/// 20 characters is assumed to be an API key.
 fn authorization(token: &str, pagerduty: bool) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "_-+/=".contains(c);
     let is_key = token.len() == 20 && token.chars().all(plain);
     if pagerduty && !is_key { format!("Bearer {token}") } else { format!("Token token={token}") }
 }
 
-/// A failed attempt, and whether to retry.
+/// A failed attempt. `retry` says whether the request should be tried again.
 struct Failure {
     retry: bool,
     error: Error,

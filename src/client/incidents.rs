@@ -40,13 +40,13 @@ impl IncidentName {
     }
 }
 
-/// Number of recent incidents that are searched for a number or an ID prefix.
+/// Maximum number of recent incidents to search when looking up an incident number or an ID prefix.
 const LATEST_MAX: usize = 1_000;
 
 impl Client {
-    /// Finds an incident by number, ID or dedup key. If several incidents have the dedup key, returns the open one,
-    /// or else the most recent one. If nothing matches, `name` is tried as an ID prefix among open and recent
-    /// incidents.
+    /// Finds an incident by number, ID or dedup key. If several incidents share the dedup key, the open incident is
+    /// preferred, followed by the most recent. If nothing matches, `name` is tried as an ID prefix among open and
+    /// recent incidents.
     ///
     /// # Errors
     /// Returns [`Error::NotFound`] if no incident matches, or [`Error::Ambiguous`] if an ID prefix matches several.

@@ -1,4 +1,5 @@
-//! Finds objects by name, using the same rules for every kind of object, and shortens lists of names. Does no I/O.
+//! Finds objects by name and shortens lists of names. The same matching rules apply to every kind of object. This
+//! module does no I/O.
 
 use std::borrow::{Borrow, Cow};
 
@@ -69,7 +70,8 @@ pub fn find<'v, T: Borrow<Value>>(candidates: &'v [T], name: &str) -> NameMatch<
             .map(|(item, _)| item)
             .collect();
         // The user that a server creates on first start is named after an OS login, and is rarely the intended
-        // match. Also include other users with the same name, so that the result is reported as ambiguous.
+        // match. If that user matches, add everyone else with the same name, so that the result is reported as
+        // ambiguous.
         let is_first_user = |object: &AnyObject| {
             object.email.as_ref().is_some_and(|email| email.to_lowercase() == format!("{folded}@localhost"))
         };
@@ -112,8 +114,8 @@ pub fn suggest<'n>(typed: &str, names: impl IntoIterator<Item = &'n str>) -> Opt
     nearest(typed, names.iter().copied()).or_else(|| names.iter().copied().find(has_near_word))
 }
 
-/// Returns the first `max` texts, followed by a line such as `and 3 more` if any were left out. `more` is the text
-/// that follows the count in that line.
+/// Returns the first `max` items of `texts`, followed by a line such as `and 3 more` if any were left out. `more`
+/// is the wording that follows the count in that line.
 pub fn shorten(texts: impl IntoIterator<Item = String>, max: usize, more: &str) -> Vec<String> {
     let mut texts: Vec<String> = texts.into_iter().collect();
     if let Some(others @ 1..) = texts.len().checked_sub(max) {
@@ -127,8 +129,8 @@ fn identifiers(object: &AnyObject) -> impl Iterator<Item = &str> {
     [object.display_name(), Some(object.head.id.as_str()), object.email.as_deref()].into_iter().flatten()
 }
 
-/// Extracts the address from text such as `Ann Lee <ann@example.org>`, which is how addresses are copied from email
-/// clients. Any other name is returned unchanged.
+/// Extracts the address from text that was copied from an email client, such as `Ann Lee <ann@example.org>`. Any
+/// other name is returned unchanged.
 fn email_address(name: &str) -> Cow<'_, str> {
     let found = Some(name).filter(|name| name.contains('@')).and_then(|name| email(name).ok());
     found.map_or(Cow::Borrowed(name), Cow::Owned)

@@ -4,8 +4,8 @@ use http::Method;
 use pd_wire::endpoint::Call;
 use serde_json::{Map, Value};
 
-/// An untyped request. Requests to `pd` are normally built from a [`Call`]. Only requests to other APIs and those
-/// of `pd api` are built directly from a path.
+/// An untyped request. Requests to `pd` are normally built from a [`Call`]. A request is built directly from a path
+/// only for `pd api` and for other products' APIs.
 #[derive(Clone, Debug)]
 pub struct Request {
     pub method: Method,

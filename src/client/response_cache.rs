@@ -17,8 +17,8 @@ use super::{Request, Secret, Target, private_file};
 /// Maximum age of the cache. An older cache is discarded, because the account may have changed too much.
 const AGE_MAX: Duration = Duration::from_secs(6 * 60 * 60);
 
-/// The response cache. The first line of its file holds `began`, and each later line holds a request and its
-/// response as JSON.
+/// The response cache. The first line of the cache file holds the `began` timestamp. Each later line holds a
+/// request and its response as JSON.
 #[derive(Debug)]
 pub struct SavedResponses {
     /// When the first attempt at the import began. Every attempt derives the timestamps in its requests from this
@@ -81,7 +81,7 @@ impl SavedResponses {
     /// Deletes the cache file.
     ///
     /// # Errors
-    /// Returns an error if the file, which contains contact details, could not be deleted.
+    /// Returns an error if the file cannot be deleted. This matters because the file contains contact details.
     pub fn remove(&self) -> io::Result<()> {
         fs::remove_file(&self.path)
     }

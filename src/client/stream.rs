@@ -32,8 +32,8 @@ pub struct Stream {
     decoder: Decoder,
     decoded: VecDeque<RawEvent>,
     clock: SharedClock,
-    /// When the last bytes arrived. This is stored in the struct so that canceling [`Self::next`] does not reset
-    /// the idle timeout.
+    /// The monotonic time at which data last arrived. It is kept in the struct so that canceling [`Self::next`]
+    /// does not reset the idle timeout.
     received_at: Duration,
 }
 

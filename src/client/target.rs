@@ -34,7 +34,7 @@ pub struct Target {
     pub urls: Vec<Url>,
     pub token: Option<Secret>,
     pub routing_key: Option<Secret>,
-    /// The user's email address for PagerDuty's `From` header, which is required with account-level tokens.
+    /// The user's email address for the `From` header. PagerDuty requires this header with account-level tokens.
     pub from: Option<String>,
     /// Overrides the server kind that is inferred from the URL.
     pub server: Option<ServerKind>,

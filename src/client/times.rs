@@ -17,8 +17,8 @@ pub fn format_times(sentence: &str, show: impl Fn(Timestamp) -> String) -> Strin
     output + rest
 }
 
-/// Reformats only the timestamps that the server lists in `mentioned_times`. Timelines also quote user-written
-/// text, in which timestamps must stay unchanged.
+/// Reformats only the timestamps that the server lists in `mentioned_times`. Any other timestamp may be part of
+/// quoted user text, and must stay unchanged.
 pub fn format_mentioned(sentence: &str, mentioned: &[String], show: impl Fn(Timestamp) -> String) -> String {
     format_times(sentence, |at| if mentioned.contains(&at.to_iso()) { show(at) } else { at.to_iso() })
 }

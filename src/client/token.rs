@@ -11,7 +11,7 @@ use pd_base::encoding;
 
 use super::target::Secret;
 
-/// Timeout for a command that may prompt for a passphrase or a security key touch.
+/// Timeout for a token command that may ask the user to enter a passphrase or touch a security key.
 const PROMPT_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// How long to wait for the remaining output after a command exits.

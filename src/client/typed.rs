@@ -21,8 +21,8 @@ const PAGE_SIZE: usize = 100;
 /// use.
 const ALL_MAX: usize = 10_000;
 
-/// An object from a response, both parsed as `T` and as the original JSON. Machine-readable output uses the JSON,
-/// which may have more or fewer fields than `T`.
+/// An object from a response, kept both as a parsed `T` and as the original JSON. Machine-readable output uses the
+/// JSON, because the server may send more or fewer fields than `T` has.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Typed<T> {
     value: T,

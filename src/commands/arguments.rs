@@ -7,7 +7,7 @@ use clap::{Arg, Command};
 
 use crate::session::read_stdin;
 
-/// Pairs of a role's name in PagerDuty's web app and the same role's name in the API.
+/// Role synonyms, as pairs of the name in PagerDuty's web app and the name in the API.
 const ROLE_SYNONYMS: [(&str, &str); 2] = [("responder", "limited_user"), ("manager", "user")];
 
 /// Joins the words of a text argument, so that quoting it is optional. A single `-` reads the text from standard

@@ -6,7 +6,8 @@ use pd_base::clock::{Clock, within};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::Child;
 
-/// Returns the child's PID, or `None` once the child has been reaped, because the system may then reuse the PID.
+/// Returns the child's PID. Returns `None` once the child has been reaped, because the system may then reuse the
+/// PID.
 pub fn pid(child: &Child) -> Option<Pid> {
     child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw)
 }

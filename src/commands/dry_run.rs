@@ -19,8 +19,8 @@ impl DryRun {
 
     /// In a dry run, prints what would be done and returns the exit status. Otherwise returns `None`.
     ///
-    /// Machine-readable formats print `payload` instead, which is either the request body that would be sent or the
-    /// affected object.
+    /// Machine-readable formats print `payload` instead of a description. The payload is either the request body
+    /// that would be sent or the affected object.
     pub fn report(
         self,
         session: &mut Session,

@@ -150,8 +150,8 @@ pub struct ErrorReport {
     pub hint: Option<String>,
 }
 
-/// A function that returns the exit code and hint for error types that this crate cannot name, because they are
-/// defined neither here nor in its dependencies.
+/// A function that returns the exit code and hint for an error type that is defined outside this crate and its
+/// dependencies.
 pub type Classifier = fn(&anyhow::Error) -> Option<(Exit, Option<String>)>;
 
 /// Builds the report for `error`. Returns `None` for a broken pipe, which is not worth reporting.

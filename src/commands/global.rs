@@ -104,7 +104,8 @@ pub struct Global {
 /// The source of each option's value, keyed by option name.
 pub(super) type Sources = BTreeMap<&'static str, ValueSource>;
 
-/// The options that can also be set in the environment. The source of their values is tracked.
+/// The options that can also be set through environment variables. Only these options have their value's source
+/// tracked.
 const ENVIRONMENT_OPTIONS: [&str; 4] = ["output", "color", "timeout", "retry"];
 
 pub fn sources(matches: &ArgMatches) -> Sources {
@@ -112,8 +113,8 @@ pub fn sources(matches: &ArgMatches) -> Sources {
 }
 
 impl Global {
-    /// Returns the program name and server options that suggested commands start with, so that they target the same
-    /// server as the current command.
+    /// Returns the prefix for commands that are suggested in hints: `pd`, followed by any `--context` or `--url`
+    /// option. This makes a suggested command target the same server as the current command.
     pub(super) fn program(&self) -> String {
         let urls: Vec<_> = self.url.iter().map(Url::as_str).collect();
         match &self.context {
@@ -171,8 +172,8 @@ impl Global {
         Ok(())
     }
 
-    /// Returns minimal options for reporting an argument parsing error. The caller only needs to know whether the
-    /// error should be printed as JSON.
+    /// Returns the minimal options that are needed to report an argument parsing error. `json` selects whether the
+    /// error is printed as JSON.
     pub fn for_errors(json: bool) -> Self {
         Self {
             output: json.then_some(Format::Json),

@@ -25,7 +25,7 @@ pub fn file_or_stdin(path: &Path) -> anyhow::Result<String> {
 /// Reads a program's output from standard input. The text is decoded from any encoding, stripped of terminal
 /// colors, and truncated in the middle if it is too long.
 ///
-/// A read error returns the text read so far instead of failing, because the alert must still be sent.
+/// After a read error, this returns the text read so far instead of failing, because the alert must still be sent.
 pub(super) fn read_program_output() -> String {
     let mut output = HeadAndTail::new(BYTES_KEPT);
     let mut buffer = vec![0; 64 << 10];

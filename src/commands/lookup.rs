@@ -50,7 +50,7 @@ pub(super) fn list_hint(path: &str, is_unknown_path: bool) -> Option<String> {
         };
         other.map(|(_, hint)| (*hint).to_owned()).or_else(kind)
     };
-    // The missing object belongs to the last collection named in the path.
+    // The last collection named in the path determines the kind of the missing object.
     path.rsplit('/')
         .find_map(hint_for)
         .or_else(|| is_unknown_path.then(|| "the server does not recognize this API path".to_owned()))
@@ -127,8 +127,8 @@ pub async fn id(client: &Client, kind: Kind, name: &str) -> anyhow::Result<Strin
     Ok(find(client, kind, name).await?.into_inner().head.id)
 }
 
-/// Finds several objects. A name that contains commas is split into a list, unless the whole string matches an
-/// object.
+/// Finds several objects. A name that contains commas is first looked up as a whole. If that finds nothing, the
+/// name is treated as a comma-separated list.
 pub(super) async fn find_all(
     client: &Client,
     kind: Kind,
@@ -179,8 +179,8 @@ pub(super) async fn references(
     Ok(references)
 }
 
-/// Finds an object to delete or end. A partial name requires confirmation. Otherwise, running the command twice
-/// would remove a second object that also matches the name.
+/// Finds an object to delete or end. A partial name requires confirmation, because running the command a second
+/// time could otherwise remove another object that matches the same name.
 ///
 /// # Errors
 /// Returns an error if [`find`] fails, or if the name is only a partial match and the user does not confirm it.
@@ -362,8 +362,8 @@ pub(super) async fn find_page_target(
         }
     }
     let mut found = if exact.is_empty() { partial } else { exact };
-    // A policy is often named after its service or team, and pages the same people. Drop the matching policies in
-    // that case, so that the name is not reported as ambiguous.
+    // A policy is often named after its service or team, and pages the same people. If another kind of object also
+    // matches, ignore the policies so that the name is not reported as ambiguous.
     if found.iter().any(|(kind, _)| *kind != Kind::Policy) {
         found.retain(|(kind, _)| *kind != Kind::Policy);
     }

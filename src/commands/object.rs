@@ -1,5 +1,5 @@
-//! Shared `list`, `show` and `delete` commands for configuration objects. Each command describes its kind of object
-//! with an `Object`.
+//! Shared `list`, `show` and `delete` commands for configuration objects. Each kind of configuration object is
+//! described by an `Object` value.
 
 use anyhow::Context as _;
 use clap::Arg;
@@ -26,11 +26,11 @@ use pd_base::encoding::shell_quote;
 pub(super) struct Object<T: 'static> {
     pub(super) kind: Kind,
     pub(super) columns: &'static [Column<T>],
-    /// Values of the `include` parameter that `show` sends.
+    /// The values that `show` sends in the `include` query parameter.
     pub(super) include: &'static [&'static str],
     /// Renders the text output of `show`, which begins with [`head`].
     pub(super) describe: fn(&T, &TimeFormat) -> String,
-    /// The kind of object whose references can prevent an object of this kind from being deleted.
+    /// The kind of object that can refer to this object and thereby block its deletion.
     pub(super) used_by: Option<UsedBy>,
 }
 
@@ -70,8 +70,8 @@ impl Deletion {
         client: &Client,
         kind: Kind,
     ) -> anyhow::Result<Typed<AnyObject>> {
-        // `--yes` skips the prompt, so a partial name match is not enough to delete the object, unless `--confirm`
-        // also gives its name.
+        // `--yes` skips the prompt, so a partial name could delete the wrong object. Apply the stricter lookup,
+        // except when `--confirm` also gives the object's name.
         if self.confirmation.yes && self.confirm.is_none() {
             lookup::find_for_removal(session, client, kind, &self.name).await
         } else {
@@ -98,8 +98,8 @@ pub(super) struct Removal {
     confirmation: Confirmation,
 }
 
-/// Returns a function that marks an argument as the name of an object of `kind`. It sets the argument's
-/// placeholder, from which shell completion infers the kind.
+/// Returns a function that marks an argument as the name of an object of `kind`. The function sets the argument's
+/// placeholder, and shell completion infers the kind from that placeholder.
 pub(super) fn takes(kind: Kind) -> impl FnOnce(Arg) -> Arg {
     move |name| name.value_name(kind.names().placeholder)
 }
@@ -155,7 +155,7 @@ impl<T: DeserializeOwned> Object<T> {
         self.print(session, &found, |format| describe_row(&*found, self.columns, format))
     }
 
-    /// Prints the object in a machine-readable format, or its description in text output.
+    /// Prints the object. Text output uses `describe`, and machine-readable formats serialize the object itself.
     pub(super) fn print(
         &self,
         session: &mut Session,
@@ -195,7 +195,7 @@ impl<T: DeserializeOwned> Object<T> {
         Ok(Some(found))
     }
 
-    /// Looks up the object that an `end` command names. In a dry run, prints the action and returns `None`.
+    /// Looks up the object given to an `end` command. In a dry run, prints the action and returns `None`.
     pub(super) async fn find_to_end(
         &self,
         session: &mut Session,
@@ -284,8 +284,8 @@ async fn request_deletion(
     let call = endpoints::delete(kind, &object.head.id).context("objects of this kind cannot be deleted")?;
     match client.execute(call).await {
         Ok(_) => Ok(()),
-        // Look up what still uses the object. The server cannot include that in its message, because PagerDuty
-        // clients match on the exact text.
+        // Look up what still uses the object. The server cannot add these details to its error message, because
+        // PagerDuty clients match on the message's exact text.
         Err(error @ pd_client::Error::Rejected { .. }) => {
             let in_use = references::in_use_error(client, kind, used_by, object, &error.to_string()).await;
             Err(in_use.map_or_else(|| error.into(), Into::into))

@@ -1,4 +1,5 @@
-//! Finds the references that block an object's deletion, for cases where the server reports only that it is in use.
+//! Finds the references that block an object's deletion. This is needed when the server reports only that the
+//! object is in use.
 
 use pd_base::kind::Kind;
 use pd_client::Client;
@@ -47,7 +48,7 @@ impl UsedBy {
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Usage {
     name: String,
-    /// For example, "escalation policy `shop`, level 2".
+    /// Where the reference is, such as "escalation policy `shop`, level 2".
     description: String,
 }
 
@@ -104,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn in_use_error_mentions_each_policy_level_until_truncated() {
+    fn in_use_error_lists_policy_levels_up_to_a_limit() {
         let policy = json!({"id": "P1", "name": "shop", "escalation_rules": [
             {"targets": [{"id": "PU"}, {"id": "PS"}]}, {"targets": [{"id": "PU"}]}, {"targets": [{"id": "PS"}]},
         ]});

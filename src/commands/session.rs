@@ -29,8 +29,8 @@ use super::output::{Column, Item, Output};
 
 /// How long to retry an unreachable server.
 const RETRY: Duration = Duration::from_secs(2);
-/// How long to retry sending an event. This is longer than for other requests, because no one is there to resend an
-/// event by hand.
+/// How long to retry sending an event. Events get more time than other requests, because there is usually nobody
+/// around to resend them by hand.
 const EVENT_RETRY: Duration = Duration::from_secs(5);
 
 /// The state of a single command invocation.
@@ -68,7 +68,7 @@ impl Session {
         self.warnings.saw_stale.load(Ordering::Relaxed)
     }
 
-    /// Suppresses the stale data warning, for a command that has already explained the outage.
+    /// Suppresses the stale data warning. Call this if the command has already explained the outage.
     pub(super) fn forget_stale(&self) {
         self.warnings.saw_stale.store(false, Ordering::Relaxed);
     }
@@ -107,7 +107,7 @@ impl Session {
     /// Makes new files accessible only to the current user. Use this for commands that create stores, keys or files
     /// with contact details.
     pub fn with_private_files(&mut self) -> &mut Self {
-        // Use a umask, because it also applies to the files that SQLite creates.
+        // Set the umask instead of each file's mode, because the umask also covers the files that SQLite creates.
         rustix::process::umask(Mode::RWXG | Mode::RWXO);
         self
     }
@@ -309,8 +309,8 @@ impl Session {
         Ok((context, urls))
     }
 
-    /// Returns the name of the option or environment variable that selects the server, or `config` if the contexts
-    /// file does.
+    /// Returns the name of the option or environment variable that selects the server. Returns `config` if the
+    /// server comes from the contexts file.
     pub fn target_origin(&self) -> anyhow::Result<&'static str> {
         let (context, urls) = self.explicit_target()?;
         Ok(match (&self.global.context, context) {
@@ -340,8 +340,8 @@ impl Session {
         self.is_signed_out = target.token.is_none() && !target.is_pagerduty();
         let client = self.new_client(target, RETRY)?;
         if !self.flush(&client).await {
-            // Start a background process to send the remaining events, in case the previous one is gone, as it is
-            // after a reboot.
+            // Start a background sender for the remaining events. An earlier sender may no longer be running, for
+            // example after a reboot.
             crate::client::spool::retry::start(self);
         }
         Ok(client)
@@ -374,7 +374,7 @@ impl Session {
         Ok(spool.lock_sending(Duration::from_secs(5), &*self.clock).await?)
     }
 
-    /// Spools an event under the same ID that was used for the failed attempt.
+    /// Spools an event. `id` must be the ID that was used for the failed attempt to send the event.
     pub(super) async fn spool_event(&self, client: &Client, event: Value, id: &str) -> anyhow::Result<()> {
         let entry = Entry {
             format: Entry::FORMAT,
@@ -493,5 +493,5 @@ async fn until_ctrl_c(work: Work<'_>) -> anyhow::Result<Exit> {
     }
 }
 
-/// The configuration file that is used by default, if it exists.
+/// The path of the default configuration file. The file is optional.
 pub const SYSTEM_CONFIG: &str = "/etc/pd/pd.toml";

@@ -1,7 +1,7 @@
 //! Storage formats: the formats that this release supports, and the format that each operation needs.
 //!
 //! A server stops when it reads a fact that it does not recognize, so new kinds of facts may be written only after
-//! every server can read them. The journal records that moment as `FormatEnabled`.
+//! every server can read them. The `FormatEnabled` fact marks that point in the journal.
 //!
 //! The rules run on data in the [`NEWEST`] format. Until a rolling upgrade is finished, they also run on any format
 //! from [`PREVIOUS`] onward. Data in an older format is replayed by the `legacy` module, and the first decision

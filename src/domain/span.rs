@@ -3,7 +3,7 @@
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// Returns the parts of `from` that are not covered by `without`. Each list must be sorted, with no spans that
+/// Returns the parts of `from` that are not covered by `without`. Each list must be sorted, and its spans must not
 /// touch or overlap.
 pub(crate) fn minus(from: &[Span], without: &[Span]) -> Vec<Span> {
     let mut remaining = Vec::new();
@@ -27,8 +27,8 @@ pub(crate) fn minus(from: &[Span], without: &[Span]) -> Vec<Span> {
     remaining
 }
 
-/// Whether any span in `one` overlaps any span in `other`. Each list must be sorted, with no spans that touch or
-/// overlap.
+/// Whether any span in `one` overlaps any span in `other`. Each list must be sorted, and its spans must not touch
+/// or overlap.
 pub(super) fn intersects(one: &[Span], other: &[Span]) -> bool {
     let mut i = 0;
     let mut j = 0;
@@ -117,7 +117,8 @@ mod tests {
     }
 
     proptest::proptest! {
-        /// Models each list of spans as a bit set with one bit per millisecond, and compares the results.
+        /// Checks the span operations against a model in which a list of spans is a bit set, with one bit per
+        /// millisecond.
         #[test]
         fn span_operations_agree_with_set_operations(a in 0u32..65_536, b in 0u32..65_536) {
             let mut both = spans(a);

@@ -37,9 +37,10 @@ impl TimeOff {
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum SkipReason {
     Past,
-    /// The event is valid, but is not a relevant absence. The text is worded to follow the event's name.
+    /// The event is valid, but does not count as an absence. The text completes a sentence that starts with the
+    /// event's name.
     Irrelevant(String),
-    /// The event cannot be read. The text is worded to follow the event's name.
+    /// The event cannot be read. The text completes a sentence that starts with the event's name.
     Unreadable(String),
 }
 
@@ -79,7 +80,7 @@ impl BusyStatus {
 /// File-wide information that is needed to read an event, and the time range to read.
 #[derive(Debug)]
 pub(super) struct FileContext<'a> {
-    /// The time zone used to compare times that have no zone with those that have one.
+    /// The time zone that is assumed when a time without a zone is compared to a time with one.
     pub(super) home: &'a Zone,
     /// Events that ended before this time count as past.
     pub(super) from: Timestamp,
@@ -89,8 +90,8 @@ pub(super) struct FileContext<'a> {
     pub(super) replaced: BTreeMap<&'a str, ExcludedTimes>,
     /// The `UID` and `DTSTART` of events that were canceled by a later message.
     pub(super) cancelled: BTreeSet<(&'a str, &'a str)>,
-    /// Whether any all-day event in the file is marked as out of office or busy in Outlook. Only then is `free` on
-    /// an all-day event treated as a deliberate choice rather than the default.
+    /// Whether any all-day event in the file is marked as out of office or busy in Outlook. If so, marking an
+    /// all-day event as free is treated as a deliberate choice. Otherwise, it is treated as Outlook's default.
     pub(super) free_is_chosen: bool,
 }
 
@@ -167,8 +168,8 @@ pub(super) fn event_length(event: &Component<'_>, names: ZoneNames<'_>, home: &Z
         return (EventLength::Unknown, false);
     };
     let length = match length(event, names, &mut start, home) {
-        // Google publishes an out-of-office day as a time range, which lasts only 23 hours on the day that DST
-        // starts.
+        // Google publishes an out-of-office day as a time range. On the day that DST starts, that range is only 23
+        // hours long.
         Ok(length) if length.days > 0 || length.rest >= Duration::from_hours(23) => EventLength::Days,
         Ok(_) => EventLength::Hours,
         Err(_) => EventLength::Unknown,
@@ -361,8 +362,8 @@ fn occurrences(
     }
     let recurs = event.property("RRULE").is_some();
     let begin = local.civil(context.from);
-    // Start the search earlier by the event's length, because an occurrence that began then may still be in
-    // progress.
+    // Move the start of the search back by the event's length, because an occurrence that began earlier may still
+    // be in progress.
     let begin = times::plus_days(begin, -length.days).saturating_sub(length.rest);
     let within = (begin, local.civil(context.until));
     let mut starts = BTreeSet::new();

@@ -1,7 +1,7 @@
 //! Reads absences from iCalendar files (RFC 5545) produced by Outlook, Exchange, Google, Apple, Thunderbird and
 //! public holiday sites.
 //!
-//! For each event, it extracts the start and end times and the properties that calendar filters need. Recurring
+//! The parser extracts each event's start and end times, and the properties that calendar filters need. Recurring
 //! events are expanded as far ahead as schedules are checked. Unusable events are skipped and reported.
 
 pub mod content;
@@ -32,8 +32,8 @@ pub use self::content::content;
 const DAY: Duration = Duration::from_secs(86_400);
 /// How far ahead recurring events are expanded. Calendars are reimported long before this horizon is reached.
 const AHEAD: Duration = Duration::from_secs(2 * 365 * 86_400);
-/// Maximum number of days examined while expanding recurrence rules, shared by all files in a request. This is
-/// enough for a few thousand weekly events.
+/// The maximum number of days to examine while expanding recurrence rules. All files in a request share this
+/// budget, which is enough for a few thousand weekly events.
 pub const WORK: WorkBudget = WorkBudget(2_000_000);
 /// Maximum number of absences read from all events. A separate limit applies to how many are stored.
 const OCCURRENCES_MAX: usize = 50_000;
@@ -51,7 +51,8 @@ pub struct FileAbsences {
     times_off: Vec<TimeOff>,
     /// Number of events that have already ended.
     pub past: usize,
-    /// Each skipped event's name, with a reason that is worded to follow the name in a sentence.
+    /// The name of each skipped event, and why it was skipped. The reason completes a sentence that starts with the
+    /// name, such as "is canceled".
     pub skipped: Vec<(String, String)>,
     /// Number of skipped events that are not listed in `skipped`.
     pub more_skipped: usize,
@@ -66,9 +67,9 @@ pub struct FileEvent {
     /// The event's position among all events in the file, as in [`content()`].
     pub index: usize,
     pub title: String,
-    /// Why the event has no usable times, worded to follow the title.
+    /// Why the event has no usable times. The text completes a sentence that starts with the title.
     pub problem: Option<String>,
-    /// The upcoming occurrences. Limited to two if the event is not selected.
+    /// The upcoming occurrences. If the event is not selected, at most two are kept.
     occurrences: Vec<TimeOff>,
 }
 
@@ -196,7 +197,7 @@ fn read_events(
         return Err(not_a_calendar_error(&text));
     }
     if let Some(reason) = first_error.filter(|_| !has_readable_event) {
-        // Omit the event's title, which may be private, because refresh errors are visible to every user.
+        // Every user can see refresh errors, so omit the event's title, which may be private.
         return Err(format!("no readable events: the first event {reason}"));
     }
     found.is_truncated = components.truncated;

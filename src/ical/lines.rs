@@ -2,8 +2,8 @@
 //!
 //! Invalid lines and unneeded components are skipped, so that one malformed line does not fail the whole file.
 
-/// Maximum number of lines kept per component. This bounds memory use, because even a very short line takes at
-/// least 48 bytes.
+/// The maximum number of lines kept per component. Even a very short line takes at least 48 bytes once parsed, so
+/// this limit is needed to bound memory use.
 pub(super) const LINES_MAX: usize = 20_000;
 
 /// A content line of the form `NAME;PARAMETER=VALUE:VALUE`.
@@ -12,7 +12,7 @@ pub(super) struct Property<'a> {
     /// The name as written, in any letter case.
     pub(super) name: &'a str,
     parameters: &'a str,
-    /// Trimmed, but otherwise unchanged.
+    /// The value as written, except that surrounding whitespace is trimmed.
     pub(super) value: &'a str,
 }
 
@@ -25,8 +25,7 @@ impl<'a> Property<'a> {
             match byte {
                 b';' if name.is_none() => name = Some(at),
                 b'"' if name.is_some() => quoted = !quoted,
-                // Some programs do not quote zone names such as `(UTC+01:00) Berlin`, although they contain a
-                // colon.
+                // A zone name such as `(UTC+01:00) Berlin` contains a colon, but some programs do not quote it.
                 b'(' if name.is_some() => bracketed = true,
                 b')' => bracketed = false,
                 b':' if !quoted && !bracketed => return Some(Self::split(line, name.unwrap_or(at), at)),
@@ -280,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn unfolds_lines_with_any_line_ending() {
+    fn lines_are_unfolded_regardless_of_line_ending() {
         let lines = ["BEGIN:VEVENT", "SUMMARY:a lo", " ng", "\t name", "END:VEVENT"];
         for end in ["\r\n", "\n", "\r", "\r\r\n", "\n\n"] {
             let text = format!("\u{feff}{}{end}", lines.join(end));
@@ -290,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn parses_components_with_missing_end_lines() {
+    fn components_with_missing_end_lines_are_parsed() {
         let describe = |text: &str| {
             let mut all = Components::new(text);
             let found = all.by_ref().map(|component| {

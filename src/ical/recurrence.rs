@@ -36,8 +36,8 @@ pub(super) struct Rule {
     month_days: BTreeSet<i16>,
     year_days: BTreeSet<i16>,
     weeks: BTreeSet<i16>,
-    /// Pairs of an ordinal within the month or year, and a weekday. A negative ordinal counts from the end, and 0
-    /// matches every such weekday.
+    /// The `BYDAY` entries, as `(ordinal, weekday)` pairs. The ordinal selects an occurrence of the weekday within
+    /// the month or year. A negative ordinal counts from the end, and 0 matches every occurrence.
     weekdays: BTreeSet<(i16, i8)>,
     hours: BTreeSet<i8>,
     minutes: BTreeSet<i8>,
@@ -55,7 +55,8 @@ enum Frequency {
 
 impl Rule {
     /// # Errors
-    /// Returns an error if the rule is invalid or unsupported. The message is worded to follow the event's name.
+    /// Returns an error if the rule is invalid or unsupported. The message completes a sentence that starts with
+    /// the event's name.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let invalid = || format!("has an invalid recurrence rule: {text}");
         let mut frequency = None;
@@ -125,7 +126,7 @@ impl Rule {
         self.count.is_none() && self.until.is_none()
     }
 
-    /// Returns an event's start times from `from` to `until`, in order. `first` is the event's own start, which
+    /// Returns an event's start times from `from` to `until`, in order. `first` is the event's own start time. It
     /// counts as an occurrence even if the rule does not match it.
     ///
     /// # Errors
@@ -298,7 +299,7 @@ impl Rule {
         self.weeks.contains(&week) || self.weeks.contains(&(week - weeks - 1))
     }
 
-    /// Selects the occurrences of a period that are at the `BYSETPOS` positions.
+    /// Keeps only the occurrences whose position within the period is listed in `BYSETPOS`.
     fn select_positions(&self, set: Vec<DateTime>) -> Vec<DateTime> {
         if self.positions.is_empty() {
             return set;

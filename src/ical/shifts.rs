@@ -20,9 +20,10 @@ pub struct ShiftEvent {
     pub attendees: Vec<String>,
     pub is_all_day: bool,
     pub is_tentative: bool,
-    /// Why the event is skipped, for example because it was canceled. Worded to follow the event's title.
+    /// Why the event is skipped, such as "is canceled". The text completes a sentence that starts with the event's
+    /// title.
     pub skip_reason: Option<String>,
-    /// Why the event could not be parsed. Worded to follow the event's title.
+    /// Why the event could not be parsed. The text completes a sentence that starts with the event's title.
     pub error: Option<String>,
     occurrences: Vec<TimeOff>,
     is_in_utc: bool,

@@ -38,7 +38,7 @@ fn event(lines: &str) -> Vec<String> {
 }
 
 #[test]
-fn parses_all_date_and_time_formats() {
+fn all_date_and_time_formats_are_parsed() {
     for (lines, expected) in [
         ("DTSTART;VALUE=DATE:20270501", "2027-05-01 00:00 to 2027-05-02 00:00"),
         ("DTSTART;VALUE=DATE:20270501\nDTEND;VALUE=DATE:20270501", "2027-05-01 00:00 to 2027-05-02 00:00"),
@@ -78,7 +78,7 @@ fn parses_all_date_and_time_formats() {
             "DTSTART;TZID=/mozilla.org/20050126_1/Asia/Tokyo:20270501T090000\nDURATION:PT2H",
             "2027-05-01 02:00 to 2027-05-01 04:00",
         ),
-        // An event that is in progress.
+        // An event that is in progress is included.
         ("DTSTART:20260101\nDTEND:20270101", "2026-01-01 00:00 to 2027-01-01 00:00"),
     ] {
         assert_eq!(event(lines), [expected], "{lines}");
@@ -183,7 +183,7 @@ fn recurring_events_are_expanded_two_years_ahead() {
         ]
     );
     for (lines, expected) in [
-        // A rule that started long ago. Past and distant occurrences are omitted.
+        // This rule started long ago. Occurrences in the past or beyond two years are omitted.
         (
             "DTSTART:20000101\nRRULE:FREQ=YEARLY",
             &["2027-01-01 00:00 to 2027-01-02 00:00", "2028-01-01 00:00 to 2028-01-02 00:00"][..],
@@ -249,7 +249,7 @@ fn event_that_is_not_time_off_is_skipped_with_a_reason() {
               BEGIN:VEVENT\nSUMMARY:Birthday of\\, well\nDTSTART:20270502\nX-MICROSOFT-CDO-BUSYSTATUS:FREE\nEND:VEVENT"),
         ["2027-05-01 00:00 to 2027-05-02 00:00", "Birthday of, well is marked as free"]
     );
-    // An event followed by a cancellation message for it.
+    // A later cancellation message removes the event.
     let text = calendar("BEGIN:VEVENT\nUID:1\nDTSTART:20270501\nEND:VEVENT");
     let both = format!("{text}{}", text.replace("PRODID:x", "METHOD:CANCEL"));
     assert!(in_zone(&both, "UTC").spans(&Zone::utc()).is_empty());

@@ -11,7 +11,7 @@ use super::zones::Zones;
 /// A date or time without its zone.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) struct LocalTime {
-    /// Midnight if `is_date` is set.
+    /// The date and time. The time is midnight if `is_date` is set.
     pub(super) at: DateTime,
     pub(super) is_date: bool,
 }
@@ -85,8 +85,8 @@ impl ZoneNames<'_> {
     /// Parses a property's value as a moment.
     ///
     /// # Errors
-    /// Returns an error if the value is invalid or its zone is unknown. The message is worded to follow the event's
-    /// name.
+    /// Returns an error if the value is invalid or its zone is unknown. The message completes a sentence that
+    /// starts with the event's name.
     pub(super) fn moment(&self, property: &Property<'_>) -> Result<Moment, String> {
         self.parse_moment(property, property.value)
     }

@@ -24,8 +24,8 @@ const REGIONS: [&str; 7] = ["Europe", "Asia", "America", "Australia", "Africa", 
 pub(super) struct Zones {
     /// The zones, keyed by zone name and then by calendar number.
     named: BTreeMap<String, BTreeMap<usize, Zone>>,
-    /// A cache keyed by the text of the definition, because a file with many calendars repeats the same definition
-    /// in each.
+    /// A cache of resolved zones, keyed by the text of the definition. A file with many calendars repeats the same
+    /// definition in each of them.
     by_definition: BTreeMap<String, Option<Zone>>,
 }
 
@@ -106,9 +106,9 @@ fn windows_display_name(name: &str) -> Option<Zone> {
     let (prefix, cities) = name.split_once(')')?;
     let offset_text = prefix.strip_prefix("(UTC").or(prefix.strip_prefix("(GMT"))?;
     let standard = if offset_text.is_empty() { 0 } else { offset(offset_text)? };
-    // January and July 2025, one of which is in standard time.
+    // One instant in January 2025 and one in July 2025. Every zone is on standard time at one of them.
     let seasons = [1_735_732_800_000, 1_751_371_200_000].map(Timestamp::from_millis);
-    // This runs for every event, so look the city up directly instead of searching all zones.
+    // This code runs for every event, so look up the city directly instead of searching all zones.
     let in_region = |city: &str| {
         let city = city.trim().replace(' ', "_");
         REGIONS.iter().find_map(|region| Zone::named(&format!("{region}/{city}")))

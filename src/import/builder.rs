@@ -17,13 +17,14 @@ use crate::routing::PastAlert;
 use crate::shift_comparison::COMPARISON_PERIOD;
 use crate::{ImportedOverride, Shift, SourceId, SourceSchedule, TranslatedAccount};
 
-/// Maximum length of an imported name. It leaves room for a numeric suffix within the strictest name limit.
+/// The maximum length of an imported name, in characters. Even with a numeric suffix added, such a name stays
+/// within `pd`'s strictest name limit.
 const NAME_CHARS_MAX: usize = 90;
 pub(crate) const TARGETS_MAX: usize = 10;
 pub(crate) const LEVELS_MAX: usize = 20;
 /// Maximum number of objects listed for each unsupported field.
 const UNREAD_NAMES_MAX: usize = 10;
-/// Default escalation delay, in seconds, for a last level that has none.
+/// The escalation delay, in seconds, to use for a policy's last level if the source does not specify one.
 const DEFAULT_LAST_WAIT: u64 = 30 * 60;
 
 pub(crate) struct Builder {
@@ -41,8 +42,8 @@ pub(crate) struct Builder {
     names: BTreeSet<(Kind, String)>,
     /// Individual notes about what was not imported, in the order that they were added.
     notes: Vec<String>,
-    /// The names of skipped objects, grouped by reason, because in a large account one reason can apply to
-    /// thousands of users.
+    /// The names of skipped objects, grouped by reason. Grouping keeps the report short, since one reason can apply
+    /// to thousands of users in a large account.
     skipped: BTreeMap<String, BTreeSet<String>>,
     /// The names of objects with unread fields, keyed by object kind and field path.
     unread: BTreeMap<(&'static str, String), BTreeSet<String>>,
@@ -141,7 +142,8 @@ impl Builder {
         }
     }
 
-    /// Reserves a unique, valid name based on `preferred`, which may be empty or too long for `pd`.
+    /// Reserves a unique, valid name based on `preferred`. It is fine for `preferred` to be empty or too long for
+    /// `pd`.
     pub(crate) fn unique_name(&mut self, kind: Kind, preferred: &str) -> String {
         let preferred: String = Some(preferred.trim())
             .filter(|name| !name.is_empty())
@@ -297,7 +299,7 @@ impl Builder {
         self.schedules.get(id).map_or(&[], |schedule| &schedule.names)
     }
 
-    /// Reports that a rotation was imported as overrides, which will eventually run out.
+    /// Reports that a rotation was imported as overrides, and warns that the overrides will eventually run out.
     pub(crate) fn skip_rotation(&mut self, schedule: &str, feature: &str) {
         self.skip(
             schedule,

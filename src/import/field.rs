@@ -15,7 +15,7 @@ use serde_json::Value;
 #[derive(Debug, Default)]
 pub(crate) struct Field {
     content: Content,
-    /// Whether the value was read. For a list or an object, whether any part of it was accessed.
+    /// Whether the value was read. A list or an object counts as read if any part of it was accessed.
     is_read: AtomicBool,
 }
 
@@ -122,8 +122,9 @@ impl Field {
         self.children().for_each(Self::mark_all_read);
     }
 
-    /// Marks the fields at these paths as read, because they are irrelevant to `pd`. A path looks like `color` or
-    /// `role.id`, and `*.self` matches at any depth. If a path passes through a list, it applies to every item.
+    /// Marks the fields at these paths as read. Use it for fields that are irrelevant to `pd`. A path looks like
+    /// `color` or `role.id`, and `*.self` matches at any depth. If a path passes through a list, it applies to
+    /// every item.
     pub(crate) fn ignore(&self, paths: &[&str]) {
         for path in paths {
             self.ignore_path(path);

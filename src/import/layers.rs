@@ -15,7 +15,7 @@ pub(crate) struct Part {
     pub(crate) overrides: Vec<Shift>,
 }
 
-/// Adds a layer to the first part where it does not overlap another layer, and returns that part's index.
+/// Adds a layer to the first part that has no overlapping layer, and returns that part's index.
 pub(crate) fn add_layer(parts: &mut Vec<Part>, layer: Layer) -> usize {
     let index = first_free(parts, |part| !part.layers.iter().any(|existing| overlap(existing, &layer)));
     parts[index].layers.push(layer);

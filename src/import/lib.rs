@@ -1,8 +1,9 @@
 //! Reads a PagerDuty, Opsgenie or Grafana OnCall account, and translates it into a configuration for `pd apply`.
 //!
 //! All sources share one builder, and `field` tracks which parts of the source data were read. `rehearsal`
-//! simulates an installation with the result. Against that simulation, `shift_comparison` checks who is on call and
-//! `routing` checks who is paged for each alert. `terraform` writes the result as Terraform files.
+//! simulates an installation that uses the translated configuration. In that simulation, `shift_comparison` checks
+//! who is on call, and `routing` checks who is paged for each alert. `terraform` writes the configuration as
+//! Terraform files.
 //!
 //! This crate does not access any server's state, modify anything or print anything.
 
@@ -44,7 +45,7 @@ pub struct TranslatedAccount {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct SourceId {
     pub kind: Kind,
-    /// The object's name after the import, or the email address for a user.
+    /// The object's name after the import. For a user, this is the email address.
     pub name: String,
     pub id: String,
 }

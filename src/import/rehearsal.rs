@@ -17,13 +17,13 @@ use crate::layers::add_shifts;
 use crate::shift_comparison::{COMPARISON_PERIOD, Difference, Rendered, differences};
 use crate::{ImportedOverride, Shift, SourceSchedule, TranslatedAccount};
 
-/// A difference that occurs this close to the end of the fetched period is assumed to recur after it. The value is
-/// longer than a month so that it covers monthly rotations.
+/// If a difference occurs this close to the end of the fetched period, it is assumed to recur after that period.
+/// The value is longer than a month so that it covers monthly rotations.
 const RECURS_WITHIN: Duration = Duration::from_secs(35 * DAY);
 
 pub struct Rehearsal {
-    /// The simulated installation. It includes the overrides. It omits the maintenance windows, which would wrongly
-    /// hold replayed alerts that originally arrived outside those windows.
+    /// The simulated installation, including the imported overrides. Maintenance windows are left out, because they
+    /// would wrongly hold replayed alerts that originally arrived outside those windows.
     pub(crate) sandbox: Sandbox,
     now: Timestamp,
 }
@@ -89,9 +89,9 @@ impl Rehearsal {
         // Skip schedules with no shifts, because the source may simply have failed to return them.
         for source in sources.iter_mut().filter(|source| !source.shifts.is_empty()) {
             let mut found = self.differences(source, &range);
-            // Ignore two kinds of differences. If the only missing person is not a `pd` user, an override cannot
-            // help. If `pd` merely pages extra people for a reason that is already reported, that does not justify
-            // replacing the schedule's layers.
+            // Ignore two kinds of differences. The first is a missing person who is not a `pd` user, because an
+            // override cannot put that person on call. The second is `pd` paging extra people for a reason that has
+            // already been reported, which is not worth replacing the schedule's layers for.
             found.retain(|difference| {
                 difference.in_source.difference(&difference.in_pd).any(|user| self.is_user(user))
                     || (source.caveats.is_empty() && difference.in_source.is_subset(&difference.in_pd))
@@ -129,8 +129,8 @@ impl Rehearsal {
         !(patched.is_empty() && replaced.is_empty())
     }
 
-    /// Returns overrides that put the missing users on call. Each override goes in a part whose current user, if
-    /// any, is not on call in the source. Returns `None` if there are not enough such parts.
+    /// Returns overrides that put the missing users on call. Each override is added to a part that has either no
+    /// one or the wrong user on call. Returns `None` if there are not enough such parts.
     fn patch(&self, source: &SourceSchedule, difference: &Difference) -> Option<Vec<ImportedOverride>> {
         let mut free = Vec::new();
         for name in &source.names {
@@ -148,7 +148,7 @@ impl Rehearsal {
             |name, user: &String| ImportedOverride::new(name, Shift { start, end, user: user.clone() });
         let mut patches =
             missing.map(|user| Some(cover(free.next()?.1, user))).collect::<Option<Vec<_>>>()?;
-        // If a part still has the wrong user on call, replace that user with someone who is on call anyway.
+        // If a part still has the wrong user on call, replace that user with one who is on call in the source.
         for (_, name) in free.filter(|(is_empty, _)| !is_empty) {
             patches.push(cover(name, difference.in_source.iter().find(|user| self.is_user(user))?));
         }

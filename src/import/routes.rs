@@ -1,6 +1,6 @@
 //! Translates a source's routes into services and event rules.
 //!
-//! When in doubt, the translation pages rather than silencing an alert. Suppression, delays and auto-close are
+//! When in doubt, the translation prefers paging to silencing an alert. Suppression, delays and auto-close are
 //! imported only if every step that could run before them was fully understood.
 
 use pd_base::kind::Kind;
@@ -14,8 +14,8 @@ pub(crate) const RULES_MAX: usize = 200;
 pub(crate) const UNCERTAIN_SUPPRESSION: &str = "suppression, delays and auto-close that follow a skipped rule or step (pd pages \
     immediately for these alerts)";
 
-/// A route in the source. `to` is the destination service, which has no name yet, or `None` if the route pages
-/// nobody.
+/// A route in the source system. `to` is the destination service, or `None` if the route pages nobody. The service
+/// has not been named yet.
 pub(crate) struct Route {
     pub(crate) name: String,
     /// The translated condition, or a description of the feature that `pd` conditions cannot express.
@@ -92,8 +92,9 @@ impl Builder {
         checked(when)
     }
 
-    /// Returns a route's service. If the preprocessing is incomplete, this removes the service's delay and
-    /// auto-close and reports them as skipped. It also reports a route that pages nobody.
+    /// Returns a route's service, without any suppression that would be unsafe to import. If the preprocessing is
+    /// incomplete, the service's delay and auto-close are removed and reported as skipped. A route that pages
+    /// nobody is also reported in that case.
     fn without_unsafe_suppression(
         &mut self,
         preprocessing: Preprocessing,

@@ -1,5 +1,5 @@
-//! Replays a source's past alerts through `pd`'s translators and rules, and finds the ones that would reach
-//! different people.
+//! Replays a source's past alerts through `pd`'s translators and rules, and finds the alerts that would reach
+//! different people than they did in the source.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use serde_json::Value;
 use crate::json::items;
 use crate::rehearsal::Rehearsal;
 
-/// How far back a source's alerts are read. Only the most recent `ALERTS_MAX` are used.
+/// How far back a source's alerts are read. At most `ALERTS_MAX` alerts are used, starting with the most recent.
 pub(crate) const ALERTS_LOOKBACK: Duration = Duration::from_secs(30 * DAY);
 pub(crate) const ALERTS_MAX: usize = 500;
 const TITLE_CHARS_MAX: usize = 80;
@@ -63,8 +63,8 @@ pub struct Misrouted {
     pub in_pd: String,
 }
 
-/// Finds the alerts that `pd` would route differently. Groups that would reach nobody come first, followed by the
-/// most frequent.
+/// Finds the alerts that `pd` would route differently. Groups that would reach nobody come first, and the remaining
+/// groups are ordered from largest to smallest.
 pub fn misrouted(rehearsal: &Rehearsal, alerts: &[PastAlert]) -> Vec<Misrouted> {
     let sandbox = &rehearsal.sandbox;
     let mut kinds = BTreeMap::new();
@@ -119,7 +119,8 @@ pub(crate) fn incidents(sandbox: &Sandbox, alert: &PastAlert) -> Vec<Arc<Inciden
 
 fn matches_source(sandbox: &Sandbox, incident: &Incident, reached: &Reached) -> bool {
     match reached {
-        // A held incident counts as a match, because the alert may have resolved before its delay ended.
+        // A held incident counts as reaching nobody, because in the source the alert may have resolved before its
+        // delay ended.
         Reached::Nobody => incident.hold.is_some(),
         Reached::Policy { name, urgency } => {
             sandbox.state.policies.with_name(name).any(|policy| policy.id == incident.policy)

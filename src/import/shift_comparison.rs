@@ -33,7 +33,8 @@ pub fn differences(
     range: &Range<Timestamp>,
     is_user: impl Fn(&str) -> bool,
 ) -> Vec<Difference> {
-    // For each instant, the users who go on call (1) or off call (-1), on each side.
+    // Maps each instant to the users who go on call (1) or off call (-1) at that instant. Side 0 is the source, and
+    // side 1 is `pd`.
     let mut edges: BTreeMap<Timestamp, Vec<(usize, &str, i32)>> = BTreeMap::new();
     for (side, shifts) in [&source.shifts, &rendered.shifts].into_iter().enumerate() {
         for shift in shifts.iter().filter(|shift| shift.start < range.end && shift.end > range.start) {
@@ -89,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn comparison_checks_who_is_on_call_not_shift_boundaries() {
+    fn comparison_checks_on_call_users_rather_than_shift_boundaries() {
         let source = SourceSchedule {
             names: Vec::new(),
             shifts: shifts(&[(-5, 10, "ann"), (10, 20, "gone"), (20, 30, "bob"), (30, 50, "ann")]),

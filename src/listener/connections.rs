@@ -9,7 +9,8 @@ use tokio_util::sync::CancellationToken;
 
 /// How long a connection may be idle between two requests.
 const IDLE_MAX: Duration = Duration::from_secs(75);
-/// Minimum idle time before a connection can be evicted, since its first request may still be arriving.
+/// Minimum idle time before a connection can be evicted. This gives a new connection time to send its first
+/// request.
 const EVICTION_AGE_MIN: Duration = Duration::from_millis(200);
 /// How long a response may stall because the client is not reading it.
 const SEND_TIMEOUT: Duration = Duration::from_secs(60);
@@ -18,7 +19,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of connections that may be closing gracefully at once. Each still holds a file descriptor, so
 /// connections over this limit are closed immediately.
 const CLOSING_MAX: usize = 32;
-/// One in this many connections is reserved for local clients.
+/// The fraction of connections that is reserved for local clients is `1 / LOCAL_SHARE`.
 const LOCAL_SHARE: usize = 8;
 /// Maximum number of connections that are reserved for local clients. A few are enough, because a CLI command needs
 /// only one connection, and only briefly.
@@ -150,8 +151,8 @@ impl ConnectionTable {
     pub(crate) fn on_request_start(&mut self, id: Id, now: Duration) {
         let is_full = self.len() >= self.capacity;
         if let Some(connection) = self.open.get_mut(&id).filter(|conn| conn.is_evicted && !self.closing) {
-            // The connection was evicted while its request was arriving. If there is still no room, reject it like
-            // a new connection.
+            // The connection was evicted while its request was arriving. If there is still no room, close the
+            // connection.
             if is_full {
                 return connection.close.immediate.cancel();
             }
@@ -378,8 +379,9 @@ mod tests {
     fn timeout_depends_on_connection_activity() {
         let (mut table, admitted) = full(5);
         let id = |n: usize| admitted[n].0;
-        // Connection 0 never sends anything. 1 is idle between requests. 2 starts sending headers and never
-        // finishes. 3 has a long-running request. 4 does not read its response.
+        // Connection 0 never sends anything, and connection 1 is idle between requests. Connection 2 starts sending
+        // headers but never finishes. Connection 3 has a long-running request, and connection 4 does not read its
+        // response.
         for n in 1..5 {
             table.on_request_start(id(n), at(10));
         }

@@ -19,11 +19,12 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::connections::{ConnectionTable, Id, SharedTable};
 
-/// Minimum upload speed for a request body after the initial timeout. It matches a poor mobile connection.
+/// Minimum upload speed for a request body, enforced after the initial timeout. It is about the speed of a poor
+/// mobile connection.
 const BYTES_PER_SECOND_MIN: u64 = 8 << 10;
 
-/// Minimum size of an unread request body that needs draining. A smaller remainder does not block the client, which
-/// will already have sent it.
+/// The smallest unread remainder of a request body that is drained, in bytes. A client can finish sending a smaller
+/// remainder without blocking.
 const DRAIN_BYTES_MIN: u64 = 64 << 10;
 /// Maximum time to spend draining the body of a rejected request.
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(30);
@@ -91,8 +92,8 @@ impl Drop for Backpressure {
     }
 }
 
-/// A response body that does not end until the request body has been drained. Some clients read the response only
-/// after they have sent the whole request, even if it was rejected early.
+/// A response body that does not end until the request body has been drained. Some clients do not read the response
+/// until they have sent the whole request, even if the server has already rejected the request.
 pub(crate) struct ResponseBody {
     body: Body,
     /// The unread remainder of the request body, which is read and discarded.
@@ -112,8 +113,8 @@ impl ResponseBody {
         let (mut head, body) = response.into_parts();
         let rest = unread.lock().unwrap_or_else(PoisonError::into_inner).take();
         if rest.is_some() {
-            // With a `Content-Length`, the client would consider the response complete before the request is
-            // drained.
+            // Remove `Content-Length`. Otherwise, the client would consider the response complete before the
+            // request is drained.
             head.headers.remove(CONTENT_LENGTH);
         }
         let drain_deadline = request.0.clock.monotonic() + DRAIN_TIME_MAX;

@@ -1,8 +1,8 @@
 //! Accepts connections and serves HTTP on them. At the connection limit, a new connection replaces the oldest idle
 //! one, or is rejected if none is idle. Clients that send nothing are disconnected after a timeout.
 //!
-//! This crate knows nothing about routes or configuration. Every request passes through it, so it is a separate
-//! crate that can be compiled for speed without doing the same for the rest of the server.
+//! This crate knows nothing about routes or configuration. It is a separate crate because every request passes
+//! through it. This allows it to be optimized for speed independently of the rest of the server.
 
 mod client_address;
 mod connections;
@@ -51,16 +51,16 @@ const STREAMS_MAX: u32 = 256;
 const PING_EVERY: Duration = Duration::from_secs(75);
 /// How long in-flight responses have to finish after shutdown begins.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long connections stay open before a restart. Closing them immediately would lose requests that are already
-/// in transit.
+/// How long existing connections stay open after shutdown begins, if another process takes over the sockets.
+/// Closing them immediately would lose requests that are already in transit.
 const HANDOVER_DELAY: Duration = Duration::from_millis(500);
 /// Pause after `accept` fails, for example because file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// Pause while evicted connections are still being closed.
+/// How long to pause accepting when too many evicted connections are still closing.
 const CROWDED_PAUSE: Duration = Duration::from_millis(2);
 /// Interval between checks for connections that have timed out.
 const SWEEP_EVERY: Duration = Duration::from_millis(500);
-/// How long after a rejection the server status continues to report that clients were rejected.
+/// How long the server status keeps reporting a rejected connection, in seconds.
 const HINT_SECONDS: u64 = 300;
 /// Maximum number of concurrent 503 responses at the connection limit. Further connections are closed without a response.
 const REJECTIONS_MAX: usize = 32;
@@ -69,7 +69,7 @@ const REJECTION_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of bytes to read from a rejected request. Some clients read the response only after they have
 /// sent the whole request.
 const REJECTED_BYTES_MAX: usize = 1 << 20;
-/// The body of the 503 response, which is valid in the error formats of both APIs.
+/// The body of the 503 response. It matches the error formats of both the Events API and the REST API.
 const REJECTION_BODY: &str = r#"{"status":"retry later","message":"too many connections are busy; please retry later","errors":["the server has reached its connection limit"],"error":{"message":"Service Unavailable","code":2000,"errors":["the server has reached its connection limit; please retry later"]}}"#;
 
 pub struct Socket {
@@ -80,8 +80,8 @@ pub struct Socket {
 
 pub struct Listener {
     pub sockets: Vec<Socket>,
-    /// Whether the sockets outlive this process. If they do, new connections queue for the next process once this
-    /// process stops accepting them.
+    /// Whether the sockets outlive this process. If they do, connections that arrive after shutdown begins are
+    /// queued for the next process.
     pub has_successor: bool,
     /// Reverse proxies whose `X-Forwarded-For` header is trusted.
     pub trusted_proxies: Vec<Cidr>,
@@ -143,7 +143,8 @@ type Http = auto::Builder<TokioExecutor>;
 impl Listener {
     /// Serves until shutdown, then gives in-flight requests some time to finish.
     ///
-    /// The future is boxed because an `async fn` would be compiled in the caller's crate.
+    /// The future is boxed so that it is compiled in this crate. An `async fn` would be compiled in the caller's
+    /// crate.
     #[inline(never)]
     pub fn run(self) -> BoxFuture<'static, ()> {
         Box::pin(self.run_until_shutdown())

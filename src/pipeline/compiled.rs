@@ -1,7 +1,7 @@
 //! Non-generic wrappers for loading and running the two stages and their jobs.
 //!
-//! Generic and `async` functions are compiled in the crate that calls them. With these wrappers, the binary
-//! contains a single copy of each, optimized for speed.
+//! Generic and `async` functions are compiled in the crate that calls them. These wrappers ensure that the wrapped
+//! functions are compiled only once, in this crate, which is optimized for speed.
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;

@@ -1,12 +1,13 @@
 //! Runs background jobs in small steps at a limited pace, so that they never overload a store.
 //!
-//! Only one step runs at a time across all jobs, and each step is followed by a rest that is a multiple of its
-//! duration. Jobs therefore get a small, fixed share of the store's capacity. They back off when the store slows
-//! down, as measured by the latency of their own steps and of foreground appends, which users wait for. While
-//! foreground appends are struggling, jobs are paused.
+//! Only one step runs at a time across all jobs. Each step is followed by a rest, whose length is a multiple of the
+//! step's duration. Jobs therefore get a small, fixed share of the store's capacity.
 //!
-//! Rounds start at a random phase. A job does not make up for missed rounds: each round starts a fixed time after
-//! the previous one ended.
+//! Jobs back off when the store slows down. This is measured by the latency of their own steps and of foreground
+//! appends, which are the appends that users wait for. While foreground appends are struggling, jobs are paused.
+//!
+//! Each job's first round starts after a random delay. A job does not make up for missed rounds: each round starts
+//! a fixed time after the previous one ended.
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
@@ -43,8 +44,8 @@ pub struct Settings {
     pub rest_max: Duration,
     /// Maximum number of concurrent steps.
     pub concurrency: usize,
-    /// Whether rounds start at a random phase. Otherwise, they are aligned to wall-clock multiples of their
-    /// interval.
+    /// If true, each job's first round starts after a random delay. If false, rounds are aligned to wall-clock
+    /// multiples of their interval.
     pub spread: bool,
 }
 
@@ -127,7 +128,7 @@ pub struct Status {
 /// The status of each job, keyed by name.
 pub type Statuses = BTreeMap<&'static str, Status>;
 
-/// Reads the state of foreground work, which jobs yield to.
+/// A callback that returns the state of the foreground work that jobs yield to.
 pub type ForegroundSource = Arc<dyn Fn() -> Foreground + Send + Sync>;
 
 pub struct Pacer {

@@ -19,8 +19,8 @@ use crate::status::load::Load;
 /// How long the final snapshot may delay the process's exit.
 const LAST_JOB_MAX: Duration = Duration::from_secs(1);
 
-/// Returns the task that runs snapshots, truncation, archiving and expiry, along with the heartbeat's reporter and
-/// the status of every job.
+/// Returns the task that runs the background jobs (snapshots, truncation, archiving and expiry). Also returns a
+/// status reporter for the heartbeat job, and a receiver for the status of every job.
 ///
 /// On SQLite, the task takes a final snapshot after shutdown, which speeds up the next start.
 pub(super) fn background_jobs(
@@ -74,7 +74,7 @@ async fn run_last_job(deps: &purge::Deps<Incidents, Notify>) {
 }
 
 /// Starts a thread that aborts the process if a stage's rules run for too long. On the next start, the crash marker
-/// identifies the inputs that were being decided, and they are retried one at a time.
+/// identifies the inputs that were being decided, and the stage retries those inputs one at a time.
 pub(super) fn start_watchdog(watchdogs: Vec<Watchdog>, env: &ProcessEnv) {
     let clock = Arc::clone(&env.clock);
     let watch = move || loop {

@@ -38,8 +38,8 @@ pub(crate) struct BackupJob {
 }
 
 impl BackupJob {
-    /// Runs the job. It restarts whenever the configuration is reloaded, so that a corrected setting is tried
-    /// immediately.
+    /// Runs the job. The schedule restarts whenever the configuration is reloaded, so that a corrected setting
+    /// takes effect immediately.
     pub(crate) async fn run(mut self) {
         let founded = self.incidents.wait_for(|state| state.account.is_some()).await;
         let Some(founded_at) =
@@ -69,10 +69,11 @@ impl BackupJob {
         let dir_to_list = backup_dir.clone();
         let now = self.clock.now();
         let (own, others) = tokio::task::spawn_blocking(move || dir_to_list.list()).await.unwrap_or_default();
-        // Ignore backups that are dated in the future, which were made while the clock was wrong.
+        // Ignore backups with a date in the future. They were made while the clock was wrong.
         let latest_at = own.into_iter().rfind(|at| *at <= now);
-        // Backups from another installation suggest that this one replaces a lost disk and is waiting to be
-        // restored. Skip the immediate backup, so that the newest backup in the directory is not an empty one.
+        // If the directory holds another installation's backups, this server may have lost its disk and be waiting
+        // for a restore. Skip the immediate backup, so that an empty installation does not become the newest
+        // backup.
         let not_before = (others > 0).then_some(founded_at);
         let mut backups = Backups { latest_at, ..Backups::default() };
         let mut backoff = Backoff::new(RETRY_FIRST, RETRY_MAX);
@@ -168,8 +169,8 @@ impl BackupDir {
         (own, others)
     }
 
-    /// Creates a backup. It gets its final name only after it is verified, and only then are older backups removed.
-    /// This call blocks.
+    /// Creates a backup, blocking until it is done. The backup gets its final name only after it is verified, and
+    /// only then are older backups removed.
     fn add(&self, installation: &Installation, now: Timestamp, keep: usize) -> Result<PathBuf, String> {
         let partial = self.dir.join(format!(".partial-{}", self.suffix));
         let path = self.path(now);

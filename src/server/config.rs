@@ -1,7 +1,7 @@
 //! Parses and validates the server's configuration file.
 //!
-//! An unknown key or an invalid value is always an error, which reports its location and what was expected. The
-//! parser never guesses.
+//! An unknown key or an invalid value is always an error; the parser never guesses. Each error gives the location
+//! of the problem and says what was expected.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -28,7 +28,8 @@ pub struct Config {
     pub listen: SocketAddr,
     /// The base URL for links. If unset, the address that the client connected to is used.
     pub public_url: Option<Url>,
-    /// Overrides the base of `html_url`, for clients that require a particular form of URL.
+    /// Overrides the prefix of the `html_url` field in API responses, for clients that require a particular URL
+    /// format.
     pub html_origin: Option<Url>,
     /// The name of this node. Defaults to the hostname.
     pub node: Option<String>,
@@ -69,7 +70,7 @@ pub struct Smtp {
     pub tls: Option<Tls>,
     pub email_bytes: u64,
     pub connections: u64,
-    /// The rate limit for each integration.
+    /// Maximum number of emails per minute for each integration.
     pub emails_per_minute: u64,
 }
 
@@ -133,16 +134,17 @@ pub struct Limits {
 pub struct Watch {
     /// The age at which work counts as overdue.
     pub late: Duration,
-    /// Number of provider failures within five minutes at which the provider is reported, as long as the failures
-    /// outnumber its successes.
+    /// Number of failures within five minutes at which a provider is reported as failing. The failures must also
+    /// outnumber the provider's successes.
     pub provider_failures: u64,
     /// Maximum clock skew.
     pub clock: Duration,
     /// A web server to use as the clock reference. Defaults to the heartbeat URL.
     pub clock_url: Option<Url>,
-    /// A problem is reported when a store can tolerate at most this many more node failures.
+    /// A problem is reported when the number of further node failures that a store can tolerate drops to this value
+    /// or below.
     pub margin: u32,
-    /// The delay between a problem clearing and its self-monitoring incident being resolved.
+    /// How long after a problem clears its self-monitoring incident is resolved.
     pub resolve_after: Duration,
     /// A URL that is pinged regularly while the server is healthy.
     pub heartbeat: Option<Url>,
@@ -416,7 +418,7 @@ fn node(text: &str) -> Result<String, String> {
     if valid { Ok(text.to_owned()) } else { Err(expected.to_owned()) }
 }
 
-/// Parses a path, which must be absolute because commands can be run from any directory.
+/// Parses an absolute path. Relative paths are rejected, because commands can be run from any directory.
 fn absolute_path(text: &str) -> Result<PathBuf, String> {
     let expected = || "expected a path that starts with `/`".to_owned();
     path(text).ok().filter(|path| path.is_absolute()).ok_or_else(expected)

@@ -57,7 +57,8 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the problem is in the configuration or a file that it references, so that restarting would not help.
+    /// Whether the problem is in the configuration or in a file that it references. Restarting does not fix such a
+    /// problem.
     pub fn is_config_error(&self) -> bool {
         matches!(
             self,

@@ -38,7 +38,7 @@ pub(crate) use stores::{archive_path, journal_path};
 
 use self::config::Config;
 
-/// One thread per stage.
+/// Number of worker threads for the stages, one for each.
 const STAGE_THREADS: usize = 2;
 
 /// Options of `pd serve`.
@@ -46,7 +46,7 @@ const STAGE_THREADS: usize = 2;
 pub struct ServeOptions {
     /// The validated configuration. A listen address on the command line has already replaced `listen`.
     pub config: Config,
-    /// The file that the configuration came from, which is reread on SIGHUP. `None` if there is no such file.
+    /// The path of the configuration file, or `None` if there is no file. The file is reread on SIGHUP.
     pub config_file: Option<PathBuf>,
     /// The data directory, which may not exist yet.
     pub data: PathBuf,

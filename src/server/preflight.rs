@@ -38,7 +38,7 @@ pub fn check(installation: &Installation) -> Result<(), Error> {
             tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(Error::Runtime)?;
         runtime.block_on(async { check_config(&installation.config) })
     };
-    // Use a separate thread, so that only that thread drops its privileges.
+    // Run the check on a separate thread, so that the calling thread keeps its privileges.
     std::thread::scope(|scope| {
         scope.spawn(check).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
@@ -61,8 +61,8 @@ pub(crate) fn check_config(config: &Config) -> Result<(), Error> {
     Ok(())
 }
 
-/// Builds the transports for the notification channels. The HTTP client's build error does not give a cause, so
-/// this function checks for missing root certificates itself.
+/// Builds the transports for the notification channels. When the HTTP client cannot be built, its error gives no
+/// cause, so this function checks whether root certificates are missing.
 pub(crate) fn transports(config: &Config, clock: &SharedClock) -> Result<Transports, Error> {
     Transports::new(&config.deliver, clock).map_err(|error| match Proxy::default().client_builder().build() {
         Ok(_) => error.into(),

@@ -54,7 +54,7 @@ use crate::systemd::sockets::Sockets;
 use crate::systemd::watchdog::Loops;
 use crate::systemd::{self, NotifyState};
 
-/// How long in-flight notifications have to finish during shutdown.
+/// How long shutdown waits for in-flight notifications to finish.
 const SEND_DRAIN: Duration = Duration::from_secs(45);
 /// How long the stages may take to finish their appends.
 const STAGE_DRAIN: Duration = Duration::from_secs(10);
@@ -191,9 +191,9 @@ struct Server {
     serving: CancellationToken,
     /// Stops sending notifications, while the stages keep running.
     sending: CancellationToken,
-    /// Stops the activity recorder, once no more input is being accepted.
+    /// Stops the activity recorder. It is canceled after the server stops accepting input.
     recording: CancellationToken,
-    /// The intake tasks, which exit when all their handles are dropped.
+    /// The intake tasks. Each one exits when all handles to its intake are dropped.
     intakes: JoinSet<()>,
     sends: JoinSet<()>,
     heartbeat: pacer::Reporter,

@@ -1,4 +1,4 @@
-//! Builds the two stages, either with exclusive access to SQLite or sharing a database with other processes.
+//! Builds the two stages. They either have exclusive access to SQLite or share a database with other processes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +32,7 @@ use crate::startup::data_dir::DataDir;
 use crate::status::liveness_file::LivenessFile;
 use crate::status::peers;
 
-/// Handles to the stages, whose tasks have not been started yet.
+/// Handles to the stages, and the stage tasks that have yet to be started.
 pub(super) struct Stages {
     pub(super) incidents: Handle<Incidents>,
     pub(super) notify: Handle<Notify>,
@@ -53,8 +53,8 @@ pub(super) struct Tasks {
     pub(super) updates: updates::Deps,
     /// Sends outage pages.
     pub(super) messenger: Messenger,
-    /// The tasks that are loading the states from SQLite. `None` on a shared store, where each stage loads its
-    /// state when it starts running, and waits for the store as long as necessary.
+    /// The tasks that are loading the stages' states from SQLite, or `None` on a shared store. With a shared store,
+    /// each stage loads its state when it starts running, and waits as long as necessary for the store.
     loading: Option<(Loading<Incidents>, Loading<Notify>)>,
 }
 
@@ -99,7 +99,7 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
         }
     };
     let incidents_settings = settings(&sharing, faults);
-    // Users are waiting for these notifications, so keep the delay between appends to a minimum.
+    // Users are waiting for their notifications, so keep the notify stage's delay between appends to a minimum.
     let notify_settings =
         Settings { append_interval: Duration::from_millis(1), ..settings(&sharing, faults) };
     background::start_watchdog(

@@ -47,8 +47,8 @@ pub(super) fn group(
         labels.push(&raw_alert["labels"]);
     }
     disambiguate_titles(&mut translation.events, &labels);
-    // `status` covers only the alerts that remain after `max_alerts` truncation. Newer versions report on the whole
-    // group in `notification_reason`.
+    // `status` covers only the alerts that remain after `max_alerts` truncation. Newer Alertmanager versions report
+    // the state of the whole group in `notification_reason`.
     let reason = text(&body["notification_reason"]);
     let is_resolved = body["status"] == "resolved" && matches!(&*reason, "" | "all alerts resolved");
     if !is_resolved {
@@ -83,9 +83,10 @@ pub(super) fn time(value: &Value) -> Option<Timestamp> {
     Timestamp::parse(value.as_str()?).filter(|at| *at > Timestamp::EPOCH)
 }
 
-/// Returns the period during which an alert fired, or `None` if its start is unknown. Scripts resolve an alert by
-/// posting it with an arbitrary past end time and no start time. Alertmanager then copies the end to the start, so
-/// equal times count as unknown.
+/// Returns the period during which an alert fired, or `None` if its start is unknown.
+///
+/// The start also counts as unknown if it equals the end. Scripts resolve an alert by posting it with an arbitrary
+/// past end time and no start time, and Alertmanager then copies the end time to the start time.
 pub(super) fn period(start: Option<Timestamp>, end: Option<Timestamp>) -> Option<SourceOrder> {
     Some(SourceOrder::Period { start: start?, end }).filter(|_| start != end)
 }
@@ -93,7 +94,8 @@ pub(super) fn period(start: Option<Timestamp>, end: Option<Timestamp>) -> Option
 fn alert(alert: &Value, client: &'static str) -> NewEvent {
     let labels = &alert["labels"];
     let annotations = &alert["annotations"];
-    // Old versions send no fingerprint. The fingerprint is derived from the labels, so use the labels instead.
+    // Old Alertmanager versions send no fingerprint. A fingerprint is derived from the labels, so the labels work
+    // just as well as a key.
     let key = Some(text(&alert["fingerprint"]))
         .filter(|fingerprint| !fingerprint.is_empty())
         .unwrap_or_else(|| labels.to_string());
@@ -123,7 +125,8 @@ fn alert(alert: &Value, client: &'static str) -> NewEvent {
     .ordered(period(time(&alert["startsAt"]), end))
 }
 
-/// Builds a title that names the affected system, because an SMS contains little more than the title.
+/// Builds a title that names the affected system. An SMS contains little more than the title, so the name has to
+/// appear there.
 pub(super) fn title(summary: &str, rule: &str, source: &str) -> String {
     let host = source.rsplit_once(':').map_or(source, |(host, _)| host);
     match (summary, source) {

@@ -21,7 +21,8 @@ const CLIENT: &str = "CloudWatch";
 /// The maximum subject length that SNS accepts.
 const SUBJECT_CHARS_MAX: usize = 100;
 
-/// Matches the prefix of Alertmanager's and Grafana's default subjects. The group's labels follow it.
+/// Matches the prefix of Alertmanager's and Grafana's default subjects. The rest of the subject lists the alert
+/// group's labels.
 static STATE_IN_SUBJECT: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"^\[(RESOLVED|FIRING:[0-9]+(?:, RESOLVED:[0-9]+)?)\] *").expect("a valid pattern")
 });
@@ -166,8 +167,8 @@ fn eventbridge_alarm(body: &Value) -> Option<Translation> {
     Some(state_change(event, name, &state))
 }
 
-/// Translates an alarm state change. Missing data opens a separate alert, so that someone who has acknowledged the
-/// missing data is still paged when the alarm itself fires.
+/// Translates an alarm state change. A "no data" state opens a separate alert, so that someone who has acknowledged
+/// that alert is still paged when the alarm itself fires.
 fn state_change(mut event: NewEvent, name: &str, state: &str) -> Translation {
     let order = Timestamp::parse(&event.timestamp).map(SourceOrder::Changed);
     let region = event.key.strip_prefix("arn:aws:cloudwatch:").and_then(|rest| rest.split(':').next());

@@ -1,4 +1,4 @@
-//! Translates Datadog's webhook, whose payload template the user has to configure.
+//! Translates Datadog's webhook. The user has to configure the payload template in Datadog.
 
 use pd_domain::event::Severity;
 use pd_domain::event::source_order::SourceOrder;

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use crate::events_v2::lenient;
 
-/// Maximum total size of the events in one request, which must fit into one journal entry.
+/// Maximum total size of the events in one request. All of them must fit into one journal entry.
 pub(super) const REQUEST_BYTES_MAX: usize = 900 << 10;
 /// An upper bound on the size of the metadata that the intake stores with each event.
 const HEAD_BYTES: usize = 300;
@@ -71,7 +71,7 @@ impl NewEvent {
         self
     }
 
-    /// Marks the event as updating the title of an existing alert. Use this if the summary describes the current
+    /// Makes the event update the title of an existing alert. Use this if the summary describes the alert's current
     /// state.
     pub(super) fn updating_title(mut self) -> Self {
         self.event_options.updates_title = true;

@@ -33,8 +33,8 @@ pub(super) fn from_common_fields(item: &Value) -> NewEvent {
 
 /// Fills in a missing key and shortens the summary to its first line.
 ///
-/// A missing key is derived from the source and the text, so that identical events are deduplicated. It covers the
-/// whole text, because many different messages have the same first line.
+/// A missing key is derived from the source and the text, so that identical events are deduplicated. The key uses
+/// the whole text, because many different messages have the same first line.
 pub(super) fn finish(mut event: NewEvent) -> NewEvent {
     if event.key.is_empty() && (!event.summary.is_empty() || event.action != EventAction::Trigger) {
         event.key = lenient::dedup_key(&format!("{}/{}", event.source, event.summary)).to_string();

@@ -41,7 +41,8 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
     Some(translation.about(about.trim()))
 }
 
-/// Returns the event's ordering key. Runs and deployments may finish in a different order than they started.
+/// Returns the event's ordering key. The key is needed because runs and deployments do not always finish in the
+/// order in which they started.
 fn order(number: &Value, step: &Value) -> Option<SourceOrder> {
     Some(SourceOrder::Numbered(number.as_u64()?, step.as_u64().unwrap_or(1)))
 }

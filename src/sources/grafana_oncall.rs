@@ -44,7 +44,8 @@ fn is_ok(body: &Value) -> bool {
     text(&body["state"]).eq_ignore_ascii_case("ok")
 }
 
-/// Builds an event whose details are the whole payload, because imported routes match against it.
+/// Builds an event that has the whole payload as its details. Imported routes need the payload, because they match
+/// on its fields.
 fn event(client: &'static str, body: &Value, is_resolved: bool, key: String) -> NewEvent {
     let titles = ["title", "summary", "subject", "message", "ruleName", "id"].map(|name| &body[name]);
     let title = first_text(titles.into_iter().chain([&body["labels"]["alertname"]]));
@@ -95,9 +96,9 @@ fn group(body: &Value) -> Option<NewEvent> {
 
 /// Translates a rule notification from Grafana before version 9, or a single alert from a later version.
 ///
-/// Grafana OnCall groups the newer alerts by name, and resolves a group when its last alert resolves. In `pd`,
-/// alerts that shared a key would all be closed by the first resolve event, so they are keyed by their labels
-/// instead.
+/// Grafana OnCall groups alerts from later versions by name, and resolves a group when its last alert resolves. In
+/// `pd`, the first resolve event would close every alert with the same key, so these alerts are keyed by their
+/// labels instead.
 fn legacy_grafana(body: &Value) -> NewEvent {
     let key = match (text(&body["ruleName"]), body.get("labels")) {
         (rule, _) if !rule.is_empty() => rule,

@@ -1,8 +1,8 @@
 //! Parses payloads from alert sources. [`events_v2`] is the native format. Every other source has a pure translator
 //! that turns its payload into a [`Translation`]. The HTTP endpoints are in `pd_api::inbound`.
 //!
-//! An alert is never rejected over a minor detail. A payload that does not have the format its integration expects
-//! is parsed as a generic webhook. Only explicit information from the source merges, resolves or drops an alert.
+//! An alert is never rejected over a minor detail. If a payload is not in the format that its integration expects,
+//! it is parsed as a generic webhook. Only explicit information from the source merges, resolves or drops an alert.
 //!
 //! This crate does not depend on the store or the REST API, and does not decide what happens to an event.
 
@@ -69,8 +69,8 @@ impl Translator {
         self.webhook_within(kind, body, &mut Budget::default())
     }
 
-    /// Translates a list of alerts that is so long that `json::parse_any` would treat it as plain text. Returns
-    /// `None` for any other payload.
+    /// Translates a payload whose list of alerts is too long for `json::parse_any` to parse as JSON. Returns `None`
+    /// for any other payload.
     pub fn long_webhook(
         &self,
         kind: IntegrationKind,
@@ -134,7 +134,7 @@ impl Translator {
         known.unwrap_or_else(|| generic::translate(body))
     }
 
-    /// Translates an email. Returns the event and whether it should join any open incident.
+    /// Translates an email. Returns the event, and whether the event should join an open incident if there is one.
     ///
     /// # Errors
     /// Returns the reason if the email is discarded.

@@ -6,11 +6,11 @@ use serde_json::value::RawValue;
 
 use crate::events_v2::lenient::{self, VALUES_MAX};
 
-/// The target size of each part, in bytes of list items. Every JSON value takes at least two bytes, so limiting the
-/// size also limits the number of values.
+/// The target size of the list items in each part, in bytes. Every JSON value takes at least two bytes, so limiting
+/// the size also limits the number of values.
 const PART_BYTES: usize = 2 * VALUES_MAX;
-/// Maximum size of the fields that surround the list, which are copied into every part. Fields beyond the limit are
-/// dropped.
+/// Maximum total size of the payload's fields other than the list. These fields are copied into every part. Fields
+/// beyond the limit are dropped.
 const ENVELOPE_BYTES_MAX: usize = 64 << 10;
 
 pub(super) struct LongList<'a> {

@@ -1,4 +1,4 @@
-//! Tests for the message types of each alert source: how they are deduplicated, ordered and titled.
+//! Tests how the different messages from each alert source are deduplicated, ordered and titled.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use pd_base::time::Timestamp;

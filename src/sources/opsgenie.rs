@@ -16,8 +16,8 @@ use super::NewEvent;
 use super::json::{first_text, items, text};
 use crate::events_v2::lenient;
 
-/// The severity for each Opsgenie priority. P3 is the default priority, so it maps to a severity that pages even if
-/// urgency is based on severity.
+/// The severity for each Opsgenie priority. P3 is Opsgenie's default, so it maps to `Error`, which pages even on a
+/// service that derives urgency from severity.
 pub const PRIORITIES: [(&str, Severity); 5] = [
     ("P1", Severity::Critical),
     ("P2", Severity::Error),
@@ -31,7 +31,7 @@ pub const OWN_FIELDS: [&str; 5] = ["description", "tags", "actions", "alias", "p
 pub const DETAIL_PREFIX: &str = "details.";
 
 pub const DEFAULT_PRIORITY: &str = "P3";
-/// The name of the custom detail that lists an alert's teams, if it has several.
+/// The name of the custom detail that lists an alert's teams when the alert has more than one.
 pub const TEAMS_DETAIL: &str = "opsgenie_teams";
 const NOTE_CHARS_MAX: usize = 25_000;
 

@@ -16,8 +16,8 @@ const CHANGE_DETAILS_MAX: usize = 2_000;
 const CHANGE_LINKS_MAX: usize = 3;
 const URL_BYTES_MAX: usize = 1_000;
 
-/// Converts an Events API v1 event to v2. Fields that v1 lacks get defaults here, so that the v2 parser does not
-/// report them as missing values that it had to assume.
+/// Converts an Events API v1 event to v2. Fields that v1 lacks get their defaults here. Otherwise the v2 parser
+/// would report each of them as an assumed value.
 pub fn from_v1(old: &Value) -> Value {
     let details = &old["details"];
     let contexts = |kind: &str| {
@@ -72,8 +72,8 @@ pub fn nagios(form: &Value) -> Result<NewEvent, String> {
     }
     let (summary, key) = match action {
         Some(_) => (format!("{status}: {output}"), key),
-        // A notice gets no dedup key. If it shared the problem's key, acknowledging the notice would suppress the
-        // next page for the problem.
+        // A notice, such as a custom notification, gets no dedup key. If it shared the problem's key, acknowledging
+        // the notice would suppress the next page for the problem.
         None => (
             format!(
                 "Notice ({kind}): {status}: {}",

@@ -27,7 +27,7 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
             )
         }]));
     }
-    // Subscribing to resolved issues makes Sentry report every new issue as well. Ignore those reports, because
+    // A webhook that subscribes to resolved issues also receives every new issue. Ignore the new issues, because
     // only Sentry's alert rules should page.
     let issue = data.get("event").or(data.get("issue"));
     let Some(issue) = issue.filter(|_| matches!(action, "triggered" | "resolved" | "ignored" | "archived"))

@@ -9,7 +9,7 @@ use http::HeaderMap;
 use pd_base::time::Timestamp;
 
 const HEADERS: [&str; 3] = ["x-grafana-alerting-signature", "sentry-hook-signature", "x-hub-signature-256"];
-/// The header for the timestamp that Grafana also signs, if the user configures it to.
+/// The header that carries a timestamp. Grafana can be configured to include this timestamp in the signature.
 pub(super) const TIME_HEADER: &str = "X-Grafana-Alerting-Timestamp";
 const AGE_MAX: Duration = Duration::from_secs(5 * 60);
 

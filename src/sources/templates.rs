@@ -16,7 +16,7 @@ use crate::events_v2::lenient;
 
 /// Maximum number of bytes that templates may read across all alerts in one request.
 const READ_BYTES_MAX: usize = 16 << 20;
-/// The fixed cost of evaluating an expression, in bytes, in addition to the data that it reads.
+/// The number of bytes charged for evaluating an expression, on top of the data that the expression reads.
 const EVALUATION_BYTES: usize = 100;
 
 /// Matches `event` or `group`, followed by a path of field names.
@@ -124,8 +124,8 @@ impl Templates {
         if alerts.is_empty() { translation.or_ignored() } else { translation }
     }
 
-    /// Builds the event for one alert, or returns `None` if the alert is ignored. An expression that fails is
-    /// skipped and its error is reported in the details, so a broken condition cannot suppress an alert.
+    /// Builds the event for one alert, or returns `None` if the alert is ignored. If an expression fails, it is
+    /// skipped and its error is reported in the details. A broken condition therefore cannot suppress an alert.
     fn event(&self, item: &Value, fields: &Fields) -> Option<NewEvent> {
         let mut event = from_common_fields(item);
         let mut errors = Vec::new();
@@ -146,7 +146,7 @@ impl Templates {
         }
         let mut render = |field_template: &Template| {
             let text = field_template.render(fields).map_err(|error| errors.push(error)).ok()?;
-            // `null` is rendered as `none`.
+            // Templates render `null` as `none`, so treat that text as a missing value.
             Some(text.trim().to_owned())
                 .filter(|rendered| !rendered.is_empty() && !rendered.eq_ignore_ascii_case("none"))
         };

@@ -64,7 +64,7 @@ pub(super) fn translator(settings: &str) -> Result<Translator, String> {
     Translator::new(&toml::from_str(settings).unwrap())
 }
 
-/// Translates `body` using the integration kind or the example settings file called `name`. If neither exists, the
+/// Translates `body`. `name` is an integration kind or the name of an example settings file. If it is neither, the
 /// alert source is detected automatically.
 pub(super) fn translate(name: &str, body: &str) -> Translation {
     let translator = translator(&file(&format!("docs/senders/{name}.toml")).unwrap_or_default()).unwrap();
@@ -158,7 +158,7 @@ fn unrecognized_payload_still_becomes_an_alert() {
 }
 
 #[test]
-fn template_is_rendered_per_alert_and_errors_are_reported() {
+fn template_errors_are_reported_for_each_alert_separately() {
     let settings = "[templates]\neach = 'a.list'\nsummary = '{{ group.t }}: {{ event.n }}'\nignore_if = 'event.n + 1 == 3'";
     let body = json!({"t": "disk", "a": {"list": [{"n": 1}, {"n": 2}, {"n": "x"}]}});
     let events = translator(settings).unwrap().webhook(IntegrationKind::Webhook, &body).events;

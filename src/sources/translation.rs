@@ -6,7 +6,8 @@ use pd_domain::event::{EventAction, Severity};
 
 use super::event::{NewEvent, encode_all};
 
-/// Maximum number of events per request. More would not fit into one journal entry, however short they are.
+/// Maximum number of events per request. Any more would not fit into one journal entry, no matter how short the
+/// events are.
 const EVENTS_MAX: usize = 2_500;
 
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -107,7 +108,7 @@ impl Translation {
     }
 
     /// Keeps only the events that fit into one journal entry, and returns their encoded bodies. If any triggers are
-    /// omitted, one overflow alert is added to represent them. The overflow alert is resolved when their group
+    /// omitted, one overflow alert is added to represent them. The overflow alert is resolved when the alert group
     /// resolves.
     pub fn encode(&mut self) -> Vec<Vec<u8>> {
         let mut bodies = encode_all(&self.events);

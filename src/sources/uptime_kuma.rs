@@ -1,4 +1,4 @@
-//! Translates Uptime Kuma's webhook, which carries either a monitor with its latest check or only a message.
+//! Translates Uptime Kuma's webhook. The payload holds either a monitor and its latest check, or just a message.
 
 use pd_base::time::Timestamp;
 use pd_domain::event::Severity;

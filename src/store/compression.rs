@@ -9,15 +9,16 @@ use zstd::bulk::{Compressor, Decompressor};
 const PLAIN: u8 = 0;
 const ZSTD: u8 = 1;
 
-/// The zstd compression level, which is fast enough for any ingest rate. Events in a batch are so similar that even
-/// this low level removes most of the redundancy.
+/// The zstd compression level. It is low enough to keep up with any ingest rate. Events in a batch are so similar
+/// that even this level removes most of the redundancy.
 const LEVEL: i32 = 1;
 
 /// Bodies shorter than this are stored uncompressed.
 const PACKED_MIN: usize = 128;
 
 thread_local! {
-    // Reused, because creating a zstd context takes longer than processing a small batch of events.
+    // The contexts are reused, because creating a zstd context takes longer than processing a small batch of
+    // events.
     static COMPRESSOR: RefCell<Compressor<'static>> = RefCell::default();
     static DECOMPRESSOR: RefCell<Decompressor<'static>> = RefCell::default();
 }

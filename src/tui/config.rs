@@ -21,7 +21,7 @@ use pd_base::encoding;
 use super::keys::{Action, Key, Keymap};
 use super::theme::ThemeName;
 
-/// The settings from the configuration file. A field is `None` if it is unset, in which case the caller picks the
+/// The settings from the configuration file. A setting that the file omits is `None`, and the caller picks its
 /// default.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct File {

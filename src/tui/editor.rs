@@ -16,7 +16,7 @@ use super::model::action_queue::Target;
 
 /// Maximum size of a note in bytes.
 const NOTE_MAX: u64 = 25_000;
-/// Everything from this line on is removed from the note.
+/// The marker line in the note file. This line and everything after it are removed from the note.
 const SCISSORS_LINE: &str = "# ---- write your note above; everything below this line is ignored ----";
 
 /// A running editor process in which the user writes a note.
@@ -122,7 +122,7 @@ async fn launch_browser(
         .spawn();
     let name = super::text::clean(browser);
     let mut child = spawned.map_err(|error| format!("cannot start {name}: {error}"))?;
-    // If the browser keeps running, the runtime reaps it when it exits.
+    // If the browser outlives this wait, the runtime reaps the process once it exits.
     match within(clock, limit, child.wait()).await {
         None => Ok(()),
         Some(Ok(status)) if status.success() => Ok(()),

@@ -1,4 +1,4 @@
-//! A Gantt chart of shifts, for the terminal UI and `pd schedule show`. It can be read without color.
+//! A Gantt chart of shifts, used by the terminal UI and `pd schedule show`. The chart is legible without color.
 
 use std::ops::Range;
 
@@ -76,7 +76,7 @@ impl Chart<'_> {
         u16::try_from(column).unwrap_or(self.columns).min(self.columns)
     }
 
-    /// Returns the column for the current time, or `None` if it is outside the chart.
+    /// Returns the column for `now`, or `None` if that time is outside the chart.
     pub fn column_of_now(&self, now: Timestamp) -> Option<u16> {
         let is_visible = self.window.from <= now && now < self.window.until && self.columns > 0;
         is_visible.then(|| self.column(now).min(self.columns - 1))

@@ -1,5 +1,5 @@
 //! The key binding table, which lists every action with its keys and labels. The footer, help, command palette,
-//! configuration and manual are all generated from it.
+//! configuration and manual are all generated from this table.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -118,7 +118,7 @@ pub(crate) struct KeyBinding {
     pub group: Group,
     /// The default keys, separated by spaces. The configuration can override them.
     pub keys: &'static str,
-    /// The label in the footer, or empty if the action is not shown there.
+    /// The action's label in the footer, or an empty string if the footer does not show the action.
     pub short: &'static str,
     pub help: &'static str,
 }
@@ -248,7 +248,8 @@ impl Key {
     pub fn from_event(event: &KeyEvent) -> Self {
         let has = |modifier| event.modifiers.contains(modifier);
         let code = match event.code {
-            // Some terminals send the lowercase letter with Shift, and others send the capital letter.
+            // For a capital letter, some terminals send the lowercase letter plus Shift, and others send the
+            // capital itself.
             KeyCode::Char(c) if has(KeyModifiers::SHIFT) && c.is_lowercase() => {
                 KeyCode::Char(c.to_uppercase().next().unwrap_or(c))
             }
@@ -370,7 +371,7 @@ impl Keymap {
         keys
     }
 
-    /// Returns the primary key binding for `action`, which is shown where there is room for only one key.
+    /// Returns the primary key binding for `action`. This is the binding to show when there is room for only one.
     pub fn first(&self, action: Action) -> Option<String> {
         self.keys(action).into_iter().next()
     }
@@ -450,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn key_events_and_names_are_normalized() {
+    fn key_events_are_normalized_to_canonical_names() {
         let pressed = |code, modifiers| Key::from_event(&KeyEvent::new(code, modifiers)).to_string();
         assert_eq!(pressed(KeyCode::Char('a'), KeyModifiers::NONE), "a");
         assert_eq!(pressed(KeyCode::Char('A'), KeyModifiers::SHIFT), "A");

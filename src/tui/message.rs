@@ -21,7 +21,8 @@ use super::model::{Incident, StoryLine};
 /// Input for the model.
 #[derive(Clone, Debug)]
 pub enum Message {
-    /// The current time. Sent before other messages, and once per second.
+    /// The current time. The event loop sends a tick before each frame and whenever it wakes up, which is at least
+    /// once per second.
     Tick(Timestamp),
     Key(KeyEvent),
     Paste(String),
@@ -67,8 +68,8 @@ pub enum Message {
         purpose: TextPurpose,
         hint: Hint,
     },
-    /// Shifts and policies for the on-call screen. On failure, holds the reason and the delay before the next
-    /// attempt.
+    /// Shifts and policies for the on-call screen. If loading failed, `result` holds the reason and the delay
+    /// before the next attempt.
     OnCallData {
         window: TimeRange,
         result: Result<OnCallResponse, (String, Duration)>,
@@ -140,7 +141,7 @@ pub enum Receipt {
     },
 }
 
-/// Information that the user should see before submitting a prompt.
+/// Information that is shown in a text prompt, so that the user sees it before submitting.
 #[derive(Clone, Debug)]
 pub enum Hint {
     /// The recipients that a status update would reach.

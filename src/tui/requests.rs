@@ -75,8 +75,8 @@ pub(super) async fn postmortem(client: Client, number: u64, id: String, zone: St
     Message::Postmortem { number, result }
 }
 
-/// Loads recently resolved incidents. They must be fetched separately, because the change stream reports only
-/// incidents that are resolved while it is connected.
+/// Loads recently resolved incidents. They must be fetched separately, because the change stream reports only those
+/// incidents that are resolved while the client is connected.
 pub(super) async fn recently_resolved(client: Client) -> Message {
     let request = endpoints::LIST_INCIDENTS
         .call()

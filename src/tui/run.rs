@@ -1,5 +1,5 @@
-//! The event loop, which waits for key presses, server messages and timers, and executes the model's commands. It
-//! is the only part of the UI that waits on I/O.
+//! The event loop, which is the only part of the UI that waits on I/O. It waits for key presses, server messages
+//! and timers, and executes the model's commands.
 
 use std::io;
 use std::path::Path;
@@ -307,7 +307,7 @@ impl EventLoop {
 
     /// Hands the terminal over to the editor.
     fn open_editor(&mut self, targets: Vec<Target>, about: &str) {
-        // Stop reading keys, so that they are not stolen from the editor.
+        // Stop reading the keyboard, so that the UI does not steal key presses from the editor.
         self.keys = None;
         self.terminal.release();
         match editor::NoteEditor::open(targets, about) {

@@ -1,4 +1,4 @@
-//! Tails the file to which `pd demo` appends its narration (the "story"), one line at a time.
+//! Tails the file that holds the narration of `pd demo` (the "story"). The demo appends one line at a time.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! Test helpers for simulating key presses and reading screen rows. The tests for the command-line prompts also use
-//! them.
+//! these helpers.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};

@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn wrap_breaks_at_spaces_and_splits_long_words() {
+    fn wrap_splits_a_word_only_if_it_is_too_long() {
         assert_eq!(wrap("one two three", 7), ["one two", "three"]);
         assert_eq!(wrap("abcdefgh ij", 3), ["abc", "def", "gh", "ij"]);
         assert_eq!(wrap("漢字漢", 4), ["漢字", "漢"]);

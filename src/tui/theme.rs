@@ -58,7 +58,7 @@ pub struct Theme {
     /// The badge that shows the context name.
     pub badge: Style,
     pub key: Style,
-    /// The row under the cursor. Applied on top of the row's own style.
+    /// The row under the cursor. This style is applied on top of the row's own style.
     pub cursor: Style,
     /// The row under the cursor while another pane has the focus.
     pub cursor_unfocused: Style,
@@ -69,9 +69,9 @@ pub struct Theme {
     pub held: Style,
     pub high: Style,
     pub low: Style,
-    /// P1 to P5.
+    /// The styles for priorities P1 to P5.
     pub priorities: [Style; 5],
-    /// For banners: offline, read-only, token rejected.
+    /// The offline, read-only and "token rejected" banners.
     pub banner: Style,
     pub good: Style,
     pub bad: Style,

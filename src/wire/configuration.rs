@@ -65,9 +65,10 @@ impl Configuration {
     }
 }
 
-/// Returns the object kinds that a file can contain, in the order in which `pd apply` applies them. Each is paired
-/// with the field that identifies an object, or with `None` if the whole list is treated as one object because its
-/// order matters.
+/// Returns the object kinds that a file can contain, in the order in which `pd apply` applies them.
+///
+/// Each kind is paired with the field that identifies its objects. The field is `None` if the order of the objects
+/// matters, in which case the whole list is treated as one object.
 pub fn kinds() -> impl DoubleEndedIterator<Item = (Kind, Option<&'static str>)> {
     Kind::ALL.iter().filter_map(|kind| {
         let field = match kind {

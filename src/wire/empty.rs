@@ -55,7 +55,8 @@ pub(crate) fn reference<'de, D: Deserializer<'de>, T: DeserializeOwned>(
     parse_unless(is_empty_reference(&value), &value)
 }
 
-/// Treats a reference without an ID as omitted, but keeps null, which removes the reference.
+/// Treats a reference without an ID as omitted. An explicit null is preserved, because it means "remove the
+/// reference".
 pub(crate) fn nullable_reference<'de, D: Deserializer<'de>, T: DeserializeOwned>(
     deserializer: D,
 ) -> Result<Option<T>, D::Error> {
@@ -63,7 +64,8 @@ pub(crate) fn nullable_reference<'de, D: Deserializer<'de>, T: DeserializeOwned>
     parse_unless(!value.is_null() && is_empty_reference(&value), &value)
 }
 
-/// Treats a list of references that all lack an ID as omitted, but keeps `[]`, which clears the list.
+/// Treats a list as omitted if none of its references has an ID. An explicit `[]` is preserved, because it means
+/// "clear the list".
 pub(crate) fn references<'de, D: Deserializer<'de>, T: DeserializeOwned>(
     deserializer: D,
 ) -> Result<Option<T>, D::Error> {

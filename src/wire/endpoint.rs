@@ -18,7 +18,7 @@ use crate::param::Param;
 use crate::rest::envelope::{Named, One};
 use crate::rest::error::ApiError;
 
-/// The total compute time allowed for a slow request.
+/// The default limit on the total compute time of a slow request.
 pub const COMPUTE_BUDGET: Duration = Duration::from_secs(20);
 
 const SIGN_IN_BYTES_MAX: usize = 4 << 10;
@@ -66,8 +66,8 @@ pub struct Route {
     pub body_limit: BodyLimit,
     /// The key of the request's envelope, if clients may omit the envelope.
     pub optional_envelope: Option<&'static str>,
-    /// The compute time allowed for a slow request, which runs off the intake threads. `None` if the request is
-    /// always fast.
+    /// The compute time limit for a slow request, or `None` if the request is always fast. Slow requests run off
+    /// the intake threads.
     pub budget: Option<Duration>,
     /// The status code on success. 200 becomes 204 if the response has no body.
     pub status: u16,
@@ -82,7 +82,7 @@ pub enum BodyLimit {
     /// For sign-in forms, which anyone can submit.
     SignIn,
     Small,
-    /// For objects with long lists or text fields, which clients send back in full.
+    /// For objects with long lists or text fields. Clients send such an object back in full when they update it.
     Document,
     /// For configuration files, calendars and emails.
     File,
@@ -99,7 +99,7 @@ impl BodyLimit {
     }
 }
 
-/// A self-service exception to an endpoint's access level. The string describes it in
+/// A self-service exception to an endpoint's access level. The string is the description shown in
 /// `docs/reference/permissions.md`.
 #[derive(Clone, Copy, Debug)]
 pub enum SelfService {
@@ -151,7 +151,7 @@ pub const fn extension<P, B: JsonSchema, R: JsonSchema>(
     endpoint
 }
 
-/// Declares a route without a summary, which is therefore omitted from the OpenAPI document.
+/// Declares a route that is omitted from the OpenAPI document. The route has no summary.
 pub const fn undocumented(method: &'static str, path: &'static str, access: Access) -> Endpoint<(), (), ()> {
     let mut endpoint = standard("GET /", access, "");
     endpoint.route.method = method;
@@ -203,7 +203,7 @@ impl<P, B, R> Endpoint<P, B, R> {
 }
 
 impl<P, T: Named, R> Endpoint<P, One<T>, R> {
-    /// Also accepts the object without its envelope, as `go-pagerduty` sends it.
+    /// Also accepts the object without its envelope, which is how `go-pagerduty` sends it.
     pub const fn optional_envelope(self) -> Self {
         Self::from_route(Route { optional_envelope: Some(T::ONE), ..self.route })
     }
@@ -286,7 +286,7 @@ impl<R> Call<R> {
         Self { route, path, query: Vec::new(), body, key: None, response: PhantomData }
     }
 
-    /// Adds a query parameter, which the endpoint must declare.
+    /// Adds a query parameter. The endpoint must declare the parameter.
     #[must_use]
     pub fn with(mut self, param: Param, value: impl ToString) -> Self {
         debug_assert!(

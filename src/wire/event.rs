@@ -211,7 +211,7 @@ impl EventResponse {
         }
     }
 
-    /// The 400 response for an invalid event, which should not be retried.
+    /// The 400 response for an invalid event. The client should not retry.
     pub fn invalid(errors: Vec<String>) -> Self {
         Self::rejected("invalid event", "Event object is invalid", errors)
     }
@@ -244,7 +244,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parsing_borrows_strings_and_keeps_custom_details_verbatim() {
+    fn parsed_event_borrows_strings_and_custom_details_from_body() {
         let body = r#"{"routing_key":"k","event_action":"trigger","dedup_key":17,"service_key":null,"links":[{"href":"h","text":""}],
             "payload":{"summary":"a \u00fc","source":"db","severity":"info","group":null,"custom_details":{"a": [1, "x"]}}}"#;
         let event: Enqueue<'_> = serde_json::from_str(body).unwrap();

@@ -19,12 +19,11 @@ pub const BACKLOG_AGE: Duration = Duration::from_secs(5);
 /// A server whose last report is older than this is considered down. Servers report four times per minute.
 const REPORT_AGE_MAX: Duration = Duration::from_secs(60);
 
-/// The header that marks a response from a server that could not check the store for newer data. Its value is the
-/// data's age in seconds.
+/// The response header that a server sets when it could not check the store for newer data. The value is the age of
+/// the returned data, in seconds.
 pub const STALE_HEADER: &str = "pd-stale-seconds";
 
-/// The header that marks the response to an event that is stored only in the server's outage buffer so far. Its
-/// value is `true`.
+/// The response header that a server sets to `true` when the event is so far stored only in its outage buffer.
 pub const BUFFERED_HEADER: &str = "pd-buffered";
 
 /// The result of `GET /health`, which reports whether the server can page.
@@ -332,7 +331,8 @@ impl Status {
     }
 }
 
-/// Returns an error message that lists the servers that cannot read a storage format, or `None` if all of them can.
+/// Checks that every running server can read the given storage format. Returns an error message listing the servers
+/// that cannot, or `None` if there are no such servers.
 pub fn upgrade_blocker(format: u16, reports: &[ProcessReport], now: Timestamp) -> Option<String> {
     let outdated = running(reports, now).filter(|process| process.newest_format.max(1) < format);
     let nodes: Vec<String> =
@@ -347,8 +347,8 @@ pub fn upgrade_blocker(format: u16, reports: &[ProcessReport], now: Timestamp) -
     ))
 }
 
-/// Returns the servers that may still be running. The cutoff is generous because a format upgrade cannot be undone,
-/// so a live server must not be overlooked.
+/// Returns the servers that may still be running, meaning those that reported in the last ten minutes. The cutoff
+/// is deliberately generous: a format upgrade cannot be undone, so it must not overlook a live server.
 fn running(reports: &[ProcessReport], now: Timestamp) -> impl Iterator<Item = &Process> {
     reports
         .iter()

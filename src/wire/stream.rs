@@ -1,7 +1,7 @@
 //! `GET /stream`, which streams changes as server-sent events. This is a `pd` extension to the PagerDuty API.
 //!
-//! A connection starts with [`Hello`]. Unless it resumes an earlier connection, the server then sends the current
-//! state (one event per open incident). `synced` comes next, followed by live changes.
+//! A connection starts with [`Hello`]. If the client is not resuming an earlier connection, the server then sends
+//! the current state (one event per open incident). `synced` comes next, followed by live changes.
 //!
 //! Each event is self-contained and replaces the client's copy of the object with the same ID. An event's SSE `id`
 //! is a checkpoint: everything up to that point has been sent. To resume, a client passes that `id` as

@@ -1,8 +1,8 @@
 //! Leniently deserializes responses from any server, including PagerDuty and older or newer releases of `pd`.
 //!
 //! Requests use the same types but are parsed strictly, so the leniency lives in the deserializer rather than in
-//! the types. The exception is a struct with `#[serde(flatten)]`, which does not pass its field names to the
-//! deserializer and therefore needs `#[serde(default)]`.
+//! the types. There is one exception: a struct that uses `#[serde(flatten)]` also needs `#[serde(default)]`,
+//! because it does not pass its field names to the deserializer.
 
 use std::fmt;
 
@@ -21,9 +21,10 @@ pub fn read<T: DeserializeOwned>(json: &Value) -> Result<T, Error> {
     T::deserialize(Reader(json))
 }
 
-/// Deserializes a field leniently, falling back to its default. Use this for a flattened field, which bypasses
-/// [`read`]. Also use it for a field that shares its enums with requests, because those enums reject unknown
-/// values.
+/// Deserializes a field leniently, falling back to its default.
+///
+/// Use this for flattened fields, because they bypass [`read`]. Also use it for fields that contain an enum that
+/// requests also use, because such an enum rejects unknown values.
 pub(crate) fn or_default<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(
     deserializer: D,
 ) -> Result<T, D::Error> {

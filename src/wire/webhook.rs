@@ -28,8 +28,8 @@ pub struct Event {
     pub occurred_at: String,
     /// Who or what caused the event.
     pub agent: Option<Reference>,
-    /// The client that sent the event, if it provided its name. Otherwise the field is serialized as null, because
-    /// receivers expect it to be present.
+    /// The client that sent the event, if it identified itself. `None` is serialized as null, because receivers
+    /// expect the field to be present.
     pub client: Option<Client>,
     pub data: Data,
 }
@@ -55,7 +55,8 @@ pub struct Responder {
     pub kind: String,
     pub incident: Reference,
     pub user: Reference,
-    /// Always null, because a request to an escalation policy is sent to the policy's on-call users.
+    /// Always null. A request that is addressed to an escalation policy goes to the policy's on-call users, so it
+    /// is reported per user.
     pub escalation_policy: Option<Reference>,
     pub message: String,
     /// `pending`, `joined` or `declined`.
@@ -108,7 +109,7 @@ pub struct Client {
 /// An incident, with fewer fields than in the REST API.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Incident {
-    /// `Q` followed by 13 characters.
+    /// The incident ID, which is `Q` followed by 13 characters.
     pub id: String,
     /// Always `incident`.
     #[serde(rename = "type")]
@@ -125,7 +126,7 @@ pub struct Incident {
     pub incident_key: Option<String>,
     /// When the incident was created, in ISO 8601 format with second precision.
     pub created_at: String,
-    /// A single line of text.
+    /// The incident's title. It never contains a line break.
     pub title: String,
     pub service: Reference,
     pub assignees: Vec<Reference>,
@@ -150,7 +151,7 @@ pub struct IncidentBody {
     /// Always `incident_body`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Multi-line text.
+    /// The incident's details, as multi-line text.
     pub details: String,
 }
 

@@ -28,7 +28,7 @@ async fn authentication_requires_valid_token_and_supported_scheme() {
 }
 
 #[tokio::test]
-async fn token_is_shown_only_once_and_eventually_expires() {
+async fn new_token_works_within_its_scope_until_it_expires() {
     let fixture = Fixture::new();
     let body = json!({"token": {"label": "ci", "scope": "read", "expires_at": "2026-01-01T01:00:00Z"}});
     let created = fixture.call("POST", "/tokens", Some(body)).await.expect(201);
@@ -45,7 +45,7 @@ async fn token_is_shown_only_once_and_eventually_expires() {
     let denied = fixture.send("POST", "/incidents", &headers, Some("{}".to_owned())).await;
     assert_eq!(denied.error(403), (2010, "the token `ci` can only read".to_owned()));
 
-    // The account's token does not belong to a user.
+    // An account-level token has no user, so `/users/me` fails.
     let me = fixture.send("GET", "/users/me", &headers, None).await.expect(400);
     assert!(me["error"].as_str().unwrap().contains("account-level access token"), "{me}");
 
@@ -79,7 +79,7 @@ async fn from_header_selects_acting_user() {
 }
 
 #[tokio::test]
-async fn rate_limit_is_enforced_and_reported_in_headers() {
+async fn requests_over_the_advertised_rate_limit_are_throttled() {
     let fixture = Fixture::with(Settings { requests_per_minute: Some(2), ..Settings::default() });
     let header = |response: &super::fixture::ApiResponse, name: &str| {
         response.headers[name].to_str().unwrap().to_owned()
@@ -103,7 +103,7 @@ async fn rate_limit_is_enforced_and_reported_in_headers() {
 }
 
 #[tokio::test]
-async fn submit_error_tells_client_whether_to_retry() {
+async fn error_for_failed_command_tells_client_whether_to_retry() {
     let after = Duration::from_millis(1500);
     for (error, status, text, retry) in [
         (

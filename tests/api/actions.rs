@@ -56,7 +56,7 @@ async fn snooze_returns_201_with_pending_action() {
 }
 
 #[tokio::test]
-async fn bulk_action_skips_resolved_incidents_when_if_open_is_set() {
+async fn bulk_action_with_if_open_flag_skips_resolved_incidents() {
     let fixture = Fixture::new();
     let one = fixture.create_incident("one").await;
     let two = fixture.create_incident("two").await;
@@ -216,7 +216,7 @@ async fn notes_and_links_can_be_added_and_deleted() {
 }
 
 #[tokio::test]
-async fn undo_reverts_callers_last_override_change() {
+async fn undo_reverts_the_users_last_override_change() {
     let fixture = Fixture::new();
     let schedule =
         json!({"schedule": {"name": "primary", "time_zone": "Europe/Berlin", "schedule_layers": []}});
@@ -250,7 +250,7 @@ async fn undo_reverts_callers_last_override_change() {
 }
 
 #[tokio::test]
-async fn undo_reverts_callers_last_incident_action() {
+async fn undo_reverts_the_users_last_incident_action() {
     let fixture = Fixture::new();
     let id = fixture.create_incident("slow").await;
     let acknowledge =

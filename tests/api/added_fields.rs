@@ -30,8 +30,8 @@ async fn empty_null_and_partial_values_are_accepted() {
     let end = "2036-01-07T00:00:00Z";
     let webhook =
         json!({"delivery_method": {"url": "https://example.org"}, "filter": {"type": "account_reference"}});
-    // Each row has the object's kind, a body that creates the object, the added fields that a create request
-    // accepts, and the added fields that only an update accepts.
+    // Each row has four columns: the object's kind, a body that creates the object, the new fields that are
+    // accepted on creation, and the new fields that are accepted only on update.
     let table: [(&str, Value, &[&str], &[&str]); 8] = [
         (
             "incident",
@@ -74,9 +74,11 @@ async fn empty_null_and_partial_values_are_accepted() {
     ];
     let mut names = (0..).map(|number| format!("name{number}"));
     for (kind, object, fields, update_only_fields) in table {
-        // Use a new fixture, because command IDs repeat after many requests. Every fixture has the same object IDs.
+        // Use a new fixture for each kind, because a fixture's command IDs start to repeat after many requests. The
+        // IDs in the table stay valid, because every fixture has the same object IDs.
         let fixture = Fixture::new();
-        // Set all fields in a single request, because only a limited number of objects can be created.
+        // Test all fields in one request rather than one request per field, because the number of objects that can
+        // be created is limited.
         for value in empty_values() {
             let with_fields = |mut object: Value, fields: &[&str]| {
                 for field in fields {

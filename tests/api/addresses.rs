@@ -1,5 +1,5 @@
-//! Tests contact addresses in the REST API: phone numbers split across PagerDuty's two fields, and addresses that
-//! only older releases accepted.
+//! Tests contact addresses in the REST API. Covers how a phone number is split into PagerDuty's `country_code` and
+//! `address` fields, and addresses that only older releases accepted.
 
 use pd_domain::command::{NewContactMethod, Operation};
 use pd_domain::user::Channel;

@@ -15,7 +15,7 @@ async fn configuration_check_covers_requested_number_of_weeks() {
     let clean = fixture.get("/check").await["check"].take();
     assert_eq!((&clean["ok"], &clean["policies"]), (&json!(true), &json!(1)), "{clean}");
     assert_eq!(clean["until"], "2026-01-29T00:00:00Z", "the check should cover four weeks by default");
-    // A schedule without layers, and a policy with no other target.
+    // Create a schedule without layers, and a policy whose only target is that schedule.
     let new = json!({"configuration": {
         "schedules": [{"name": "empty", "time_zone": "UTC", "layers": []}],
         "escalation_policies": [{"name": "dead", "levels": [{"delay": "5m", "targets": [{"schedule": "empty"}]}]}],

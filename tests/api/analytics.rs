@@ -13,8 +13,8 @@ use super::fixture::Fixture;
 
 const HOUR: i64 = 3600;
 
-/// Creates a fixture with three incidents, starting on Thursday, January 1 at midnight UTC. The only user is on
-/// every level of the policy, which the team `ops` owns.
+/// Creates a fixture with three incidents, starting on Thursday, January 1 at midnight UTC. The team `ops` owns the
+/// escalation policy, and every level of the policy pages the fixture's only user.
 ///
 /// - #1 pages at 00:00, is acknowledged after 60 s, gets priority P1, and is resolved manually after 600 s.
 /// - #2 opens a day later, is acknowledged and snoozed after 121 s, and is resolved by its source 79 s after that.
@@ -133,7 +133,7 @@ async fn aggregation_respects_time_zone_and_sort_order() {
 }
 
 #[tokio::test]
-async fn valid_filters_are_applied_and_invalid_filters_are_rejected() {
+async fn filters_are_validated_before_being_applied() {
     let fixture = three_incidents().await;
     for (filters, expected) in [
         (json!({"urgency": "low"}), 1),

@@ -105,7 +105,7 @@ fn ann_and_bob() -> Value {
 }
 
 #[tokio::test]
-async fn applying_configuration_creates_all_objects_and_is_idempotent() {
+async fn applying_configuration_twice_creates_each_object_once() {
     let fixture = Fixture::new();
     let plan = dry_run(&fixture, ann_and_bob()).await;
     assert_eq!(
@@ -184,7 +184,8 @@ async fn plan_shows_how_on_call_shifts_would_change() {
         format!("{} {} {}>{}", part("start"), part("end"), part("from"), part("to"))
     };
     let effects: Vec<String> = plan["effects"].as_array().unwrap().iter().map(describe).collect();
-    // January 1 falls in Bob's week, and he has Friday nights either way.
+    // January 1 falls in Bob's week, which the swap gives to Ann. Bob keeps Friday nights, so those are not listed
+    // as changes.
     assert_eq!(effects[0], "2026-01-01T01:00:00+01:00 2026-01-02T22:00:00+01:00 Bob>Ann");
     assert_eq!(effects[1], "2026-01-03T06:00:00+01:00 2026-01-05T09:00:00+01:00 Bob>Ann");
     assert_eq!(effects[2], "2026-01-05T09:00:00+01:00 2026-01-09T22:00:00+01:00 Ann>Bob");
@@ -369,11 +370,12 @@ async fn prune_removes_unlisted_objects_unless_in_use() {
     apply(&fixture, ann_and_bob()).await;
     let exported = export(&fixture).await;
     let prune = json!({"prune": true});
-    // Only the kinds of objects that the file lists are pruned, so nothing is pruned here.
+    // Pruning applies only to the object kinds that the file lists. This file has only the current event rules, so
+    // nothing is pruned.
     let plan =
         post(&fixture, json!({"event_rules": exported["event_rules"]}), prune.clone()).await.expect(200);
     assert_eq!(plan_text(&plan["plan"]), "");
-    // Pruning the requester would delete the token that is in use.
+    // Pruning the caller's own user is rejected, because it would delete the token that the request uses.
     let without = |kind: &str, key: &str, name: &str| {
         let mut filtered = exported.clone();
         filtered[kind].as_array_mut().unwrap().retain(|object| object[key] != name);
@@ -698,7 +700,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
-    fn any_configuration_applies_idempotently_and_exports_losslessly(first in configuration(), second in configuration()) {
+    fn any_configuration_survives_an_export_and_apply_round_trip(first in configuration(), second in configuration()) {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
             let fixture = Fixture::new();

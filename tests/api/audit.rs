@@ -33,7 +33,7 @@ async fn only_admin_tokens_can_act_as_another_user() {
     let fixture = Fixture::new();
     let owner = fixture.get("/users/me").await["user"]["id"].clone();
     let (zoe, _) = create_user(&fixture, "zoe", "limited_user", None).await;
-    // Each row has the user's name and role, the token's role, and the user that the request acts as when `From`
+    // Each row has the user's name and role, the token's role, and the expected acting user when the `From` header
     // names the owner.
     for (name, role, token_role, acts_as) in [
         ("ann", "limited_user", None, "ann"),

@@ -38,7 +38,7 @@ async fn integration_type_is_inferred_from_vendor() {
 }
 
 #[tokio::test]
-async fn dependency_is_listed_on_both_services_until_deletion() {
+async fn dependency_is_listed_on_both_services_until_either_is_deleted() {
     let fixture = Fixture::new();
     let service = fixture.first_id("services").await;
     let mut business = Vec::new();
@@ -177,7 +177,7 @@ async fn conference_bridge_is_kept_after_archiving() {
 }
 
 #[tokio::test]
-async fn adding_login_email_reuses_default_contact_method() {
+async fn adding_login_email_as_contact_method_reuses_the_default_one() {
     let fixture = Fixture::new();
     let user = create(&fixture, "/users", "user", json!({"name": "Ann", "email": "ann@example.org"})).await;
     let path = format!("/users/{}/contact_methods", id(&user));

@@ -179,7 +179,7 @@ async fn links_use_configured_public_url_and_html_origin() {
 }
 
 #[tokio::test]
-async fn annotate_log_entry_is_created_only_for_notes() {
+async fn only_notes_create_annotate_log_entries() {
     let fixture = fixture_with_objects(Settings::default()).await;
     let priority = json!({"id": fixture.first_id("priorities").await, "type": "priority_reference"});
     let change = json!({"incident": {"title": "other", "priority": priority}});

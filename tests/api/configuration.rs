@@ -287,8 +287,7 @@ async fn escalation_policy_changes_are_reflected_in_oncalls() {
     assert_eq!(level["escalation_rule_assignment_strategy"], json!({"type": "assign_to_everyone"}));
     assert_eq!(level["targets"][0]["type"], "user");
 
-    // An escalation rule that is sent back in an update keeps its ID. Delays in seconds are an extension to
-    // PagerDuty's API.
+    // Send the first rule back with a delay in seconds, which is a `pd` extension. The rule should keep its ID.
     let mut first = policy["escalation_rules"][0].clone();
     first["escalation_delay_in_seconds"] = json!(3);
     first.as_object_mut().unwrap().remove("escalation_delay_in_minutes");

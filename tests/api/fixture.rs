@@ -45,7 +45,7 @@ pub(super) const TOKEN: &str = "abcdefghijklmnopqrst";
 /// SHA-256 of [`TOKEN`].
 const TOKEN_SHA256: &str = "dd65eea0329dcb94b17187af9dff28c31a1d78026737a16af75979a1fa4618e5";
 
-/// A clock that moves only when it is advanced explicitly or, optionally, with the runtime's virtual time.
+/// A clock that moves when it is advanced explicitly. It can optionally also follow the runtime's virtual time.
 #[derive(Debug, Default)]
 struct TestClock(AtomicI64, Option<VirtualClock>);
 
@@ -142,7 +142,8 @@ impl Commands for StageStub {
     }
 }
 
-/// A bootstrapped installation with the user `eve`, a service and a policy named `default`, and [`TOKEN`].
+/// A bootstrapped installation. It has the user `eve`, the token [`TOKEN`], and a service and a policy that are
+/// both named `default`.
 pub(super) struct Fixture {
     router: Router,
     stage: Arc<StageStub>,
@@ -151,7 +152,7 @@ pub(super) struct Fixture {
     pub(super) keyring: Arc<Keyring>,
     pub(super) process: watch::Sender<Arc<Process>>,
     seq: AtomicU64,
-    /// The queue of stream subscriptions, which the hub takes when it starts.
+    /// The queue of stream subscriptions. The hub takes ownership of the queue when it starts.
     subscribe_queue: Mutex<Option<SubscribeQueue>>,
     pub(super) deps: Deps,
     pub(super) shutdown: CancellationToken,
@@ -377,8 +378,8 @@ impl Fixture {
         self.send_request(request.body(Body::from(body.unwrap_or_default())).unwrap()).await
     }
 
-    /// Sends a request with the given token and returns as soon as the response starts, because the body may never
-    /// end.
+    /// Sends a request with the given token. Returns as soon as the response headers arrive, because a stream's
+    /// body may never end.
     pub(super) async fn open_stream(
         &self,
         path: &str,
@@ -420,7 +421,7 @@ impl Fixture {
     }
 }
 
-/// A stub for the event routes that echoes the request's routing key.
+/// A stub handler for the event routes. It echoes the request's routing key.
 async fn echo_key(headers: HeaderMap) -> (StatusCode, String) {
     (StatusCode::ACCEPTED, format!("came by {}", headers["x-routing-key"].to_str().unwrap()))
 }

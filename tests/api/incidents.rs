@@ -130,7 +130,7 @@ async fn incident_response_matches_snapshot() {
 }
 
 #[tokio::test]
-async fn timeline_entries_include_their_reasons() {
+async fn timeline_entries_explain_why_each_action_happened() {
     let fixture = Fixture::new();
     fixture.send_event(EventAction::Trigger, "db");
     fixture.advance(60);
@@ -200,7 +200,7 @@ async fn notes_are_listed_newest_first() {
 }
 
 #[tokio::test]
-async fn alert_includes_event_details_and_can_be_resolved() {
+async fn alert_can_be_inspected_and_resolved() {
     let fixture = Fixture::new();
     fixture.send_event(EventAction::Trigger, "db");
     fixture.send_event(EventAction::Trigger, "db");

@@ -1,5 +1,5 @@
-//! Tests the REST API without sockets. Requests go through the real router, and the real rules execute commands
-//! against a real state.
+//! Tests the REST API without sockets. Requests go through the real router, and commands are decided by the real
+//! domain logic against an in-memory state.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod access;

@@ -20,7 +20,7 @@ fn operations(document: &Value) -> Vec<(String, &str, &Value)> {
 }
 
 #[test]
-fn openapi_names_are_unique_and_references_resolve() {
+fn openapi_document_has_no_duplicate_names_or_broken_references() {
     let document = pd_api::openapi();
     let mut ids = BTreeSet::new();
     for (method, path, operation) in operations(&document) {

@@ -27,7 +27,7 @@ fn pages(fixture: &Fixture, key: &str) -> bool {
 }
 
 #[tokio::test]
-async fn orchestration_is_stored_verbatim_and_applied_while_active() {
+async fn stored_orchestration_applies_only_while_active() {
     let fixture = Fixture::new();
     let path = path(&fixture).await;
     let empty = fixture.get(&path).await;

@@ -65,7 +65,7 @@ async fn canceling_responder_requests_reports_result_per_target() {
 }
 
 #[tokio::test]
-async fn unsupported_field_is_named_in_rejection() {
+async fn error_names_the_unsupported_field() {
     let fixture = Fixture::new();
     let service = format!("/services/{}", fixture.first_id("services").await);
     fixture.create_incident("slow").await;
@@ -97,7 +97,7 @@ async fn unsupported_field_is_named_in_rejection() {
         grouped["service"]["alert_grouping_parameters"],
         json!({"type": "time", "config": {"timeout": 5}})
     );
-    // Clients send objects back exactly as they received them.
+    // Clients send objects back exactly as they received them, and such updates must be accepted.
     for path in [service, format!("/users/{}", fixture.first_id("users").await), "/incidents/1".to_owned()] {
         fixture.call("PUT", &path, Some(fixture.get(&path).await)).await.expect(200);
     }

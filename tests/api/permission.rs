@@ -62,7 +62,7 @@ async fn every_route_enforces_its_declared_access_level() {
             };
             let request = format!("{method} {route} as {name}");
             assert!(status != 401 && status != 405 && status != 500, "{request}: {status}");
-            // For self-service routes, the handler checks access to the user's own data. The next test covers that.
+            // Some self-service routes leave the access check to the handler. The next test covers those routes.
             if !matches!(self_service, Some(SelfService::CheckedByHandler(_)))
                 || granted < &Access::ManageSelf
             {
@@ -73,7 +73,7 @@ async fn every_route_enforces_its_declared_access_level() {
 }
 
 #[tokio::test]
-async fn self_service_routes_are_limited_to_callers_own_data() {
+async fn self_service_routes_allow_access_only_to_own_data() {
     let fixture = Fixture::new();
     let (ann, _) = create_user(&fixture, "ann", "limited_user", None).await;
     let incident = fixture.create_incident("broken").await;
@@ -183,8 +183,8 @@ async fn token_cannot_create_more_privileged_token() {
     let fixture = Fixture::new();
     let eve = fixture.first_id("users").await;
     let (me, first) = create_user(&fixture, "ann", "admin", Some("limited_user")).await;
-    // Without `user`, the new token belongs to its creator. It gets the creating token's role, even if the user's
-    // role is higher.
+    // If `user` is omitted, the new token belongs to the caller. The new token inherits the role of the token that
+    // created it, even if the user's own role is higher.
     let created = send(&fixture, &first, "POST /tokens", json!({"token": {"label": "b"}})).await.expect(201);
     assert_eq!(
         (&created["token"]["user"]["id"], &created["token"]["role"]),
@@ -224,8 +224,8 @@ async fn token_cannot_create_more_privileged_token() {
     send(&fixture, &read_only_token, "POST /tokens", json!({"token": {"label": "g"}})).await.error(403);
 }
 
-/// Renders the permissions table for the documentation. It has one row per path, and lists each method in the
-/// column for its access level.
+/// Renders the permissions table for the documentation. The table has one row per path and one column per access
+/// level. Each cell lists the HTTP methods that require that level.
 fn access_table() -> String {
     let columns = [Access::Observe, Access::Respond, Access::Configure, Access::Administer];
     let mut paths: BTreeMap<&str, (Vec<Vec<&str>>, Vec<String>)> = BTreeMap::new();

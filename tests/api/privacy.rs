@@ -1,4 +1,5 @@
-//! Tests who can see keys and private data in responses, and that redacted data can be written back unchanged.
+//! Tests who can see keys and private data in responses. Also checks that redacted data can be written back
+//! unchanged.
 
 use std::fmt::Write as _;
 
@@ -31,7 +32,7 @@ const INCLUDE: [&str; 12] = [
     "channels",
 ];
 
-/// Creates a user with the given role. Returns the user's ID and token, without the `Bearer` prefix.
+/// Creates a user with the given role. Returns the user's ID, and their token without the `Bearer` prefix.
 async fn create_user(fixture: &Fixture, name: &str, role: &str) -> (String, String) {
     let (id, token) = audit::create_user(fixture, name, role, None).await;
     (id, token.strip_prefix("Bearer ").unwrap().to_owned())
@@ -236,7 +237,7 @@ async fn responder_can_send_events_without_seeing_routing_key() {
 }
 
 #[tokio::test]
-async fn users_on_same_policy_see_contact_details_only_when_setting_is_enabled() {
+async fn contact_details_are_shared_within_a_policy_only_if_enabled() {
     for enabled in [false, true] {
         let fixture = Fixture::with(Settings { on_call_contacts: enabled, ..Settings::default() });
         let (bob, ..) = create_private_data(&fixture).await;

@@ -123,7 +123,7 @@ async fn opening_reply_link_changes_nothing() {
 }
 
 #[tokio::test]
-async fn reply_from_unknown_browser_needs_confirmation_if_message_is_recent() {
+async fn quick_reply_from_unknown_browser_needs_confirmation() {
     let fixture = installation();
     let token = token(&fixture, "eve", &[1]);
     let before = fixture.state();
@@ -146,8 +146,8 @@ async fn reply_from_unknown_browser_needs_confirmation_if_message_is_recent() {
     let notes = timeline(&fixture, 1).await.into_iter().filter(|text| text.starts_with("Note")).count();
     assert_eq!(notes, 1);
 
-    // Confirmation guards against link scanners. After five minutes they have long since visited the link, so no
-    // confirmation is needed.
+    // The confirmation step stops link scanners from replying. Scanners visit a link right after delivery, so after
+    // five minutes no confirmation is needed.
     fixture.advance(300);
     assert_eq!(press_with_cookie(&fixture, &token, "choice=acknowledge", "").await.status, 303);
 }
@@ -198,7 +198,7 @@ async fn late_replies_do_not_override_other_responders() {
         let page = press_and_follow(&fixture, &eve, "choice=escalate").await;
         assert_has(&page, &["not acknowledged, assigned to bob"]);
     }
-    // An observer may change only the incidents that they are paged for.
+    // Bob is only an observer, but he may acknowledge this incident because he was paged for it.
     assert_has(
         &press_and_follow(&fixture, &bob, "choice=acknowledge").await,
         &["acknowledged by you at 01:00"],
@@ -339,7 +339,7 @@ fn unavailable() -> SubmitError {
 }
 
 #[tokio::test]
-async fn failure_to_store_reply_returns_503_and_offers_retry() {
+async fn user_is_offered_a_retry_when_reply_cannot_be_stored() {
     let fixture = installation();
     let token = token(&fixture, "eve", &[1]);
     fixture.reject_commands(unavailable());
@@ -353,7 +353,8 @@ async fn failure_to_store_reply_returns_503_and_offers_retry() {
     );
 }
 
-/// A fake provider whose callback body is `text ID FROM WORDS`, `choice ID TOKEN`, or `undelivered RECEIPT TOKEN`.
+/// A fake provider. Its callback bodies have the form `text ID FROM WORDS`, `choice ID TOKEN` or
+/// `undelivered RECEIPT TOKEN`.
 struct Provider;
 
 impl Callbacks for Provider {
@@ -395,8 +396,8 @@ impl Callbacks for Provider {
     }
 }
 
-/// Sends a provider callback as if through a proxy that rewrites the host. Returns the status and the text that the
-/// replying user sees.
+/// Sends a provider callback as if through a proxy that rewrites the host. Returns the HTTP status, and the text
+/// that is sent back to the user.
 async fn call_back(fixture: &Fixture, body: &str) -> (u16, String) {
     let mut deps = Deps { callbacks: vec![Arc::new(Provider)], ..fixture.deps.clone() };
     deps.settings.public_url = Some("https://pd.example.com/".parse().unwrap());

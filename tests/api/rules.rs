@@ -10,7 +10,7 @@ async fn put_rules(fixture: &Fixture, rules: Value) -> super::fixture::ApiRespon
 }
 
 #[tokio::test]
-async fn event_rule_list_is_validated_and_replaced_atomically() {
+async fn event_rule_list_is_replaced_only_if_every_rule_is_valid() {
     let fixture = Fixture::new();
     assert_eq!(fixture.call("GET", "/event_rules", None).await.expect(200), json!({"event_rules": []}));
     let rules = json!([

@@ -201,7 +201,7 @@ async fn time_range_with_too_many_shifts_is_rejected() {
 }
 
 #[tokio::test]
-async fn overrides_can_be_created_individually_or_in_bulk_and_deleted() {
+async fn single_and_bulk_overrides_can_be_created_and_deleted() {
     let fixture = Fixture::new();
     let ann = create_user(&fixture, "ann").await;
     let bob = create_user(&fixture, "bob").await;
@@ -249,7 +249,7 @@ async fn overrides_can_be_created_individually_or_in_bulk_and_deleted() {
 }
 
 #[tokio::test]
-async fn schedule_targeted_by_policy_appears_in_oncall_list() {
+async fn schedule_used_by_a_policy_appears_in_oncall_list() {
     let fixture = Fixture::new();
     let ann = create_user(&fixture, "ann").await;
     let bob = create_user(&fixture, "bob").await;

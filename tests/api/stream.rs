@@ -64,8 +64,8 @@ impl StreamReader {
         }
     }
 
-    /// Reads up to and including the next event that has an ID, and returns only the events that describe incident
-    /// changes.
+    /// Reads one batch, which ends at the next event that has an ID. Returns the batch's incident and log entry
+    /// events.
     async fn read_batch(&mut self) -> Vec<RawEvent> {
         let mut events = Vec::new();
         loop {
@@ -130,7 +130,7 @@ async fn initial_sync_matches_rest_responses() {
         data_of(&events, "status")["status"]["incidents"],
         fixture.get("/status").await["status"]["incidents"]
     );
-    // The traffic series has a fixed length, although it does not count events from before this process started.
+    // The traffic series always has 60 entries, even though this process has been running for less than an hour.
     assert_eq!(data_of(&events, "traffic")["events"].as_array().unwrap().len(), 60);
 
     let streamed: BTreeMap<String, Value> = events
@@ -335,8 +335,8 @@ async fn only_the_slow_reader_is_disconnected() {
     let resume = last_id(&slow.read_until("synced").await);
     quick.read_until("synced").await;
     let id = fixture.create_incident("a").await;
-    // Each note is streamed together with its incident, which adds up to several kilobytes. The slow client reads
-    // none of these events.
+    // Each note is streamed together with its incident, so each one produces several kilobytes of events. The slow
+    // client does not read any of them.
     for n in 0..1_500 {
         let note = json!({"note": {"content": format!("{n} {}", "x".repeat(4_000))}});
         if n % 400 == 399 {
@@ -374,7 +374,6 @@ async fn idle_stream_sends_status_every_five_seconds() {
     let fixture = Fixture::with_streams(Settings::default());
     let mut reader = StreamReader::open(&fixture, None).await;
     reader.read_until("synced").await;
-    // An idle stream sends only the status, every five seconds.
     let clock = VirtualClock::new(Timestamp::EPOCH);
     for _ in 0..6 {
         assert_eq!(reader.next().await.unwrap().name, "status");
@@ -434,7 +433,7 @@ async fn shutdown_closes_all_streams() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn streamed_links_use_each_clients_host_header() {
+async fn links_in_stream_use_the_host_that_the_client_requested() {
     let fixture = Fixture::with_streams(Settings::default());
     let mut readers = Vec::new();
     for host in ["a.example", "b.example", "a.example"] {

@@ -44,8 +44,8 @@ pub(crate) fn findings(browser: &mut Chromium, name: &str) -> Vec<String> {
     findings
 }
 
-/// Saves screenshots of the current page if `PD_TEST_SCREENSHOTS` is set to a directory. Taking them leaves the
-/// browser at phone size.
+/// Saves screenshots of the current page if `PD_TEST_SCREENSHOTS` is set to a directory. In that case, the browser
+/// is left at phone size.
 pub(crate) fn save_screenshots(browser: &mut Chromium, name: &str) {
     let Some(directory) = std::env::var_os("PD_TEST_SCREENSHOTS").map(PathBuf::from) else { return };
     for (device, size) in [("desktop", DESKTOP), ("phone", PHONE)] {

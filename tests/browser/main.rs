@@ -13,7 +13,7 @@ use pd_kit::office::{LIMIT, Office, SCREENS, assert_contains_all, link, office, 
 use pd_kit::rig::chromium::Chromium;
 use serde_json::json;
 
-/// Signs in as Bob with a link from `pd open`, which needs no confirmation.
+/// Signs in as Bob with a link from `pd open`. Such a link needs no confirmation.
 fn sign_in_as_bob(office: &Office, browser: &mut Chromium) {
     browser.open(&office.run(
         "as bob pd login $(pd user login bob --jq .url) >/dev/null 2>&1; as bob pd open --print --jq .url",
@@ -54,7 +54,7 @@ fn first_day_walkthrough_completes_without_javascript() {
 fn first_day(has_scripts: bool) {
     let browser = &mut Chromium::start();
     browser.call("Emulation.setScriptExecutionDisabled", json!({"value": !has_scripts}));
-    // Start on a Tuesday, so that the next day, which Bob takes off, falls within his shift.
+    // Start on a Tuesday. Bob takes the next day off, and that day must fall within his shift.
     let office = office_at(Some("2041-01-08T12:00:00Z"));
     onboard(&office, browser);
     assert_eq!(browser.evaluate("document.body.classList.contains('scripted')"), has_scripts);
@@ -188,7 +188,7 @@ fn app_with_javascript_handles_live_updates_shortcuts_and_outages() {
 #[test]
 fn acknowledge_button_does_not_move_when_confirmation_is_required() {
     let browser = &mut Chromium::start();
-    // Hide scrollbars, which take up no space on a phone.
+    // Hide the scrollbars, because on a real phone they take up no space.
     browser.call("Emulation.setScrollbarsHidden", json!({"hidden": true}));
     let office = office();
     office.trigger("shop", "disk full");

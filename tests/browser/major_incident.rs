@@ -46,8 +46,8 @@ fn team_can_handle_p1_incident_from_first_alert_to_postmortem() {
 }
 
 impl Scenario {
-    /// Opens the incidents. #1 is an earlier occurrence of the outage, #2 is the P1, #3 to #5 are symptoms of the
-    /// P1 in the database, and the rest are minor.
+    /// Opens the incidents. #1 is an earlier occurrence of the outage, and #2 is the P1. #3 to #5 are its symptoms
+    /// on the database service, and the rest are minor.
     fn start_outage(&self) {
         let office = &self.office;
         office.run(
@@ -208,7 +208,8 @@ impl Scenario {
     fn carol_writes_the_postmortem(&mut self) {
         self.office.wait(Duration::from_hours(48));
         let Self { office, browser, .. } = self;
-        // The page has live updates until the incident is archived, so wait for the live updates to disappear.
+        // The page refreshes itself until the incident is archived, so wait for the `data-refresh` attribute to
+        // disappear.
         office.rig.wait_until("the incident is archived", LIMIT, || {
             browser.open(&office.url("/app/incidents/2"));
             browser.evaluate("!!document.querySelector('#head') && !document.querySelector('[data-refresh]')")
@@ -239,8 +240,8 @@ impl Scenario {
         assert_contains_all(markdown.as_str().unwrap(), &facts);
     }
 
-    /// Sends a status update and checks that Olga receives it. She subscribes only to the database service, so she
-    /// receives the update only because the database incidents were merged into the P1.
+    /// Sends a status update and checks that Olga receives it. She subscribes only to the database service. The
+    /// update reaches her because that service's incidents were merged into the P1.
     fn send_update(&mut self, text: &str) {
         self.browser.press("Status update");
         self.browser.see("To olga (email");

@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::{sign_in_as_bob, submit};
 
 #[test]
-fn push_notification_button_acknowledges_incident_or_reports_failure() {
+fn push_notification_button_reports_whether_incident_was_acknowledged() {
     let browser = &mut Chromium::start();
     let mut office = office();
     let subscription = Subscription::start();
@@ -43,7 +43,8 @@ fn push_notification_button_acknowledges_incident_or_reports_failure() {
     );
 
     let wait_for_notification = |browser: &mut Chromium, title: &str| {
-        // A notification disappears if it is queried while the browser is still displaying it, so wait first.
+        // Wait first. If a notification is queried before the browser has finished showing it, the notification
+        // disappears.
         std::thread::sleep(Duration::from_secs(2));
         let notifications = "navigator.serviceWorker.ready.then((it) => it.getNotifications())";
         browser.wait_for(&format!(

@@ -12,8 +12,8 @@ use pd_kit::cluster::{Cluster, Speed, fetch};
 use pd_kit::rig::poll;
 use rustix::process::{Pid, Signal, kill_process};
 
-/// The environment variable that holds the path of the child's report, a file that lists the resources the child
-/// created.
+/// The environment variable that tells the child where to write its report. The report lists the resources that the
+/// child created.
 const REPORT: &str = "PD_CLUSTER_REPORT";
 /// A generous timeout, because the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(120);

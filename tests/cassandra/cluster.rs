@@ -86,7 +86,8 @@ fn node_behind_one_way_partition_cannot_reach_quorum() {
     let cluster = alone_with_partitions();
     let table = create_table(&cluster);
     let insert = format!("INSERT INTO {table} (id) VALUES (1)");
-    // The other nodes still receive packets from nodes 4 and 5, so they consider both nodes alive.
+    // Drop only the packets going to nodes 4 and 5. The other nodes still hear from these two, and so consider them
+    // alive.
     let rest: Vec<_> = [1, 2, 3].map(Member::Node).to_vec();
     cluster.drop_packets(&rest, &[Member::Node(4), Member::Node(5)]);
     assert!(!succeeds(&cluster, 1, &insert, Consistency::All));

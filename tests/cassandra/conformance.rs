@@ -38,8 +38,8 @@ async fn journal_can_begin_at_a_later_slot() {
     .await;
 }
 
-/// All generated histories share one driver session. The histories are fewer and shorter than for other stores,
-/// because each append takes several round trips on Cassandra.
+/// All generated histories share one driver session. This test uses fewer and shorter histories than the tests for
+/// other stores, because each append takes several round trips on Cassandra.
 #[test]
 fn cassandra_journal_matches_the_model() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();

@@ -27,8 +27,8 @@ fn datacenter_and_server_failures_do_not_lose_or_duplicate_alerts() {
     let (report, passed) = drill(&installation, 0, &["datacenter", "--for", "6s"]);
     let _ = writeln!(std::io::stderr(), "{report}");
     assert!(passed, "{report}\n{}", installation.output());
-    // Failures with a slow recovery come last, so that the wait for recovery falls to the next test instead of this
-    // test.
+    // Inject the failures that are slow to recover from last. This test then does not have to wait for the
+    // recovery; the next test does.
     let failures =
         [Failure::DatacenterFrozen, Failure::ServerKilled, Failure::QuorumFrozen, Failure::DatacenterKilled];
     for failure in failures {

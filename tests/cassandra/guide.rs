@@ -1,5 +1,5 @@
-//! Sets up five nodes and three servers with the commands in `docs/operations/cassandra.md`, and checks that they
-//! survive the loss of each datacenter in turn.
+//! Sets up five nodes and three servers with the commands in `docs/operations/cassandra.md`, and checks that the
+//! installation survives the loss of each datacenter in turn.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -42,7 +42,7 @@ fn documented_setup_survives_loss_of_each_datacenter() {
             server.wait_until("the page for the event arrives", TIMEOUT, || {
                 message_ids(&pager).contains_key(&key)
             });
-            // Nodes cache permissions for two seconds, and the outage must outlast that.
+            // Slow down, so that the outage lasts longer than the nodes' two-second permission cache.
             std::thread::sleep(Duration::from_millis(700));
         }
         cluster.spawn_nodes(datacenter.nodes());

@@ -1,4 +1,5 @@
-//! High availability: two servers that race for the same journal, and a server with a skewed clock.
+//! Tests high availability with two servers that race for the same journal, and with a server whose clock is
+//! skewed.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -120,7 +121,7 @@ fn assert_stream_resumes_on_other_server(installation: &Installation) {
     assert_eq!(count(&rest), 1, "{rest:?}");
 }
 
-/// Returns the lines of a stream, up to the end of the backlog.
+/// Returns the lines of a stream until the initial sync is complete.
 fn read_stream(address: &str, token: &str, last: Option<&str>) -> Vec<String> {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();

@@ -1,5 +1,5 @@
-//! Tests the Cassandra store and several servers on five real nodes. See `docs/design/testing.md` for the
-//! prerequisites.
+//! Tests the Cassandra store and multi-server installations on a real five-node cluster. See
+//! `docs/design/testing.md` for the prerequisites.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod cleanup;

@@ -1,4 +1,4 @@
-//! Moves an installation from SQLite to Cassandra and back.
+//! Tests migrating an installation from SQLite to Cassandra and back.
 
 use crate::move_helpers::{new_move, run, run_until};
 use pd_base::config::Stores;
@@ -28,7 +28,7 @@ async fn keyspace(cluster: &Shared) -> Stores {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn interrupted_move_to_cassandra_resumes_and_is_reversible() {
+async fn move_to_cassandra_and_back_survives_interruptions() {
     let cluster = shared();
     let data = tempfile::tempdir().unwrap();
     let data = data.path();
@@ -76,7 +76,7 @@ async fn interrupted_move_to_cassandra_resumes_and_is_reversible() {
 }
 
 #[test]
-fn store_copy_moves_installation_to_cassandra_and_back() {
+fn store_copy_command_moves_installation_to_cassandra_and_back() {
     let cluster = shared();
     let url = cluster.url(&cluster.keyspace_name(), Datacenter::One);
     let mut rig = Rig::start();
@@ -93,8 +93,8 @@ fn store_copy_moves_installation_to_cassandra_and_back() {
     let output = failing_output(&rig, &["store", "init", &url, "--replication", "dc1=1"], 1);
     assert!(output.contains("nothing was changed"), "{output}");
 
-    // Retry, because other tests change the schema concurrently, and on a busy machine the nodes may be slow to
-    // agree and to respond.
+    // Retry the check. Other tests change the schema concurrently, and on a busy machine the nodes may be slow to
+    // respond or to agree on the schema.
     let check = ["store", "check", &url, "-o", "json"];
     let mut checks: Vec<Value> = Vec::new();
     rig.wait_until("`pd store check` passes", INCIDENT_TIMEOUT * 3, || {

@@ -40,7 +40,7 @@ fn exactly_one_server_takes_over_sms_reply_polling() {
     let polls_before = twilio.polls().len();
     twilio.receive(ANN, "ack, on it");
     assert!(poll(TIMEOUT, || installation.servers.iter().any(has_polled)), "{}", installation.output());
-    // Restart the killed server with the node name of the server that did not take over.
+    // Restart the killed server with a duplicate node name: that of the surviving server that is not polling.
     let other = (0..3).find(|at| *at != owner && !has_polled(&installation.servers[*at])).unwrap();
     let store = format!("default = '{}'", cluster.url(&installation.keyspace, DATACENTERS[owner]));
     let renamed = configuration(DATACENTERS[other], &store, &installation.email);
@@ -51,7 +51,8 @@ fn exactly_one_server_takes_over_sms_reply_polling() {
     assert!(reply.get("Body").contains("acknowledged by you"), "{reply:?}");
     let pollers: BTreeSet<_> = twilio.polls().into_iter().skip(polls_before).collect();
     assert_eq!(pollers.len(), 1, "{}", installation.output());
-    // By the time the server confirms this SMS, it has polled the two earlier messages again.
+    // Send a third SMS. By the time it is confirmed, the server has fetched the two earlier messages again, so any
+    // duplicate processing would show up below.
     twilio.receive(ANN, "6");
     assert!(twilio.wait_for(ANN, 4, TIMEOUT).get("Body").contains("resolved by you"));
     let rig = &installation.servers[other];

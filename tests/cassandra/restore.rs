@@ -1,4 +1,4 @@
-//! Backing up a live Cassandra installation, and restoring it.
+//! Tests backing up a live Cassandra installation and restoring it.
 
 use std::collections::BTreeSet;
 

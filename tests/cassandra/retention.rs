@@ -1,4 +1,4 @@
-//! Purging expired data on Cassandra, across restarts and crashes.
+//! Tests that expired data is purged from Cassandra, even across restarts and crashes.
 
 use pd_kit::cluster::cql::rows;
 use pd_kit::cluster::{Datacenter, shared};

@@ -89,7 +89,7 @@ fn pd_connects_to_cassandra_with_password_and_client_certificate() {
         &["Cassandra requires authentication"],
     );
     execute("GRANT SELECT ON KEYSPACE system_views TO pd").unwrap();
-    // A node reloads permissions every two seconds.
+    // Retry until the grant takes effect. A node reloads permissions only every two seconds.
     let mut message = String::new();
     let granted = poll(INCIDENT_TIMEOUT, || {
         let output = rig.pd(&["store", "check", "--config", &own]);

@@ -1,5 +1,5 @@
-//! Helpers that open stores on the test cluster. Tests that do not alter the keyspace share one keyspace, and each
-//! test uses its own namespaces.
+//! Helpers that open stores on the test cluster. Tests share one keyspace unless they need to alter it. Each test
+//! uses its own namespaces within the keyspace.
 
 use std::ops::Deref;
 use std::sync::atomic::{AtomicI32, Ordering};

@@ -1,4 +1,4 @@
-//! A team migrates its installation from SQLite to PostgreSQL, then to Cassandra, and back again.
+//! Tests migrating an installation from SQLite to PostgreSQL, then to Cassandra, and back again.
 
 use pd_kit::cluster::{Datacenter, shared};
 

@@ -73,8 +73,8 @@ async fn send_outcome_depends_on_smtp_phase_and_failure_type() {
         (End, Hang, "unknown", 1),
         (End, Close, "unknown", 1),
         (End, Reset, "unknown", 1),
-        // The outcome is unknown because the email is short, so all of it may be written to the socket buffer
-        // before the relay's failure is noticed.
+        // This email is short enough to fit in the socket buffer, so it may be fully written before the client
+        // notices the failure. The client then cannot tell whether the relay accepted it.
         (Body, Hang, "unknown", 0),
         (Body, Close, "unknown", 0),
         (Body, Reset, "unknown", 0),
@@ -116,7 +116,7 @@ async fn partially_written_email_is_retried() {
 }
 
 #[tokio::test]
-async fn refused_connection_is_retried_and_reported() {
+async fn refused_connection_is_reported_as_retryable_relay_problem() {
     let url = Server::start().url();
     let email = Email::new(config(&[url], LONG_TIMEOUT), clock()).unwrap();
     let (outcome_kind, detail) = outcome_text(&email.send(&fixture::message()).await);
@@ -293,7 +293,7 @@ async fn deferred_email_is_retried_after_a_delay() {
         relay.restrict(RelayKind::Postfix, restriction);
         let outcome = email.send(&fixture::message()).await;
         let pause = match (restriction, &outcome) {
-            // Only the relaying restriction counts as a problem with the relay.
+            // Greylisting only defers the email, whereas a relaying restriction counts as a problem with the relay.
             (Restriction::Greylisting, Outcome::Deferred { after, .. })
             | (Restriction::Relaying, Outcome::Retry { after: Some(after), .. }) => *after,
             _ => panic!("{restriction:?}: {outcome:?}"),

@@ -37,8 +37,8 @@ struct Fixture {
 }
 
 impl Fixture {
-    /// Starts the fixture, or returns the startup error. `files` lists the configuration keys that refer to a file,
-    /// each paired with that file's contents.
+    /// Starts the fixture, or returns the startup error. Each entry in `files` is a configuration key that names a
+    /// file, and the contents to write to that file.
     fn try_start(keys: &str, files: &[(&str, &str)]) -> Result<Self, String> {
         let relay =
             smtp::Server::start_with(Extensions { others: &["AUTH LOGIN XOAUTH2"], ..Extensions::default() });
@@ -125,7 +125,7 @@ async fn client_credentials_token_is_cached_until_near_expiry() {
 }
 
 #[tokio::test]
-async fn rejected_token_is_renewed_once() {
+async fn token_is_renewed_once_after_relay_rejects_it() {
     let setup = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
     setup.assert_sent().await;
     setup.endpoint.reply_with(SECOND);
@@ -176,7 +176,7 @@ async fn token_endpoint_error_is_reported_until_renewal_succeeds() {
 }
 
 #[tokio::test]
-async fn rotated_refresh_token_is_saved_and_used() {
+async fn rotated_refresh_token_is_saved_for_next_renewal() {
     let setup = Fixture::start(MICROSOFT, &[("refresh_token_file", "old")]);
     setup
         .endpoint

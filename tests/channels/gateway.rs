@@ -239,7 +239,7 @@ async fn status_of_misconfigured_gateway_suggests_a_fix() {
 }
 
 #[tokio::test]
-async fn gateway_script_receives_message_and_its_exit_code_determines_outcome() {
+async fn gateway_script_exit_code_determines_outcome() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().join("out");
     let script = format!(
@@ -287,7 +287,7 @@ async fn timed_out_gateway_script_is_killed_with_its_children() {
     }
 }
 
-/// The stub scripts mimic the behavior of the Gammu programs, as documented by Gammu's source code.
+/// The stub scripts mimic the Gammu programs. Their behavior is based on Gammu's source code.
 #[tokio::test]
 async fn modem_example_queues_sms_only_if_daemon_has_a_modem() {
     for (processes, status, expected) in [

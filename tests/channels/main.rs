@@ -27,7 +27,7 @@ fn clock() -> SharedClock {
     Arc::new(SystemClock::new())
 }
 
-/// Returns the kind of outcome as one word, along with its receipt or failure reason.
+/// Returns a one-word name for the outcome, along with the receipt or failure reason.
 fn outcome_text(outcome: &Outcome) -> (&'static str, String) {
     match outcome {
         Outcome::Sent { receipt, .. } => ("sent", receipt.clone()),

@@ -1,4 +1,4 @@
-//! ntfy: how responses are interpreted, and that long pages are published.
+//! Tests how ntfy responses are interpreted, and that long notifications fit within the size limit.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Channels that send through a configured proxy. The mock proxy forwards nothing, and every URL is on loopback.
+//! Tests sending through a configured proxy. The mock proxy forwards nothing, and all URLs are loopback addresses.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use pd_pipeline::notify::fixture;
 use crate::{outcome_text, timeout_setting, transports};
 
 #[tokio::test]
-async fn request_not_forwarded_by_proxy_is_retried() {
+async fn request_is_retried_if_proxy_did_not_forward_it() {
     for (scheme, reply, expected) in [
         ("http", Reply::Normal, "sent"),
         ("http", Reply::Status(407), "retry"),
@@ -70,8 +70,8 @@ async fn every_provider_is_reached_through_the_proxy() {
 }
 
 /// Requests to loopback receivers bypass the proxy, so this test cannot observe a proxied request. Instead, it
-/// checks for the longer timeout that these channels use with a proxy, which allows time for checking hostnames.
-/// The tests in `channels/receivers` cover the proxied requests.
+/// checks that configuring a proxy increases the timeout. The extra time is for checking the receiver's hostname.
+/// The tests in `channels/receivers` cover proxied requests.
 #[test]
 fn webhook_style_channels_get_longer_timeout_when_proxy_is_configured() {
     let proxy = Server::start();

@@ -1,4 +1,4 @@
-//! Pushover: how API responses are interpreted.
+//! Tests how Pushover API responses are interpreted.
 
 use pd_domain::user::channel::Channel;
 use pd_kit::mocks::pushover::{Failure, GONE, NO_DEVICE, Server, TOKEN, key};

@@ -1,4 +1,4 @@
-//! Slack: how API errors are interpreted, message size limits, and reconnecting the socket.
+//! Tests Slack's API errors, message size limits, and WebSocket reconnection.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -112,7 +112,7 @@ async fn bundle_of_six_long_incidents_keeps_all_buttons() {
 }
 
 #[tokio::test]
-async fn websocket_limit_error_is_reported_and_triggers_backoff() {
+async fn websocket_limit_error_triggers_backoff() {
     let server = Server::start();
     server.reject_sockets();
     let folder = tempfile::tempdir().unwrap();
@@ -123,7 +123,7 @@ async fn websocket_limit_error_is_reported_and_triggers_backoff() {
     for _ in 0..2 {
         transports.polled[0].next(&awaited).await;
     }
-    // With jitter, the two backoff delays are at least 0.5 s and 1 s, which is half of their nominal 1 s and 2 s.
+    // The nominal backoff delays are 1 s and 2 s. Jitter can halve them, so together they take at least 1.5 s.
     assert!(clock.monotonic() >= Duration::from_millis(1500), "{:?}", clock.monotonic());
     assert_eq!(server.sockets(), 2);
     let status = transports.statuses().pop().unwrap();

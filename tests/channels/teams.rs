@@ -1,4 +1,4 @@
-//! Microsoft Teams: how workflow responses are interpreted, and what a card contains.
+//! Tests the contents of Microsoft Teams cards, and how workflow responses are interpreted.
 
 use std::time::Duration;
 

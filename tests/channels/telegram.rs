@@ -1,4 +1,4 @@
-//! Telegram: how responses are interpreted, polling for updates, and editing sent messages.
+//! Tests Telegram's API responses, polling for updates, and editing sent messages.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -106,8 +106,8 @@ async fn new_bot_does_not_reuse_old_bots_offset_or_message_ids() {
     server.write(ANN, "ack");
     let first = poll(&old, None).await;
 
-    // Reusing the old bot's offset would discard this message unread, and reusing the old ID would make the message
-    // look like a duplicate.
+    // The new bot's updates are numbered from the start. Polling with the old bot's offset would skip this message,
+    // and giving it the same ID as the old bot's message would make it look like a duplicate.
     server.reset_update_queue();
     server.write(ANN, "resolve");
     let second = poll(&new, first.position.as_deref()).await;
@@ -129,7 +129,7 @@ fn acknowledged(mut message: Message) -> Message {
 }
 
 #[tokio::test]
-async fn posts_in_topics_and_migrated_groups_are_updated() {
+async fn messages_in_topics_and_migrated_groups_can_be_edited() {
     for (address, topic) in
         [(GROUP.to_string(), None), (format!("{MOVED}/15"), Some(15)), (format!("{MOVED}/1"), None)]
     {

@@ -1,4 +1,4 @@
-//! Email over TLS: when TLS is used, which certificates are verified, and when a password is sent.
+//! Tests email over TLS: when TLS is used, which certificates are verified, and when a password is sent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,8 @@ use super::email::config;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Returns a server configuration with a certificate for 127.0.0.1, and the CA that signed it.
+/// Returns a server configuration with a self-signed certificate for 127.0.0.1, and a copy of that certificate for
+/// the client to trust.
 fn certificate() -> (Arc<ServerConfig>, Vec<u8>) {
     let CertifiedKey { cert, signing_key } =
         generate_simple_self_signed(vec!["127.0.0.1".to_owned()]).unwrap();

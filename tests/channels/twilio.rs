@@ -1,4 +1,4 @@
-//! Twilio: how API responses are interpreted.
+//! Tests how Twilio API responses are interpreted.
 
 use pd_domain::user::channel::Channel;
 use pd_kit::mocks::twilio::{Failure, LANDLINE, Server, TOKEN, UNSUBSCRIBED};

@@ -1,4 +1,4 @@
-//! Webhooks: the request format, how responses are interpreted, which addresses are blocked, and connection reuse.
+//! Tests the webhook request format, response handling, address blocking, and connection reuse.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Tests that run the real binary, grouped by feature. They share one test executable, so that only one has to be
-//! linked.
+//! Tests that run the real binary, grouped by feature. They are compiled into a single executable to save link
+//! time.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod access;

@@ -10,7 +10,7 @@ use pd_domain::user::Urgency;
 use serde_json::json;
 use uuid::Uuid;
 
-/// A closed incident, reduced to the properties that archives filter and sort by.
+/// A simplified closed incident that has only the properties that archives use for filtering and sorting.
 #[derive(Clone, Debug)]
 pub struct Closed {
     pub number: u64,

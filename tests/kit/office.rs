@@ -20,7 +20,7 @@ pub struct Office {
     /// Indices of the emails that [`wait_for_email`](Self::wait_for_email) has already returned.
     read: RefCell<BTreeSet<usize>>,
     ahead: RefCell<Duration>,
-    /// How many emails had arrived when the clock last jumped.
+    /// The number of emails that had arrived when the clock was last advanced.
     settled_emails: Cell<usize>,
 }
 
@@ -105,8 +105,8 @@ impl Office {
         ));
     }
 
-    /// Waits for an unread email to this user whose subject contains `subject`. Marks it as read, and returns its
-    /// subject and body.
+    /// Waits until `name` has an unread email whose subject contains `subject`. Marks the email as read, and
+    /// returns its subject and body.
     #[track_caller]
     pub fn wait_for_email(&self, name: &str, subject: &str) -> String {
         let is_match = |email: &smtp::Email| {
@@ -153,7 +153,7 @@ pub fn link(text: &str, part: &str) -> String {
     found.unwrap_or_else(|| panic!("no link with {part} in:\n{text}")).to_owned()
 }
 
-/// The app screens whose URLs do not require an incident.
+/// The paths of the app screens that do not refer to a specific incident.
 pub const SCREENS: [&str; 12] = [
     "/app/",
     "/app/incidents",

@@ -12,8 +12,8 @@ impl Drop for Running {
     }
 }
 
-/// Waits for an incident on the `pd` service that has this status and whose title contains `part`. Returns the
-/// title.
+/// Waits until the `pd` service has an incident with the given status and a title that contains `part`. Returns the
+/// full title.
 pub fn own_incident(rig: &Rig, status: &str, part: &str) -> String {
     let mut found = None;
     rig.wait_until(&format!("an incident with {part:?} is {status}"), LIMIT, || {
@@ -28,7 +28,8 @@ pub fn own_incident(rig: &Rig, status: &str, part: &str) -> String {
     found.unwrap()
 }
 
-/// Writes a self-signed `cert.pem` and its `key.pem` into the home directory.
+/// Writes a self-signed `cert.pem` and its `key.pem` into the home directory. The certificate expires on January 1
+/// of `last_year`.
 pub fn write_certificate(rig: &Rig, last_year: i32) {
     let mut params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
     params.not_after = rcgen::date_time_ymd(last_year, 1, 1);

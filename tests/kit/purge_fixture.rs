@@ -1,5 +1,5 @@
-//! A test installation whose stages are run step by step. It uses the real rules, and its stores can be inspected
-//! by the test.
+//! A test installation that runs its stages one step at a time. It uses the real rules and lets the test inspect
+//! its stores.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,7 +34,8 @@ use uuid::Uuid;
 
 use crate::memory::archive::MemoryArchive;
 
-/// A clock that follows Tokio's clock, which a test may pause, and adds an offset that a test can increase.
+/// A clock that adds an offset to Tokio's time. A test can pause Tokio's clock, and can skip ahead by increasing
+/// the offset.
 #[derive(Debug)]
 pub struct TestClock {
     started_at: tokio::time::Instant,
@@ -189,7 +190,7 @@ impl Fixture {
         intake
     }
 
-    /// Registers an intake. The stage does not see it until it consumes the intake index.
+    /// Registers an intake. The stage does not see the new intake until it has read the intake index.
     pub async fn register_intake(&mut self, process: Uuid) -> Uuid {
         let intake = SystemIds.uuid(self.clock.now());
         let at = self.clock.now();
@@ -212,8 +213,8 @@ impl Fixture {
         intake
     }
 
-    /// Removes an intake from the state and then drops its cursors, as the stage does once it has read the whole
-    /// intake.
+    /// Removes an intake from the state and then drops the intake's cursors. This is what the stage does once it
+    /// has read an intake to the end.
     pub async fn drain(&mut self, intake: Uuid) {
         self.decide(vec![Input::IntakeDrained { intake }], Vec::new()).await;
         let dropped = vec![JournalName::intake_events(intake), JournalName::intake_commands(intake)];

@@ -10,7 +10,8 @@ use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::mutants::{self, Mutant};
 use pd_simulator::{Mode, run};
 
-/// These modes simulate the same installation, so a bug that one of them finds may also be found by another.
+/// The modes that simulate the same installation. A bug that is found in one of these modes may also be found in
+/// another.
 const MODES: [Mode; 3] = [Mode::Safety, Mode::Liveness, Mode::Overload];
 
 /// Number of fallback seeds to try if a bug's recorded seed no longer finds it.

@@ -1,7 +1,8 @@
 //! Entries written by earlier releases must stay readable and must produce the same state. Never change a golden
 //! file. Add a new directory for each new format instead.
 //!
-//! The `more` files contain facts and commands that the recorded session did not produce.
+//! The files named `more-*` contain additional facts and commands that did not occur when the other files were
+//! recorded.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -210,7 +211,7 @@ fn notify_snapshots_are_readable() {
     assert_eq!((state.pages.len(), state.notifications.len(), state.awaited_reports.len()), (3, 1, 2));
     let before: Vec<Value> = records.iter().map(|line| parse(line)).collect();
     assert_eq!(write(&state), before);
-    // In earlier formats, a bundling window held back every notification.
+    // The record below is in an earlier format, in which a bundling window held back every notification.
     let window = r#"{"Window":[["email","PUJ8JN8"],1795304352000]}"#;
     let state = read(&[window.to_owned()]);
     assert_eq!(state.bundle_windows.len(), 2);

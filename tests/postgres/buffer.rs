@@ -159,7 +159,7 @@ fn restart_during_database_outage_loses_no_events_and_repeats_no_pages() {
 }
 
 #[test]
-fn sms_reply_without_incident_number_during_outage_leaves_earlier_incident_unchanged() {
+fn unnumbered_sms_reply_to_outage_page_does_not_affect_earlier_incident() {
     let database = Server::start();
     let twilio = twilio::Server::start();
     let token = tempfile::NamedTempFile::new().unwrap();
@@ -191,7 +191,7 @@ fn sms_reply_without_incident_number_during_outage_leaves_earlier_incident_uncha
 }
 
 #[test]
-fn acknowledged_alert_pages_again_if_it_refires_via_peer_during_outage() {
+fn acknowledged_alert_pages_again_if_retriggered_on_peer_during_outage() {
     let database = Server::start();
     let mut setup = Setup::new(database.new_url(), BUFFER);
     let mut second = Rig::prepare(&format!(
@@ -207,7 +207,8 @@ fn acknowledged_alert_pages_again_if_it_refires_via_peer_during_outage() {
     database.crash();
     setup.assert_buffered("resolve", "db1");
     assert_eq!(second.trigger("db1").header("pd-buffered"), "true");
-    // Kill the first server, so that the later trigger is replayed before the resolve.
+    // Kill the first server, which buffered the resolve. The trigger is then replayed first, even though it was
+    // sent later.
     setup.rig.kill9();
     database.up();
     second.wait_until("the outage buffer is replayed", TIMEOUT, || {

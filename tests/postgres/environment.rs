@@ -188,7 +188,7 @@ fn unsafe_database_setup_is_rejected_with_suggested_fix() {
 }
 
 #[test]
-fn server_runs_with_one_database_connection_and_reports_when_none_remain() {
+fn server_needs_one_database_connection_and_reports_when_it_has_none() {
     let server = Server::start();
     let url = server.new_url();
     let mut rig = Rig::prepare(&configuration(&url));

@@ -133,8 +133,8 @@ async fn number_of_waiting_backends_is_bounded_while_standby_is_down() {
         let results = join_all(stores.iter().map(|store| append(&**store, "a", 0, 0))).await;
         assert!(results.iter().all(Result::is_err), "{results:?}");
     }
-    // At most one PostgreSQL backend waits to write the journal, plus one backend for each row of the `fence`
-    // table.
+    // The waiting PostgreSQL backends are limited to one for the journal write, plus one for each row of the
+    // `fence` table.
     primary.wait_for("SELECT count(*) BETWEEN 2 AND 9 FROM pg_stat_activity WHERE usename = 'pd'");
     standby.up();
     assert_eq!(
@@ -165,8 +165,9 @@ async fn data_loss_halts_all_clients_even_after_journal_regrows() {
     standby.up();
     standby.promote();
 
-    // The first journal regrows to its old length, and the client that saw the lost entries then appends to it. The
-    // second journal grows past its old length, and its original client then reads from it.
+    // There are two cases. In the first, the journal grows back to its old length, and the client that saw the lost
+    // entries then appends to it. In the second, the journal grows past its old length, and that client then reads
+    // from it.
     for ((url, (database, witness)), end) in urls.iter().zip(&witnesses).zip([4, 6]) {
         let other = open(url).await;
         let unaware: std::sync::Arc<dyn JournalStore> = journals(&other).await;

@@ -204,7 +204,7 @@ fn unreadable_journal_makes_server_unhealthy() {
     assert_eq!(rig.trigger("stored for the other servers").status, 202);
 }
 
-/// The Helm chart starts a server with these arguments.
+/// This test starts the server with the same arguments as the Helm chart.
 #[test]
 fn new_server_waits_for_database_before_creating_tables() {
     let database = Server::start();

@@ -68,7 +68,7 @@ fn drill_can_be_monitored_and_stopped_through_load_balancer() {
 }
 
 #[test]
-fn cli_command_succeeds_when_failover_exceeds_two_seconds() {
+fn cli_command_succeeds_when_failover_lasts_longer_than_two_seconds() {
     let mut rig = Rig::prepare("");
     rig.use_two_servers(&shared().new_url());
     rig.up();

@@ -101,7 +101,7 @@ fn database_outage_extends_deadlines_only_for_affected_heartbeats() {
     database.crash();
     rig.wait_until("the outage is noticed", TIMEOUT, || rig.get("/health?check=intake").status == 503);
     assert_eq!(rig.request("POST", &rejected, None).unwrap().status, 503);
-    // The server checks its own status once per second.
+    // Give the server time to check its own status, which it does once per second.
     std::thread::sleep(Duration::from_secs(2));
     rig.advance_clock(Duration::from_mins(1));
     database.up();

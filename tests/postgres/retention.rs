@@ -7,7 +7,7 @@ use pd_kit::rig::Rig;
 use super::configuration;
 
 #[test]
-fn only_retained_data_remains_after_twenty_restarts() {
+fn only_retained_data_is_left_after_twenty_restarts() {
     let server = shared();
     let schema = server.new_schema();
     let url = url(&[server.address], &schema);

@@ -76,7 +76,7 @@ fn worst_case_failover_neither_loses_nor_duplicates_pages() {
     let _ = writeln!(std::io::stderr(), "{measurements}");
     assert_eq!(measurements.violated_guarantees(), Vec::<String>::new(), "{}", installation.output());
 
-    // The new primary has no standby.
+    // After the failover, the new primary has no standby of its own. That must be reported.
     let first = &installation.servers[0];
     let is_reported = || first.ok(&["list", "--service", "pd"]).contains("no synchronous standby");
     first.wait_until("an incident reports the missing standby", TIMEOUT, is_reported);
@@ -123,7 +123,7 @@ fn data_loss_halts_all_servers_until_recovery() {
     let (code, apply_output) = offline(&servers[0], &["recover", "--apply"]);
     assert_eq!(code, 0, "{apply_output}");
     for server in servers.iter_mut() {
-        // Each server exits, and is restarted as a supervisor would restart it.
+        // Each server exits. Restart it, as a supervisor would.
         assert_eq!(
             server.wait_for_exit(TIMEOUT).and_then(|status| status.code()),
             Some(1),
@@ -141,7 +141,7 @@ fn data_loss_halts_all_servers_until_recovery() {
     assert!(report.contains("accepted events may have been lost"), "{report}");
 }
 
-/// The Helm chart and the Compose file start servers this way.
+/// This test starts the servers in the same way as the Helm chart and the Compose file.
 #[test]
 fn two_servers_start_concurrently_with_pregenerated_key() {
     let server = pd_kit::postgres::shared();

@@ -62,7 +62,8 @@ enum Operation {
     PutEvent,
 }
 
-/// A process that has not seen a failure yet, so it queries the primary directly instead of rediscovering it first.
+/// A process that has not seen a failure yet. It queries the primary directly, without first looking up which host
+/// is the primary.
 struct Process {
     journals: Arc<dyn SharedJournals>,
     archive: SharedArchive,

@@ -1,5 +1,5 @@
-//! Upgrading a shared store from the first storage format while servers that run older releases still publish their
-//! status to it.
+//! Tests upgrading a shared store from the first storage format while servers on older releases are still
+//! publishing their status to the store.
 
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_domain::format::{NEWEST, PREVIOUS};

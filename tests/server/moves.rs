@@ -23,8 +23,8 @@ async fn sqlite_migration_resumes_after_any_interruption() {
         assert!(matches!(read_marker(data, "next/b.db").await, Some(StoreUnusable::Unfinished(_))), "{at:?}");
         assert_eq!(read_marker(data, "pd.db").await, None, "{at:?}");
     }
-    // Cancel while the journals are being closed. From this point on, a server can no longer use the source, and
-    // cannot use the destination until the migration completes.
+    // Cancel the migration while the journals are being closed. From this point on, servers cannot use the source.
+    // They also cannot use the destination until the migration completes.
     assert!(
         run_until(&request, |progress| progress.phase == Phase::Sealing && progress.done >= 2)
             .await
@@ -60,8 +60,8 @@ async fn events_written_before_source_closes_are_migrated() {
             .await
             .is_none()
     );
-    // Simulate a migration that was interrupted right after it marked the source, with an event that arrived just
-    // before the marker.
+    // Simulate a migration that was interrupted right after it wrote its marker to the source. One more event
+    // arrived just before the marker was written.
     let late = log("door/aa/events");
     let source = open(data, "pd-doors.db");
     let target = open(data, "b-doors.db");
@@ -111,7 +111,7 @@ async fn migration_rejects_destination_that_holds_unrelated_data() {
     let other = run(&new_move(&stores_in(two.path()), &target, two.path())).await.unwrap_err();
     assert!(matches!(other, Error::ContentDiffers { .. }), "{other}");
 
-    // One entry in the middle differs, which only the final comparison detects.
+    // Make one entry in the middle of the destination differ. Only the final comparison can detect this.
     let three = tempfile::tempdir().unwrap();
     let a = stores("sqlite:pd.db");
     let b = stores("sqlite:b.db");

@@ -190,7 +190,7 @@ async fn restore_overwrites_data_only_with_replace_flag_and_intact_backup() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn recovery_processes_new_events_in_rolled_back_intake_store() {
+async fn events_written_to_rolled_back_intake_store_are_processed_after_recovery() {
     const CONFIG: &str = "[store]\ndefault = \"sqlite:stages.db\"\ndoors = \"sqlite:doors.db\"";
     let data = folder();
     let path = |name: &str| data.path().join(name);

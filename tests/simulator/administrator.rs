@@ -59,8 +59,8 @@ pub(super) fn change_role_or_post_status(state: &State, _: Timestamp, rng: &Rng)
     ])
 }
 
-/// Rotates a routing key or changes the last-resort user. Alert sources keep using the old key, which stays valid
-/// until after the run ends, so their alerts must be unaffected.
+/// Rotates a routing key or changes the last-resort user. Alert sources keep using the old key. That key stays
+/// valid for the rest of the run, so the rotation must not affect their alerts.
 pub(super) fn replace_key_or_last_resort(state: &State, _: Timestamp, rng: &Rng) -> Option<Vec<Operation>> {
     if rng.permille(500) {
         let user = state.users.values().nth(rng.index(state.users.len()))?.id;
@@ -161,8 +161,8 @@ fn reverse_rotation(state: &State) -> Option<Operation> {
     Some(Operation::UpdateSchedule { id: schedule.id, change: Box::new(change) })
 }
 
-/// Removes, inserts or moves a level of an escalation policy. The levels lose their IDs, as they do with
-/// `pd apply`.
+/// Removes or inserts a level of an escalation policy, or reverses the order of its levels. The edited policy is
+/// submitted without level IDs, as it would be by `pd apply`.
 fn edit_levels(state: &State, target: Target, rng: &Rng) -> Option<Operation> {
     let service = state.services.values().nth(rng.index(state.services.len()))?;
     let policy = state.policies.get(&service.escalation_policy)?;

@@ -82,9 +82,9 @@ impl Intake {
     }
 }
 
-/// A command intake that waits for its turn in the wake order before and after each submission. Both waits are
-/// needed to keep runs deterministic, because the caller waits on `watch` channels, which wake tasks in a random
-/// order, both before and during a submission.
+/// A command intake that waits for its turn in the wake order before and after each submission. The caller waits on
+/// `watch` channels both before and during a submission, and those channels wake tasks in a random order. Both
+/// turns are therefore needed to keep runs deterministic.
 struct OrderedCommands {
     commands: CommandIntake,
     turn: Turn,

@@ -17,13 +17,13 @@ use super::{CHECK_INTERVAL, monitoring, process, snapshot_corruption};
 /// How often a supervisor checks that its process is alive.
 const SUPERVISION_INTERVAL: Duration = Duration::from_millis(700);
 
-/// An outage of the notify journal lasts until the incidents journal is this many slots into its next segment,
-/// which leaves room for two snapshots to be taken. The wait is limited to `OUTAGE_CHECKS_MAX` checks.
+/// How many slots into its next segment the incidents journal must grow before an outage of the notify journal
+/// ends. This leaves room for two snapshots to be taken. The wait is limited to `OUTAGE_CHECKS_MAX` checks.
 const SLOTS_IN_NEXT_SEGMENT: u64 = 100;
 const OUTAGE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const OUTAGE_CHECKS_MAX: u32 = 60;
 
-/// Maximum number of check intervals to wait for the append at which a process is to be frozen.
+/// Maximum number of check intervals that `freeze_at_append` waits for the process to attempt an append.
 const APPEND_CHECKS_MAX: u32 = 80;
 
 /// Starts the machine's process whenever it is not running, as a supervisor would.
@@ -212,9 +212,9 @@ async fn freeze_at_append(simulation: &SimulationRun, machine: usize) {
     simulation.stage_store_faults.freeze_at_append(None);
 }
 
-/// Makes a process's intake journal unreadable while it accepts events, and then crashes the process. The other
-/// processes notice that it is dead and close its intake, but for a long time they can read only the last entry of
-/// that journal.
+/// Makes a process's intake journal unreadable while the process accepts events, and then crashes the process. The
+/// other processes notice the crash and close the intake, but for a long time they can read only the last entry of
+/// its journal.
 async fn crash_with_unread_intake(simulation: &SimulationRun, rng: &Rng, machine: usize) {
     let processes: Vec<_> =
         simulation.processes().into_iter().filter(|(index, _)| *index == machine).collect();
@@ -273,8 +273,8 @@ async fn journal_outage(simulation: &Arc<SimulationRun>, rng: &Rng) {
     faults.end_outage(&log);
 }
 
-/// Waits until the incidents journal has grown enough that a segment could be truncated, provided that no reader
-/// still needed it.
+/// Waits until the incidents journal has grown enough that a segment would be truncated if no reader still needed
+/// it.
 async fn wait_for_next_segment(simulation: &SimulationRun) {
     let next = || simulation.check(|check, _| check.incidents_next());
     let enough = next().0 + simulation.plan.segment + SLOTS_IN_NEXT_SEGMENT;

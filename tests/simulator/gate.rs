@@ -16,7 +16,8 @@ pub(super) struct Gate(Arc<Inner>);
 #[derive(Debug)]
 struct Inner {
     frozen: AtomicBool,
-    /// Wakes waiters in FIFO order. A watch channel does not, which would make runs nondeterministic.
+    /// Notifies waiting tasks when the process thaws. `Notify` wakes them in FIFO order, whereas a `watch` channel
+    /// would make runs nondeterministic.
     thawed: Notify,
     dead: CancellationToken,
 }

@@ -53,8 +53,7 @@ pub(super) struct Installation {
     pub(super) keys: Vec<RoutingKey>,
 }
 
-/// The users who are paged and reply by SMS, in the mode that simulates replies. `BYSTANDER` gets only status
-/// updates.
+/// The users who are paged and who reply by SMS in `Mode::Replies`. `BYSTANDER` gets only status updates.
 pub(super) const PAGED: [&str; 3] = ["ann", "bob", "cyd"];
 pub(super) const BYSTANDER: &str = "eve";
 
@@ -146,8 +145,8 @@ impl InstallationBuilder {
         self
     }
 
-    /// Puts the users of the `long` policy into a rotation on its first level. The first handoff is two minutes
-    /// after the start.
+    /// Puts the users of the `long` policy into a rotation, and makes that rotation the policy's first level. The
+    /// first handoff is two minutes into the run.
     fn add_schedule(&mut self) {
         let policy = self.state.policies.values().find(|policy| &*policy.name == "long").unwrap().clone();
         let named = |name: &str| self.state.users.values().find(|user| *user.name == *name).unwrap().id;
@@ -191,7 +190,7 @@ impl InstallationBuilder {
         self.execute(Operation::UpdateService { id, change: Box::new(change) });
     }
 
-    /// Adds heartbeats that were last pinged at the start, with deadlines spread over the run.
+    /// Adds heartbeats that were last pinged at the start of the run. Their deadlines are spread over the run.
     fn add_missed_heartbeats(&mut self) {
         let service =
             self.state.services.values().find(|service| &*service.name == "mail").expect("it was added").id;
@@ -242,7 +241,8 @@ impl InstallationBuilder {
         self.service("mail", short, None, Some(seconds(200)));
         let long = self.policy("long", 1, &[(60, &[ann]), (45, &[bob, cyd])]);
         let service = self.service("shop", long, Some(seconds(100)), None);
-        // The first service pages only the console, so send its events to the service that forwards them instead.
+        // The first service pages only the console. Replace its routing key with the key of the service that
+        // forwards events.
         self.keys[0] = self.keys[self.keys.len() - 1];
         let id = ObjectId::FIRST;
         let created_at = START;

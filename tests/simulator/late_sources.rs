@@ -27,8 +27,8 @@ pub(super) struct StateChange {
 }
 
 impl StateChange {
-    /// Whether this is a trigger that is ordered by the start time of its problem. If the problem recurred after
-    /// being resolved, the alert source would resend such a trigger unchanged.
+    /// Whether this is a trigger whose ordering information is the start time of its problem. If the problem
+    /// recurred after being resolved, the alert source would resend such a trigger unchanged.
     pub(super) fn starts_period(&self) -> bool {
         self.action == EventAction::Trigger && matches!(self.order, SourceOrder::Period { .. })
     }

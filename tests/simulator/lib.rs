@@ -2,9 +2,9 @@
 //! virtual time from a single seed, while faults are injected into everything around them. The checks read the
 //! journals directly.
 //!
-//! Start with `plan`, which derives a run's parameters from the seed, and `simulation_run`, which holds the parts
-//! of a run. `process` covers the lifecycle of a process, and `background_tasks` covers what a process runs
-//! alongside its stages.
+//! Start reading at `plan`, which derives a run's parameters from the seed, and `simulation_run`, which holds a
+//! run's shared state. `process` covers the lifecycle of a process, and `background_tasks` covers the tasks that a
+//! process runs alongside its stages.
 //!
 //! Failures are injected by `fault_schedule`, `snapshot_corruption`, `restoring`, `upgrade`, `outages`,
 //! `provider_outages` and `overload`. The outside world is simulated by `monitoring`, `late_sources`, `responders`,
@@ -50,7 +50,7 @@ use simulation_run::SimulationRun;
 
 /// How often the journals are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// The busy-loop check counts append attempts over a window of this many journal checks.
+/// The number of journal checks between two busy-loop checks. Append attempts are counted over that window.
 const BUSY_LOOP_CHECK_EVERY: u64 = 8;
 
 #[derive(Debug)]

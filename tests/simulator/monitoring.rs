@@ -90,8 +90,8 @@ pub(super) async fn trigger(simulation: &SimulationRun, rng: &Rng, routing_key: 
     send(simulation, rng, routing_key, &mut check, EventAction::Trigger, (0, alert)).await;
 }
 
-/// Triggers and resolves a new alert a few times. If one intake is unreadable, the resolves that it accepted are
-/// processed after later triggers from other intakes.
+/// Triggers and resolves a new alert a few times. If one intake is unreadable, the resolve events that it accepted
+/// are processed late, after newer triggers from other intakes.
 pub(super) async fn flap(simulation: Arc<SimulationRun>, rng: Rng) {
     let routing_key = *rng.pick(&installation(simulation.plan.mode).keys);
     let monitor = simulation.plan.monitors + rng.index(1 << 20);

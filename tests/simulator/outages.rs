@@ -27,8 +27,8 @@ use super::store_faults::FaultRates;
 /// Maximum duration of one outage, including the wait for its canary alert.
 const OUTAGE_MAX: Duration = Duration::from_secs(150);
 
-/// The deadlines for paging about a canary alert. The first applies if the page is not delayed. The second allows
-/// for the required pause between two messages to one contact method.
+/// The two deadlines by which a canary alert must cause a page. The first applies if the page is not delayed. The
+/// second allows for the required pause between two messages to one contact method.
 const CANARY_DEADLINES: [Duration; 2] = [Duration::from_secs(20), Duration::from_secs(45)];
 
 pub(super) async fn open_buffer(

@@ -1,5 +1,5 @@
-//! Simulated users who reply to their messages, either with text or with the message's reply token. Replies may be
-//! late, duplicated or unauthorized.
+//! Simulated users who reply to the messages that they receive, either with text or with a reply token. Replies may
+//! be late, duplicated or unauthorized.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub(super) enum ReplySubject {
         epoch: u32,
         asks: Vec<IncidentIdentity>,
     },
-    /// A message, identified by replying to it directly.
+    /// The message that the user replied to directly.
     Message {
         asks: Vec<IncidentIdentity>,
     },
@@ -91,7 +91,7 @@ struct Reader {
 impl Reader {
     async fn run(self) {
         let Self { simulation, rng, channel, .. } = &self;
-        // A notice has no incident to reply about.
+        // Notices are not about any incident, so there is nothing to reply to.
         if self.message.about().is_empty() {
             return;
         }

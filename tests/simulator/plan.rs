@@ -24,8 +24,8 @@ pub enum Mode {
     /// go to a forwarding destination and a webhook subscription. The stores may be restored from a backup before
     /// the faults end.
     Replies,
-    /// A liveness run in which alert sources attach ordering information to their events, and deliver them late and
-    /// twice.
+    /// A liveness run in which alert sources attach ordering information to their events. The events may arrive
+    /// late or twice.
     Sources,
     /// A liveness run on data in the first storage format. Processes crash while migrating it, and an administrator
     /// later enables the newest format.
@@ -33,8 +33,8 @@ pub enum Mode {
     /// A liveness run with outage buffers. One machine or all of them lose access to the stores, and some crash
     /// during the outage.
     Outage,
-    /// Providers fail in every possible way, for seconds to hours. Every incident must reach a person soon after
-    /// they recover.
+    /// Providers fail in every possible way, for anywhere from seconds to hours. Every incident must reach a person
+    /// soon after the providers recover.
     Providers,
 }
 
@@ -101,8 +101,8 @@ pub(super) struct Restore {
     pub(super) copied_at: Duration,
     /// The time between the backup and the restore. Everything written in this period is lost.
     pub(super) lost_period: Duration,
-    /// How long processes keep running on the restored stores. After that, the processes are stopped and the stores
-    /// are restored again. `None` if the processes are stopped before the restore, which is the correct procedure.
+    /// How long processes keep running on the restored stores before they are stopped and the stores are restored
+    /// again. `None` means that the processes are stopped before the restore, which is the correct procedure.
     pub(super) keep_running_for: Option<Duration>,
 }
 
@@ -143,17 +143,17 @@ pub(super) struct Plan {
     pub(super) monitors: usize,
     /// The mean interval between two events from one monitoring system.
     pub(super) event_pause: Duration,
-    /// How many messages in 1,000 a responder acts on.
+    /// The number of messages, out of every 1,000, that a responder acts on.
     pub(super) responder_permille: u64,
     pub(super) purge: purge::Settings,
     pub(super) restore: Option<Restore>,
     pub(super) entry_bytes_max: usize,
     pub(super) bundle_max: usize,
-    /// Slots in a segment.
+    /// The number of slots in a journal segment.
     pub(super) segment: u64,
     /// The machine that does not recover when everything else heals.
     pub(super) lost_machine: Option<LostMachine>,
-    /// The size of each outage buffer.
+    /// The size of each outage buffer, in bytes.
     pub(super) buffer_bytes: u64,
     /// The largest offset of a healthy clock, in milliseconds.
     pub(super) clock_off_ms: u64,

@@ -43,7 +43,8 @@ use super::providers::Provider;
 use super::simulation_run::{Intake, Process, SimulationRun, StageHandles, machine_name};
 use super::{background_tasks, outages};
 
-/// The server's shutdown timeout for in-flight messages. `STAGE_DRAIN` is its timeout for the intakes and stages.
+/// How long a server that is shutting down waits for in-flight messages. `STAGE_DRAIN` is how long it waits for the
+/// intakes and stages.
 const SEND_DRAIN: Duration = Duration::from_secs(45);
 const STAGE_DRAIN: Duration = Duration::from_secs(10);
 
@@ -413,8 +414,8 @@ async fn load_replica<S: Stage>(
     }
 }
 
-/// Returns the current epoch, first starting a new one if the stores were restored, as the server does. Returns
-/// `None` if the new epoch does not become durable in time, in which case the process exits.
+/// Returns the current epoch. If the stores were restored, this first starts a new epoch, as the server does.
+/// Returns `None` if the new epoch does not become durable in time, in which case the process exits.
 async fn begin_epoch(env: &ProcessEnv, incidents: &Handle<Incidents>, restored: bool) -> Option<u32> {
     let epoch_of = |state: &State| state.account.as_ref().map_or(0, |account| account.epoch);
     let epoch = epoch_of(&incidents.state.borrow());

@@ -1,5 +1,5 @@
 //! The scenario for [`Mode::Providers`](super::Mode::Providers). Providers fail completely, in every possible way,
-//! for seconds to hours, while incidents open and no one acknowledges them.
+//! for anywhere from seconds to hours. Meanwhile, incidents are opened and no one acknowledges them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,8 +21,8 @@ pub(super) const SERVICES: [(&str, &[Channel]); 4] = [
     ("billing", &[Channel::Email, Channel::Webhook, Channel::Sms]),
 ];
 
-/// Number of alerts that are sent individually, outside of a storm. It is low enough that no SMS is delayed by the
-/// hourly limit.
+/// The number of alerts that are sent individually, outside of a storm. The number is low enough that no SMS is
+/// delayed by the hourly limit.
 const SINGLE_ALERTS: u32 = 12;
 /// Time allowed after a crash for the servers to restart and their claims to expire. Crashes happen at least this
 /// long before the providers recover.

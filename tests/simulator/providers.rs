@@ -23,7 +23,7 @@ pub(super) fn id_of(message: &Message) -> NotificationId {
     message.id.expect("a claim names its message")
 }
 
-/// Whether this is an outage page or an all-clear. These have no claim and use a reserved epoch.
+/// Whether this message is an outage page or an all-clear. Such messages have no claim and use a reserved epoch.
 fn is_from_buffer(message: &Message) -> bool {
     id_of(message).page().epoch() == u32::MAX
 }

@@ -18,7 +18,7 @@ use super::wake_order::Turn;
 /// The channels whose providers are polled.
 pub(super) const POLLED: [Channel; 2] = [Channel::Sms, Channel::Telegram];
 
-/// Number of already returned SMS messages, just before the poll position, that each poll returns again.
+/// How far consecutive polls overlap. Each poll repeats this many SMS messages from just before the poll position.
 const SMS_OVERLAP: usize = 2;
 
 /// Maximum number of attempts for a callback that gets no successful response.
@@ -166,7 +166,7 @@ impl Polled for Messenger {
     }
 }
 
-/// Confirms each reply with its unformatted result.
+/// A confirmation writer that responds to each reply with the raw, unformatted result.
 pub(super) struct PlainWording;
 
 impl ConfirmationWriter for PlainWording {

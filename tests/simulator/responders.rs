@@ -15,7 +15,7 @@ use super::simulation_run::{SimulationRun, machine_name};
 
 pub(super) const MANUAL_PAGE_TITLE: &str = "manual page";
 
-/// Maximum number of times that a responder submits a command that gets no result.
+/// Maximum number of times that a responder submits a command while no result comes back.
 const SUBMISSIONS_MAX: u32 = 6;
 
 /// Simulates a responder who reads a message and may act on it.

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use pd_base::ids::Ids;
 
-/// A SplitMix64 generator. It can be shared by reference and still be deterministic, because a run uses a single
-/// thread.
+/// A SplitMix64 generator. Sharing it by reference does not break determinism, because a run uses a single thread.
 #[derive(Debug)]
 pub(super) struct Rng(AtomicU64);
 

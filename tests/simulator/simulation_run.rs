@@ -65,8 +65,8 @@ pub(super) struct Machine {
     pub(super) disk: MemoryStore,
     /// Number of processes that have been started on this machine.
     pub(super) process_count: u32,
-    /// Whether a backup was restored, so that a new epoch must begin. The real server records this with a marker in
-    /// its data directory.
+    /// Whether a backup has been restored. If so, a new epoch must begin. The real server records this with a
+    /// marker in its data directory.
     pub(super) restored: bool,
 }
 

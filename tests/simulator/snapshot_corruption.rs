@@ -1,7 +1,7 @@
 //! Corrupts stored snapshots by changing a digit or duplicating a line.
 //!
-//! One of the two newest snapshots always stays intact. `pd` keeps two so that it can tolerate losing one, and may
-//! delete older ones at any time.
+//! One of the two newest snapshots always stays intact. `pd` keeps two snapshots so that it can tolerate losing
+//! one, and it may delete older snapshots at any time.
 
 use bytes::Bytes;
 use pd_kit::memory::journal::MemoryStoreHandle;

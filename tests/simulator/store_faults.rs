@@ -17,8 +17,8 @@ pub(super) const CHECKER: ProcessId = 1000;
 /// Maximum number of appends to one slot between two checks. More than this means that the process is retrying
 /// without backoff.
 const APPENDS_PER_SLOT_MAX: u32 = 50;
-/// Maximum number of reads of one slot between two checks. It is higher than the limit for appends, because polling
-/// and requests that wait for the journal legitimately repeat reads.
+/// Maximum number of reads of one slot between two checks. This is higher than the limit for appends, because some
+/// reads repeat legitimately, such as polls and the reads of requests that wait for the journal.
 const READS_PER_SLOT_MAX: u32 = 250;
 
 /// The rate of each kind of fault, per 1,000 operations by one machine on one store.
@@ -35,7 +35,7 @@ pub(super) struct FaultRates {
     pub(super) delay_max_ms: u64,
 }
 
-/// The faults between all machines and one store.
+/// The faults that are injected between the machines and one store.
 #[derive(Clone, Debug)]
 pub(super) struct StoreFaults(Arc<Mutex<Inner>>);
 

@@ -18,7 +18,7 @@ pub(super) struct Trace {
 struct Inner {
     hasher: DefaultHasher,
     steps: u64,
-    /// `None` if only the hash is needed.
+    /// The text of each step, or `None` if only the hash is needed.
     text: Option<Vec<String>>,
 }
 
@@ -28,8 +28,7 @@ impl Trace {
         Self { clock, inner: Mutex::new(Inner { hasher: DefaultHasher::new(), steps: 0, text }) }
     }
 
-    /// Records one step. The hash covers `key` instead of the description, which is only built when text is
-    /// enabled.
+    /// Records one step. The description is built only when text is enabled, so the hash covers `key` instead.
     pub(super) fn log(&self, actor: &str, key: impl Hash, describe: impl FnOnce() -> String) {
         let at = u64::try_from(self.clock.monotonic().as_millis()).unwrap_or(u64::MAX);
         let mut inner = self.inner.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,8 +1,8 @@
 //! Puts tasks that are woken at the same moment into a repeatable order.
 //!
-//! A `watch` channel wakes its waiters in a random order that cannot be seeded. After waiting on one, a task must
-//! therefore register here before it does anything that other tasks could observe. A single task then releases the
-//! registered tasks in ticket order.
+//! A `watch` channel wakes its waiters in a random order that cannot be seeded. After waiting on such a channel, a
+//! task must therefore register here before it does anything that other tasks could observe. A single task then
+//! releases the registered tasks in ticket order.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

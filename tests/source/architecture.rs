@@ -12,7 +12,7 @@ use crate::{Source, is_test_file, sources};
 /// Import boundaries that the manifests cannot express, as `(directory, prefix, allowed)`. Files in the directory
 /// may use a path that starts with the prefix only if the rest of the path is in the allowed list.
 const BOUNDARIES: &[(&str, &str, &[&str])] = &[
-    // The domain must not use the rest of `base`, which accesses the clock, the disk or randomness.
+    // The domain may use only these modules of `base`. The other modules access the clock, the disk or randomness.
     (
         "src/domain/",
         "pd_base::",
@@ -153,8 +153,8 @@ const LONG_FILES: &[(&str, &str)] = &[
     ("src/domain/fact/mod.rs", "a table: every fact and what it carries"),
 ];
 
-/// Limits the number of storage format comparisons, because each one multiplies the cases to test. Gate new
-/// features with `Operation::min_format` instead.
+/// The number of storage format comparisons is limited, because each comparison multiplies the cases to test. Gate
+/// new features with `Operation::min_format` instead.
 #[test]
 fn source_has_at_most_forty_storage_format_checks() {
     let patterns = [
@@ -328,8 +328,7 @@ fn allowed_layers(path: &str) -> Option<Vec<&'static str>> {
     Some(layers[..=own_layer.unwrap_or_else(|| panic!("add `{module}` to its crate's layers"))].concat())
 }
 
-/// Returns `code` with each `super::` import that leaves the file's top-level module rewritten as a `crate::`
-/// import.
+/// Rewrites `super::` imports in `code` as `crate::` imports if they reach outside the file's top-level module.
 fn with_absolute_paths(path: &str, code: &str) -> String {
     // Compute the module depth. `src` and the crate's directory are not modules, and `mod.rs` adds no level.
     let depth = path.split('/').count() - 2 - usize::from(path.ends_with("/mod.rs"));

@@ -1,4 +1,4 @@
-//! Checks the manual's links and table of contents, and that ARCHITECTURE.md lists every crate.
+//! Checks the manual's links and table of contents. Also checks that ARCHITECTURE.md lists every crate.
 
 use std::collections::BTreeSet;
 use std::fs;

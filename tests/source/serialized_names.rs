@@ -94,8 +94,8 @@ fn differences(snapshot: &str, current: &[Names]) -> Vec<String> {
     differences
 }
 
-/// Returns the metrics with their types and labels, as listed in the reference page. Another test checks that page
-/// against a running server.
+/// Returns the metrics with their types and labels, as listed on the metrics reference page. Another test checks
+/// that page against a running server.
 fn metrics() -> Vec<Names> {
     const REFERENCE: &str = "docs/reference/metrics.md";
     let reference = fs::read_to_string(repository().join(REFERENCE)).unwrap().replace('`', "");

@@ -18,7 +18,7 @@ use crate::rest::error::Error;
 use crate::view::View;
 
 const REFRESH_INTERVAL: Duration = Duration::from_hours(1);
-/// How often the wall clock is checked. The wall clock is used instead of a timer because it keeps running while
+/// How often to check the wall clock to see if a refresh is due. Unlike a timer, the wall clock keeps running while
 /// the machine is suspended.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 const BYTES_MAX: usize = 15 << 20;
@@ -156,8 +156,8 @@ async fn absences(
         let selection = Selection::read(&text, &audience, &state, &keyring, now)?;
         require_complete(&selection.file)?;
         let absences = selection.absences(&audience, &state);
-        // Keep the count of reassigned events until a user confirms the filter, even if later refreshes reassign no
-        // events.
+        // Keep the count of reassigned events until a user confirms the filter. A later refresh that reassigns
+        // nothing must not reset the count.
         let reassigned = selection.reassigned_events(&calendar, &absences, &audience, &state);
         let reassigned =
             calendar.url().and_then(|url| url.doubtful_events).max((reassigned > 0).then_some(reassigned));

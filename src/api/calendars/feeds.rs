@@ -85,7 +85,8 @@ async fn create(mut cx: RequestContext, One(new): One<FeedCreate>) -> ApiResult<
     let operation = Operation::IssueFeed(Box::new(NewFeed { sha256: sha256.clone(), of: scope }));
     let id = cx.submit_new(operation, None, "feed").await?;
     let stored = cx.object::<Feed>(id.as_str())?;
-    // A request that is retried with the same idempotency key gets the existing feed, whose URL is not stored.
+    // A retry with the same idempotency key returns the existing feed. Only a hash of that feed's secret is stored,
+    // so the response cannot include the URL.
     let path = if matches!(scope, FeedScope::Board(_)) {
         format!("/board/{secret}")
     } else {

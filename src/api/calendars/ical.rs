@@ -59,8 +59,8 @@ pub(crate) fn write(state: &State, scope: FeedScope, range: Span, now: Timestamp
     out
 }
 
-/// Returns the part of the range around `now` that can be rendered within `cost`, or `None` if that is less than a
-/// day.
+/// Shrinks `range` around `now` until rendering it costs no more than `cost`. Returns `None` if even a range of
+/// less than a day is too expensive.
 fn affordable_range(
     state: &State,
     schedule: ScheduleId,

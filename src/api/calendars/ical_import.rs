@@ -1,4 +1,4 @@
-//! Turns a calendar file into absences of a calendar's users, each in the user's own time zone.
+//! Converts a calendar file into absences for the calendar's users, using each user's own time zone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +21,8 @@ use crate::rest::ranges::COST_MAX;
 
 /// How far ahead to look for layers whose users are all absent.
 const LOOKAHEAD: Duration = Duration::from_secs(366 * 86_400);
-/// The maximum number of periods listed in a response during which all users of a layer are absent.
+/// The maximum number of fully absent layer periods in a response. These are periods in which all of a layer's
+/// users are absent.
 const ABSENT_LAYERS_MAX: usize = 100;
 
 /// A calendar file, and where it came from.
@@ -30,8 +31,8 @@ pub(super) struct Source {
     url: Option<String>,
     user_agent: Option<Arc<str>>,
     added_by: Option<UserId>,
-    /// If the caller may not see event titles, this is the only filter that they may use. Otherwise they could
-    /// discover the titles word by word by trying different filters.
+    /// The only filter that the caller may use, if they are not allowed to see event titles. Without this
+    /// restriction, they could discover the titles word by word by trying different filters.
     only_filter: Option<CalendarFilter>,
 }
 
@@ -111,8 +112,8 @@ pub(super) enum Grouping {
     OneCalendar,
 }
 
-/// Returns the calendars to create from a file, without their names, and an import report. There is always at least
-/// one calendar.
+/// Returns the calendars to create from a file, along with an import report. There is always at least one calendar.
+/// The calendars' names are left unset.
 pub(super) async fn calendars(
     cx: &RequestContext,
     source: &Source,

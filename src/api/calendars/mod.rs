@@ -263,7 +263,7 @@ async fn settings_change(
         all_users: false,
         ..filter.clone().unwrap_or_else(CalendarFilter::unfiltered)
     };
-    // An empty user agent restores the default, which has no effect without a URL.
+    // An empty user agent resets the setting to its default. That is a no-op if the calendar has no URL.
     let has_user_agent =
         update.user_agent.as_ref().is_some_and(|text| !text.is_empty() || old.url().is_some());
     let has_new_options = rules(&audience.filter) != rules(&old.filter) || has_user_agent;

@@ -81,7 +81,8 @@ fn merge(
     let trimmed = |terms: Vec<String>| {
         terms.iter().map(|term| term.trim().to_owned()).filter(|term| !term.is_empty()).collect()
     };
-    // A client may send back the redacted placeholders that it received, which must not replace the real terms.
+    // A client may send back the placeholders that it received for redacted terms. Do not let them overwrite the
+    // real terms.
     let unredacted = |terms: Option<Vec<String>>| {
         terms.filter(|terms| !terms.iter().any(|term| placeholder_id(term).is_some()))
     };

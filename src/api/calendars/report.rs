@@ -10,7 +10,7 @@ use pd_wire::rest::feed as wire;
 use super::selection::{Audience, Selection};
 use crate::view::View;
 
-/// The maximum number of events in a preview, and of unmatched names in any response.
+/// The maximum number of events in a preview. It also limits the number of unmatched names in a response.
 const LISTED_MAX: usize = 2_000;
 
 pub(super) fn import(view: &View<'_>, selection: &Selection) -> wire::Import {
@@ -84,8 +84,8 @@ pub(super) fn hide_details(preview: &mut wire::CalendarPreview) {
     }
 }
 
-/// Returns warnings about events that were ignored because it is unclear whether they are time off, or whose. Each
-/// warning names the options that would include those events.
+/// Returns warnings about events that were ignored because it is unclear whether they are time off or who they
+/// apply to. Each warning names the options that would include those events.
 fn warnings(selection: &Selection) -> Vec<String> {
     let count = |reasons: &[IgnoreReason]| {
         let is_counted =

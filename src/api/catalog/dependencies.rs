@@ -38,8 +38,8 @@ async fn change(
     show(&cx, dependencies.into_iter())
 }
 
-/// Parses a requested dependency. The `type` field, which has many spellings, is ignored because IDs are unique
-/// across object kinds.
+/// Parses a requested dependency. The `type` field is ignored: clients spell it in many ways, and the ID alone is
+/// enough to identify an object of any kind.
 fn parse((index, requested): (usize, &ServiceDependencyUpdate)) -> Result<Dependency, Error> {
     Ok(Dependency {
         dependent: id_of(&format!("relationships[{index}].dependent_service"), &requested.dependent_service)?,

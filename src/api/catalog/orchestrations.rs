@@ -79,8 +79,8 @@ async fn change_service(
     cx.object::<Service>(id)
 }
 
-/// Builds the API object for a service's orchestration. It always has the start set, rule IDs, and every list and
-/// `actions` object, even empty ones, because clients require them.
+/// Builds the API object for a service's orchestration. Clients require the start set, the rule IDs, and every list
+/// and `actions` object, so these are always included, even when empty.
 fn show(cx: &RequestContext, service: &Service) -> Result<OrchestrationPath, Error> {
     let (mut sets, catch_all) = match &service.orchestration {
         Some(stored) => orchestration::to_wire(stored, &|id| id.to_string()),

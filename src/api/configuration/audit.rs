@@ -44,7 +44,8 @@ async fn records(cx: RequestContext) -> ApiResult<wire::Records> {
     Ok(response)
 }
 
-/// Returns two names for each resource type: the one used in filters and paths, and the one used in records.
+/// Returns a pair of names for each resource type. The first name is used in filters and paths, and the second in
+/// audit records.
 fn resource_types() -> impl Iterator<Item = (&'static str, &'static str)> {
     let kinds = Kind::ALL.iter().filter(|kind| **kind != Kind::Priority).map(|kind| {
         let names = kind.names();
@@ -56,7 +57,7 @@ fn resource_types() -> impl Iterator<Item = (&'static str, &'static str)> {
 
 struct RecordQuery {
     limit: usize,
-    /// Only changes with a lower number match.
+    /// Only changes whose number is lower than this value match.
     before: u64,
     since: Option<Timestamp>,
     until: Option<Timestamp>,

@@ -28,7 +28,7 @@ use crate::routes::Routes;
 
 /// Number of objects that a dry run processes before it yields to other tasks.
 const STEP: usize = 50;
-/// Approximate size of one command. The facts that it produces must fit in one journal entry.
+/// The approximate maximum size of one command, in bytes. A command's facts must fit in one journal entry.
 const COMMAND_BYTES: usize = 160 << 10;
 const OBJECT_BYTES_MAX: usize = 320 << 10;
 const ERRORS_MAX: usize = 200;
@@ -85,7 +85,7 @@ async fn apply_on_call(cx: RequestContext, body: Apply) -> ApiResult<One<Plan>> 
     apply(cx, body).await
 }
 
-/// Like `apply`, but limited to everything that managers may change.
+/// Like `apply`, but rejects a configuration that contains users. Managers may change everything else.
 async fn apply_without_users(cx: RequestContext, body: Apply) -> ApiResult<One<Plan>> {
     if body.configuration.users.is_some() {
         return Err(Error::invalid("configuration: users are not accepted by this endpoint"));
@@ -170,7 +170,7 @@ fn time_zone_warnings(before: &State, after: &State) -> Vec<String> {
     warnings.collect()
 }
 
-/// Returns the email addresses of newly created users who had an account before.
+/// Returns the email addresses of newly created users who previously had an account that was deleted.
 fn former_users(cx: &RequestContext, after: &State) -> Vec<String> {
     let deleted: BTreeSet<&str> =
         cx.state.sign_ins.values().filter_map(|sign_in| sign_in.deleted_email.as_deref()).collect();

@@ -82,7 +82,8 @@ async fn create(mut cx: RequestContext, One(new): One<TokenCreate>) -> ApiResult
     }));
     let id = cx.submit_new(operation, None, "token").await?;
     let stored = cx.object::<Token>(id.as_str())?;
-    // A request that is retried with the same idempotency key gets the existing token, whose secret is not stored.
+    // A retry with the same idempotency key returns the existing token. Only a hash of that token's secret is
+    // stored, so the response cannot include the secret.
     let secret = (*stored.sha256 == *sha256_hex(&token)).then_some(token);
     Ok(One(wire::Token { token: secret, ..stored.show(&cx.view()?)? }))
 }
@@ -94,8 +95,8 @@ async fn delete(mut cx: RequestContext, id: String) -> ApiResult<()> {
     Ok(())
 }
 
-/// Returns a new token's role and expiry. The domain rules silently cap both at the creating token's values, but a
-/// request that explicitly asks for more gets an error.
+/// Returns a new token's role and expiry. Fails if the request explicitly asks for a higher role or a later expiry
+/// than the caller's token has. Without this check, the domain rules would silently cap both values.
 fn limit_to_creator(
     cx: &RequestContext,
     role: Option<Role>,

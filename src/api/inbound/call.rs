@@ -1,5 +1,6 @@
 //! `POST /integration/KEY/call`: a call to the team's number rings the on-call users level by level, and then goes
-//! to voicemail. The call's progress is encoded in the URLs that Twilio signs, so any process can continue it.
+//! to voicemail. The call's progress is encoded in callback URLs that Twilio signs, so any process can handle the
+//! next step.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -101,8 +102,8 @@ impl Call<'_> {
         format!("{}?{query}", self.url)
     }
 
-    /// Returns the call's next instructions after an escalation level has been dialed. `rung` is that level, or 0
-    /// at the start of the call.
+    /// Returns the instructions for the next step of the call. `rung` is the escalation level that was just dialed,
+    /// or 0 at the start of the call.
     async fn after_level(&self, rung: u32) -> Vec<Verb> {
         let intake = self.inbound.intake();
         let about = format!("call from {}", self.caller);
@@ -144,7 +145,8 @@ impl Call<'_> {
         ]
     }
 
-    /// Returns the next level on which someone has a phone number, along with those numbers.
+    /// Returns the next escalation level where an on-call user has a phone number, along with that level's phone
+    /// numbers.
     fn next_level(&self, after: u32) -> Option<(u32, Vec<String>)> {
         let state = self.inbound.intake().state();
         let now = self.inbound.deps.clock.now();

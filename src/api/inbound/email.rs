@@ -23,13 +23,14 @@ use tokio::sync::Semaphore;
 use super::{Inbound, bad_request, event};
 
 pub(super) const ORIGIN: Origin = Origin { via: "email", key: None };
-/// Maximum number of recipients per email. The sending server retries delivery to any further recipients.
+/// Maximum number of recipients per email. Over SMTP, any further recipients are deferred, and the sending server
+/// retries them later.
 pub(super) const RECIPIENTS_MAX: usize = 20;
 /// Maximum number of emails that are parsed or translated concurrently, and how long an email waits for a permit.
 const PARSING_MAX: usize = 2;
 const PARSING_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Applies email replies to pages.
+/// Handles the emails that users send in reply to a page.
 pub trait Replies: Send + Sync {
     /// Applies a reply. Calling this again with the same `id` has no effect.
     fn apply_reply<'a>(
@@ -42,7 +43,7 @@ pub trait Replies: Send + Sync {
 
 pub(super) struct Limits {
     parsing: Arc<Semaphore>,
-    /// The current minute, and the number of emails that each integration has received in it.
+    /// The current minute, and the number of emails that each integration has received during that minute.
     counts: Mutex<(u64, BTreeMap<IntegrationId, u64>)>,
 }
 
@@ -55,7 +56,7 @@ impl Default for Limits {
 #[derive(PartialEq, Eq)]
 pub(super) enum Recipient {
     Integration(Integration),
-    /// A reply address, with the token of the page that it belongs to.
+    /// A reply address. Holds the token that identifies the page being replied to.
     Reply(String),
 }
 
@@ -68,7 +69,7 @@ impl Recipient {
     }
 }
 
-/// An email and the events that its integrations translated it into.
+/// An email, together with the events that the recipient integrations produced from it.
 struct Translation {
     /// The email, with reply tokens removed from its subject. Tokens stay in the body, because they show where a
     /// reply's quoted text starts.

@@ -34,7 +34,8 @@ use pd_pipeline::keyring::Keyring;
 use pd_sources::Translator;
 use url::Url;
 
-/// The documented log target for alert sources. Operators filter on it with `PD_LOG`, so it must not follow the module path.
+/// The documented log target for alert sources. Operators filter on it with `PD_LOG`, so it must stay the same even
+/// if this module moves.
 const LOG_TARGET: &str = "pd_senders::inbound";
 
 /// Maximum number of integrations whose compiled settings are cached.

@@ -18,8 +18,8 @@ use super::{Inbound, bad_request, delivery_id, event, parse_key};
 
 pub(super) const VIA: &str = "webhook";
 
-/// Maximum size of a body that is translated inline. Larger bodies can take more than a millisecond, so they are
-/// translated off the threads that accept events.
+/// Maximum size of a body that is translated inline. Translating a larger body can take more than a millisecond, so
+/// that work is moved off the threads that accept events.
 const SHORT_BYTES: usize = 16 << 10;
 const SHORT_WITH_TEMPLATES_BYTES: usize = 1 << 10;
 

@@ -82,7 +82,7 @@ async fn resolve_alerts(cx: &mut RequestContext, incident: &Incident, alerts: Ve
     Ok(())
 }
 
-/// Whether the update resolves the alert, which is the only supported change.
+/// Whether the update resolves the alert. Resolving is the only supported change to an alert.
 fn resolves(
     cx: &RequestContext,
     incident: &Incident,

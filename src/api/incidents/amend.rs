@@ -13,7 +13,8 @@ use pd_domain::incident::{ClosedIncident, Incident, LogEntry};
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 
-/// Maximum number of attempts. An attempt fails only if someone else changed the incident concurrently.
+/// Maximum number of attempts to amend an incident. An attempt is retried only if someone else changed the incident
+/// concurrently.
 const ATTEMPTS_MAX: u32 = 10;
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(500));
 /// The window for detecting retries. The archive stores no idempotency keys, so a request with an idempotency key

@@ -9,7 +9,8 @@ use pd_domain::incident::{Incident, LogEntryKind};
 use crate::view::View;
 use crate::view::timeline_text::agent_name;
 
-/// Maximum length of the status update, so that it fits on a phone's first screen. The timeline has the full text.
+/// Maximum length of the displayed status update, in bytes. This much fits on a phone screen without scrolling. The
+/// timeline has the full text.
 const UPDATE_BYTES_MAX: usize = 220;
 
 /// An incident's lead, bridge and latest update, rendered as entries of an HTML description list.

@@ -59,8 +59,8 @@ pub(super) async fn show(
 }
 
 /// Returns the fields that the update changes. Some clients send back the whole object that they received, so
-/// unchanged fields are ignored. For example, reassigning an incident to its current assignees would stop its
-/// escalation.
+/// unchanged fields are ignored. Applying them could have side effects: reassigning an incident to its current
+/// assignees would stop its escalation.
 fn change(cx: &RequestContext, incident: &Incident, update: IncidentUpdate) -> Result<IncidentChange, Error> {
     let IncidentUpdate {
         id: _,

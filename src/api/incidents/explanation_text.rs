@@ -144,8 +144,8 @@ fn hold_clause(view: &View<'_>, hold: &Hold) -> String {
     hold_text(view, hold).replacen("Nobody", "nobody", 1)
 }
 
-/// Returns the likely cause of a delay. Backlogs, failovers and buffer replays also cause delays, but are not
-/// recorded and so cannot be reported.
+/// Returns the likely cause of a delay. Backlogs, failovers and buffer replays also cause delays, but they are not
+/// recorded, so this function cannot report them.
 fn delay_cause(
     incident: &Incident,
     channel: Channel,
@@ -206,8 +206,8 @@ fn delay_suffix(delay: &MessageDelay) -> String {
     }
 }
 
-/// Describes how the policy includes a user who is not on call through a schedule. Returns an empty string if the
-/// policy no longer includes them.
+/// Describes how the escalation policy targets a user other than through a schedule. Returns an empty string if the
+/// policy no longer targets the user.
 fn target_text(view: &View<'_>, incident: &Incident, user: UserId) -> String {
     let rules = view.state.policies.get(&incident.policy).into_iter().flat_map(|policy| &policy.rules);
     let targets = Vec::from_iter(rules.flat_map(|rule| &rule.targets));
@@ -285,7 +285,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn not_delivered_prefix_is_not_repeated() {
+    fn not_delivered_prefix_appears_only_once_in_message() {
         for (reason, expected) in [
             ("not delivered: the phone is off", "SMS not delivered: the phone is off"),
             ("not delivered (Twilio error 1)", "SMS not delivered (Twilio error 1)"),

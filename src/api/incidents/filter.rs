@@ -54,7 +54,7 @@ pub(super) fn with_teams(
 /// Returns the equivalent filter for the archive, or `None` if no archived incident can match.
 pub(super) fn for_archive(filter: &IncidentFilter) -> Option<archive::Filter> {
     let resolved = filter.statuses.is_empty() || filter.statuses.contains(&"resolved");
-    // Resolved incidents have no assignees, only participants.
+    // Resolved incidents have no assignees, so a user filter can match them only by involvement.
     let any_user = filter.users.is_empty() || !filter.involved.is_empty();
     let not_held = filter.held != HeldFilter::Only;
     (resolved && any_user && not_held && !filter.matches_nothing).then(|| archive::Filter {

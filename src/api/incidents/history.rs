@@ -35,7 +35,8 @@ pub(crate) fn services(cx: &RequestContext) -> Result<Vec<ServiceId>, Error> {
     cx.query.parse_all("service_ids", "a service ID")
 }
 
-/// Returns the incidents that were opened in `range` on the services in the query, oldest first.
+/// Returns the incidents that were opened in `range`, oldest first. Only the services that the query selects are
+/// included.
 pub(crate) async fn incidents(
     cx: &RequestContext,
     range: Span,

@@ -52,7 +52,7 @@ struct Page {
 
 /// Maximum number of alerts that are shown with details.
 const EVENTS_MAX: usize = 20;
-/// Maximum size of one event's details.
+/// Maximum size of one event's details, in bytes.
 const DETAILS_BYTES_MAX: usize = 128 * 1024;
 /// How long to wait for events before showing the page without them.
 const EVENTS_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -124,7 +124,7 @@ pub(crate) async fn page(Extract(api): Extract<Arc<Api>>, request: Request) -> R
 
 const ERROR_HEADING: &str = "Incident unavailable";
 const INVALID_TEXT: &str = "This link is invalid. Use the link in your notification, or run pd show.";
-/// Shown for a revoked link. It must reveal nothing about the incident.
+/// The message shown for a revoked link. It must reveal nothing about the incident.
 const REVOKED_TEXT: &str = "This link was revoked, or the server was restored from a backup. Run `pd open` with the \
  incident number to get a new link, or `pd show` to view the incident in a terminal.";
 

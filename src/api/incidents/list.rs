@@ -64,7 +64,8 @@ async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error>
         }
         Some(filter) => {
             if paging.count_total {
-                // An incident that is being archived is counted twice, although the page shows it only once.
+                // An incident that is being archived is counted twice in the total, although it appears only once
+                // on the page.
                 total += cx.deps().archive.count(&filter).await?;
             }
             archived_rows(cx, &filter, sort, &live, end + 1).await?
@@ -77,8 +78,8 @@ async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error>
     Ok((load(cx, picks).await?, paging.page_info(more, total)))
 }
 
-/// Reads rows from the start of the archive until it has `needed` rows that are not also live, or until the archive
-/// has no more.
+/// Reads rows from the start of the archive until `needed` rows have been found or the archive is exhausted. Rows
+/// that are also in `live` do not count toward `needed`.
 async fn archived_rows(
     cx: &RequestContext,
     filter: &pd_store::archive::Filter,

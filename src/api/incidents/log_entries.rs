@@ -1,5 +1,5 @@
-//! Serves log entries, for one incident, by ID, or across all incidents. Entries about sent messages are also
-//! listed as notifications.
+//! Serves log entries: those of one incident, those of all incidents, or a single entry by ID. Entries that record
+//! sent messages are also listed as notifications.
 
 use std::collections::BTreeMap;
 
@@ -84,7 +84,7 @@ pub(super) async fn list_for_user(cx: RequestContext, id: String) -> ApiResult<P
     log_entries(&cx, EntryFilter { user: Some(cx.object::<User>(&id)?.id), ..EntryFilter::parse(&cx)? }).await
 }
 
-/// Lists the notifications that were sent for pages, newest first.
+/// Lists the notifications that were sent to page users, newest first.
 pub(super) async fn notifications(cx: RequestContext) -> ApiResult<Paged<wire::ListedNotification>> {
     let kind = cx.query.get("filter");
     let is_requested = |channel: &Channel| kind.is_none_or(|kind| notification_type(*channel) == kind);
@@ -147,8 +147,8 @@ async fn add_archived(
 ) -> Result<(), Error> {
     let filter = Filter { until: entry_filter.until, ..Filter::default() };
     let sort = Sort { by: SortBy::ResolvedAt, descending: true, then: None };
-    // Every incident has at least one entry, so N incidents are enough to fill N entries. A user or channel filter
-    // can exclude entries, so read more incidents in that case.
+    // Every incident has at least one log entry, so reading N incidents yields at least N entries. A user or
+    // channel filter can exclude entries, so read more incidents in that case.
     let max =
         if entry_filter.user.is_some() || entry_filter.channels.is_some() { ENTRIES_MAX } else { newest.max };
     let rows = cx.deps().archive.rows(&filter, sort, max).await?;

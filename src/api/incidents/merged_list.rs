@@ -14,9 +14,9 @@ pub(crate) enum IncidentSource {
 
 /// Merges both lists, and returns the rows in `offset..end` and whether more rows follow.
 ///
-/// `live` must be sorted by number. An incident that is in both lists, because it is being archived, counts as
-/// live. `archived` must be sorted by `sort`, and must hold at least the first `end + 1` rows that are not live, or
-/// all rows if there are fewer.
+/// `live` must be sorted by number, and `archived` must be sorted by `sort`. `archived` must hold at least the
+/// first `end + 1` rows that are not live, or all rows if there are fewer. An incident is in both lists while it is
+/// being archived, and then counts as live.
 pub(crate) fn merge(
     mut live: Vec<Row>,
     mut archived: Vec<Row>,

@@ -110,7 +110,7 @@ impl RequestContext {
 /// Maximum number of incidents or alerts in one request.
 pub const MANY_MAX: usize = 250;
 
-/// The pagination of a bulk update's response, which always has a single page.
+/// The pagination fields for a response to a bulk update. Such a response always has a single page.
 const BULK_UPDATE_PAGE: Page = Page { limit: MANY_MAX as u32, offset: 0, more: false, total: None };
 
 fn check_incidents<T>(incidents: &[T]) -> Result<(), Error> {
@@ -201,7 +201,7 @@ impl RequestContext {
         Ok(closed.map(|closed| LoadedIncident::Archived(Box::new(closed))))
     }
 
-    /// Finds an incident that can still be changed, which excludes archived ones.
+    /// Finds an incident that can still be changed. Fails if the incident is archived.
     pub(crate) async fn find_changeable(&self, id: &str) -> Result<Arc<Incident>, Error> {
         match self.find(id).await? {
             LoadedIncident::Live(incident) => Ok(incident),

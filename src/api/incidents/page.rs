@@ -15,8 +15,8 @@ use crate::rest::fields::{id_of, urgency_of};
 
 pub(super) async fn send(mut cx: RequestContext, One(page): One<PageCreate>) -> ApiResult<One<SentPage>> {
     let new = Box::new(new_incident(&cx, page)?);
-    // During a rolling upgrade, repeating pages cannot be stored yet. Open a regular incident rather than lose the
-    // page.
+    // A repeating page cannot be stored until a rolling upgrade has finished. Open a regular incident rather than
+    // lose the page.
     let operation =
         if cx.state.has_format_7() { Operation::SendPage(new) } else { Operation::CreateIncident(new) };
     let CommandOutput::Incident(number) = cx.submit(operation, None).await? else {
@@ -75,8 +75,8 @@ fn new_incident(cx: &RequestContext, page: PageCreate) -> Result<NewIncident, Er
     })
 }
 
-/// Resolves a policy or a team to an escalation policy. For a team, this is its first policy that is used by a
-/// service, or else its first policy.
+/// Resolves a policy or a team to an escalation policy. For a team, returns the first of its policies that a
+/// service uses. If no service uses any of them, returns the team's first policy.
 pub fn policy_of(state: &State, target: ObjectId) -> Result<PolicyId, Error> {
     if let Some(policy) = state.policies.get(&PolicyId::from(target)) {
         return Ok(policy.id);
@@ -106,8 +106,8 @@ fn policies_of(state: &State, user: UserId) -> impl Iterator<Item = PolicyId> {
         .chain(by_team)
 }
 
-/// Returns the oldest enabled service of the first policy that has any enabled services. The service on which `pd`
-/// reports its own problems is never chosen.
+/// Finds the first policy that has an enabled service, and returns that policy's oldest enabled service. The
+/// service on which `pd` reports its own problems is never chosen.
 fn first_service(state: &State, policies: impl IntoIterator<Item = PolicyId>) -> Option<ServiceId> {
     policies.into_iter().find_map(|policy| {
         let usable = state

@@ -50,8 +50,8 @@ pub(super) async fn events(cx: RequestContext, id: String) -> ApiResult<Paged<wi
 }
 
 impl RequestContext {
-    /// Returns the events at these addresses in order, truncated to fit in one response. An event that has expired
-    /// is `None`.
+    /// Returns the events at these addresses, in order. The events are truncated to fit in one response, and an
+    /// expired event is returned as `None`.
     pub(super) async fn events(
         &self,
         found: &LoadedIncident,

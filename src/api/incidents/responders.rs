@@ -62,13 +62,14 @@ pub(super) async fn cancel(
         let target = target(&format!("{TARGETS}[{index}]"), &reference)?;
         let responders = responders_for_target(&cx.state, &incident, target);
         match target {
-            // Pass the user on even if they were never requested, so that the command rejects the request.
+            // Include the user even if they were never requested as a responder. The command will then fail with an
+            // error.
             Target::User(user) if is_strict => users.push(user),
             Target::User(_) | Target::Policy(_) => users.extend(&responders),
         }
         resolved.push((reference, responders));
     }
-    // Skip the command if no users matched, because it treats an empty list as all responders.
+    // Skip the command if no users matched, because an empty list would cancel the requests to all responders.
     if cancels_all || !users.is_empty() {
         let operation = Operation::CancelResponders { incident: incident.number, users };
         cx.submit(operation, Some(&incident.number.to_string())).await?;
@@ -93,8 +94,8 @@ pub(super) async fn cancel(
     })
 }
 
-/// Returns the incident's responders that a target refers to. For a policy, these are the responders who were on
-/// its first level when they were requested.
+/// Returns the incident's responders that a target refers to. A policy refers to the responders who were on call
+/// for its first level at the time of their request.
 fn responders_for_target(state: &State, incident: &Incident, target: Target) -> Vec<UserId> {
     let matches_target = |responder: &&Responder| match target {
         Target::User(user) => responder.user == user,

@@ -1,4 +1,4 @@
-//! Snoozes incidents, which acknowledges them until they are triggered again later.
+//! Snoozes incidents. A snoozed incident is acknowledged, and is triggered again when the snooze ends.
 
 use std::time::Duration;
 

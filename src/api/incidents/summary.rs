@@ -22,8 +22,8 @@ use crate::rest::error::{ApiResult, Error};
 use crate::view::View;
 
 const EARLIER_MAX: usize = 5;
-/// How many of the service's archived incidents are compared by title. The number is limited because titles are not
-/// indexed.
+/// Maximum number of a service's archived incidents whose titles are compared when looking for earlier occurrences.
+/// The limit is needed because titles are not indexed.
 const COMPARED_MAX: usize = 20;
 /// How long to wait for the archive before sending the summary without archived occurrences.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(3);

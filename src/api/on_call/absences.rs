@@ -28,7 +28,7 @@ pub(crate) fn routes() -> Routes {
         .add(endpoints::CANCEL_TIME_OFF, cancel_time_off)
 }
 
-/// Lists the time off that has not ended, earliest first.
+/// Lists current and future time off, earliest first.
 async fn list(cx: RequestContext) -> ApiResult<Paged<TimeAway>> {
     let view = cx.view()?;
     let now = cx.deps().clock.now();

@@ -106,8 +106,8 @@ fn unanswered_tests<'a>(view: &'a View<'_>) -> impl Iterator<Item = Finding> + '
     })
 }
 
-/// Reports a team channel that cannot be posted to. This is only a warning, because nobody relies on a post to wake
-/// them up.
+/// Reports a team channel that cannot be posted to. This is only a warning, because nobody relies on a team channel
+/// to be woken up.
 fn team_channel(view: &View<'_>, team: &TeamChannel, channels: &BTreeSet<Channel>) -> Option<Finding> {
     let why = if let Some(reason) = view.blocked_reason(team.channel, &team.endpoint) {
         reason
@@ -159,8 +159,8 @@ fn is_needed(view: &View<'_>, user: &User) -> bool {
         || view.state.schedules.referrers(user.id).next().is_some()
 }
 
-/// Reports phone numbers that have opted out by texting STOP. This is a problem if the user has no other contact
-/// method.
+/// Reports phone numbers whose owners have opted out by texting STOP. The finding is raised to a problem if the
+/// user has no other contact method.
 fn opted_out(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Option<Finding> {
     let usable = user.contact_methods.iter().filter(|method| channels.contains(&method.channel));
     let (blocked, others): (Vec<_>, Vec<_>) =

@@ -121,7 +121,7 @@ struct Duty {
     instead_of: Option<UserId>,
 }
 
-/// Merges adjacent shifts that differ only in their layer, and splits each override according to the users it
+/// Merges adjacent shifts that differ only in their layer. Splits each override into one duty for each user that it
 /// replaces.
 fn duties(schedule: &ResolvedSchedule<'_>, shifts: &[Shift]) -> Vec<Duty> {
     let mut duties: Vec<Duty> = Vec::new();

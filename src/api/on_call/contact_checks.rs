@@ -21,10 +21,10 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::SEND_TEST_PAGE, test).add(endpoints::VERIFY_CONTACT_METHOD, verify)
 }
 
-/// Maximum number of tests per user in ten minutes. Messages cost money, and people turn off a phone that keeps
-/// ringing.
+/// Maximum number of test messages that a user can request in ten minutes. Messages cost money, and people turn off
+/// a phone that keeps ringing.
 const TESTS_MAX: usize = 5;
-/// Maximum number of verification attempts per user per hour, which is low enough to prevent brute-forcing a
+/// Maximum number of verification attempts per user per hour. The limit is low enough to prevent brute-forcing a
 /// six-digit code.
 const CODES_MAX: usize = 10;
 
@@ -78,8 +78,8 @@ impl Limit {
     }
 }
 
-/// Sends a test message to each contact method. Responds with the contact methods as they were before the test, so
-/// that the caller can recognize the new results.
+/// Sends a test message to each contact method. The response shows the contact methods as they were before the
+/// test, so the caller can tell when new results arrive.
 async fn test(mut cx: RequestContext, id: String) -> ApiResult<Many<ContactMethod>> {
     let user = cx.object::<User>(&id)?;
     let view = cx.view()?;

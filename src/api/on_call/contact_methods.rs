@@ -60,7 +60,8 @@ async fn create(
     Ok(One(show(&cx, &id, created.as_str())?))
 }
 
-/// Returns the user's default email contact method if it should be relabeled instead of creating `new`.
+/// Returns the ID of the user's default email contact method if `new` would duplicate it. The caller then relabels
+/// that method instead of creating a new one.
 ///
 /// Terraform configurations declare a contact method for the user's own email address, but a default contact method
 /// for that address already exists. Relabeling it avoids a duplicate that would page the user twice. This works
@@ -118,8 +119,8 @@ async fn update(
     let new_address = update.address.filter(|text| !is_hidden(text));
     let parse = |text: &str| address(method.channel, Some(text), update.country_code);
     let parsed = new_address.as_deref().map(parse).transpose()?;
-    // PagerDuty clients send the number and the country code separately, so an omitted country code is kept. Zero
-    // removes it.
+    // PagerDuty clients send the number and the country code separately, so keep the stored country code if the
+    // request omits it. A country code of zero removes the stored one.
     let country_code = parsed.as_ref().and_then(|parsed| parsed.country_code).or(update.country_code);
     let country_code = country_code.or(method.country_code).filter(|code| *code != 0);
     let old_address = cx.open_or_empty(&user, &method.address);
@@ -129,7 +130,8 @@ async fn update(
         let hidden = || Error::invalid("contact_method.country_code: provide `address` as well");
         match &new_address {
             Some(text) => check_usable(&cx, method.channel, text, country_code)?,
-            // Replace the usual error, because it quotes the address, which this caller may not be allowed to see.
+            // The usual error quotes the address, and this caller may not be allowed to see it. Return a different
+            // error instead.
             None => check_usable(&cx, method.channel, &old_address, country_code).map_err(|_| hidden())?,
         }
     }

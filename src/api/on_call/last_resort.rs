@@ -30,8 +30,8 @@ async fn choose(mut cx: RequestContext, One(update): One<LastResortUpdate>) -> A
     show(cx).await
 }
 
-/// Returns a warning if there are several users but the last resort can only be notified on the server console, as
-/// is the case for the user created on first start.
+/// Returns a warning if there are several users but the last resort can only be notified on the server console. The
+/// user that is created on first start has only that contact method.
 pub(super) fn only_on_console(view: &View<'_>) -> Option<Finding> {
     let user = view.state.users.get(&view.state.last_resort()?)?;
     let has_console_only = !user.contact_methods.is_empty()

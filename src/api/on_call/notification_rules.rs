@@ -41,7 +41,7 @@ pub(crate) fn routes() -> Routes {
         .add(endpoints::DELETE_STATUS_RULE, delete::<wire::StatusRule>)
 }
 
-/// The API representation of a rule in one of the lists.
+/// The API representation of a notification rule. Each of the three rule lists has its own implementation.
 trait RuleList: Named + Serialize + Send + Sized + 'static {
     type Update: Named + DeserializeOwned + Send + 'static;
     /// The occasion for a new rule that does not specify one.

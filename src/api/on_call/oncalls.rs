@@ -15,11 +15,12 @@ use crate::rest::error::ApiResult;
 use crate::rest::ranges::{check_cost, check_length};
 use crate::routes::Routes;
 
-/// The factor by which this endpoint's cost limit exceeds the usual one. It renders many schedules, but only the
-/// final schedule of each.
+/// The factor by which this endpoint's cost limit exceeds the usual limit. The endpoint renders many schedules, but
+/// it only needs each one's final schedule and not its individual layers.
 const COST_DIVISOR: u64 = 5;
 
-/// The cache holds at most this many ranges, each with at most `CACHED_SHIFTS_MAX` shifts: about 6 MB in total.
+/// Maximum number of time ranges in the cache. Each range holds at most `CACHED_SHIFTS_MAX` shifts, so the cache
+/// uses up to about 6 MB.
 const CACHED_RANGES_MAX: usize = 4;
 const CACHED_SHIFTS_MAX: usize = 50_000;
 
@@ -55,7 +56,8 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::LIST_ONCALLS, list)
 }
 
-/// Lists on-call entries, sorted by policy, level and start time. A user who is a direct target is always on call.
+/// Lists on-call entries, sorted by policy, level and start time. A user whom a policy targets directly is always
+/// on call.
 async fn list(cx: RequestContext) -> ApiResult<Paged<Oncall>> {
     let now = cx.deps().clock.now();
     let since = cx.query.time("since")?.unwrap_or(now);

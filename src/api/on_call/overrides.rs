@@ -195,7 +195,8 @@ fn swap_operation(schedule: &Schedule, new: OverridesCreate) -> Result<Operation
     })
 }
 
-/// Returns the remainder of the shift that the user `user_id` has at time `at`, or else their next shift.
+/// Returns the rest of the shift that `user_id` is on at time `at`. If the user is not on call then, returns their
+/// next shift.
 async fn next_shift(cx: RequestContext, id: String) -> ApiResult<Many<Period>> {
     let schedule = cx.object::<Schedule>(&id)?;
     let user =

@@ -137,7 +137,7 @@ fn direct_levels(view: &View<'_>, user: UserId) -> Vec<DirectLevel> {
     };
     let mut entries = on_call_entries(view.state, &query);
     entries.retain(|entry| entry.shift.is_none());
-    // Each policy's entries are sorted by level, and only the first level matters.
+    // Each policy's entries are sorted by level, so this keeps only the user's lowest level in each policy.
     entries.dedup_by_key(|entry| entry.policy);
     entries.sort_by_key(|entry| entry.level);
     let levels = entries.into_iter().map(|entry| DirectLevel {

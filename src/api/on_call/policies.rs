@@ -99,7 +99,7 @@ fn rule(
 ) -> Result<EscalationRuleFields, Error> {
     let path = &format!("escalation_policy.escalation_rules[{index}]");
     let targets = level.targets.iter().enumerate();
-    // An ID that does not belong to one of this policy's rules is ignored later.
+    // If the ID does not belong to one of this policy's rules, it is ignored when the change is applied.
     let id: Option<EscalationRuleId> = level.id.as_deref().and_then(|id| id.parse().ok());
     let existing = old.and_then(|old| old.rules.iter().find(|rule| Some(rule.id) == id));
     Ok(EscalationRuleFields {
@@ -126,9 +126,9 @@ fn rule(
 
 /// Returns the escalation delay, or `None` if `minutes` is not a valid duration.
 ///
-/// `seconds` is used unless it disagrees with `minutes`. A disagreement means that a client that only knows about
-/// `minutes` changed that field and sent back `seconds` unchanged. Unlike PagerDuty, `pd` accepts fractional
-/// minutes, so 0.05 is 3 seconds. The domain rules enforce the minimum delay.
+/// `seconds` is used unless it disagrees with `minutes`. The two disagree when a client that does not know about
+/// `seconds` changes `minutes` and sends back the old `seconds`. Unlike PagerDuty, `pd` accepts fractional minutes,
+/// so 0.05 is 3 seconds. The domain rules enforce the minimum delay.
 fn delay(minutes: Option<f64>, seconds: Option<u64>) -> Option<Duration> {
     match (minutes, seconds) {
         (None, None) => Some(DELAY_DEFAULT),
@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn delay_in_minutes_overrides_seconds_only_when_changed() {
+    fn minutes_override_seconds_only_when_the_two_disagree() {
         for (minutes, seconds, expected) in [
             (Some(5.0), None, Some(300_000)),
             (None, Some(3), Some(3_000)),

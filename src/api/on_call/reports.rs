@@ -24,8 +24,8 @@ use crate::rest::ranges::check_cost;
 use crate::routes::Routes;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// How long before the start of a report an incident may have been opened for its pages to be counted. Each page
-/// counts at the time it was sent.
+/// How far before the start of a report to look for incidents. A page counts at the time it was sent, so an
+/// incident that was opened earlier can still have pages within the report's range.
 const OPENED_BEFORE_MAX: Duration = Duration::from_secs(7 * DAY.as_secs());
 
 pub(crate) fn routes() -> Routes {
@@ -171,8 +171,8 @@ async fn holidays(inputs: &[String], range: Span, notes: &mut Vec<String>) -> Re
             .map_err(|error| Error::invalid(format!("holidays: {error}")))?;
         for span in file.spans(&utc).into_iter().filter_map(|span| clip(span, range)) {
             tokio::task::yield_now().await;
-            // Sample each day at noon, so that events that start at local midnight instead of UTC midnight still
-            // map to the intended dates.
+            // Sample each day at noon UTC. An event that starts at local midnight then still maps to the intended
+            // dates.
             let noons =
                 std::iter::successors(Some(span.start.plus(DAY / 2)), |at: &Timestamp| Some(at.plus(DAY)));
             days.extend(noons.take_while(|at| *at < span.end).map(|at| utc.civil(at).date()));

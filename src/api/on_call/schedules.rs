@@ -26,7 +26,7 @@ use crate::rest::resource::{Editable, Resource, create, delete, update};
 use crate::routes::Routes;
 use crate::view::{RenderOptions, View};
 
-/// Length of the range when only one of its ends is given.
+/// The length of the time range when a request gives only one of `since` and `until`.
 const RANGE_DEFAULT: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 /// How far ahead to search for a user's next shift.
 const NEXT_SHIFT_WITHIN: Duration = Duration::from_secs(180 * 24 * 60 * 60);
@@ -218,7 +218,7 @@ fn layer(zone: &Zone, path: &str, layer: LayerUpdate) -> Result<LayerFields, Err
     let restrictions = layer.restrictions.unwrap_or_default();
     let restrictions = restrictions.iter().enumerate();
     Ok(LayerFields {
-        // An ID that does not belong to one of this schedule's layers is ignored later.
+        // If the ID does not belong to one of this schedule's layers, it is ignored when the change is applied.
         id: layer.id.as_deref().and_then(|id| id.parse().ok()),
         name: layer.name.map(Into::into),
         start,

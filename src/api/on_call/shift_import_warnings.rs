@@ -9,7 +9,7 @@ use pd_domain::on_call::schedule::{Schedule, Shift};
 use pd_domain::span::{Span, clip};
 use pd_domain::state::State;
 
-/// Overrides farther than this from the imported range are not considered part of the same rotation.
+/// The maximum distance between an override and the imported range for both to count as part of the same rotation.
 const NEIGHBOR_DISTANCE_MAX: Duration = Duration::from_hours(90 * 24);
 const COVERS_SHOWN_MAX: usize = 10;
 
@@ -25,8 +25,8 @@ pub(super) fn unused_schedule_warning(state: &State, schedule: &Schedule) -> Opt
     ))
 }
 
-/// Warns about shifts that someone else covers because of time off. A row that matches the rotation creates no
-/// override, so time off still applies to it.
+/// Warns about shifts that someone else covers because the assigned user is on time off. An imported row that
+/// matches the rotation creates no override, so the user's time off still applies to that shift.
 pub(super) fn cover_warnings(state: &State, schedule: &Schedule, shifts: &[Shift]) -> Vec<String> {
     let zone = Zone::named_or_utc(&schedule.time_zone);
     let describe = |shift: &Shift| {
@@ -82,7 +82,8 @@ pub(super) fn kept_override_warning(state: &State, schedule: &Schedule, range: S
     ))
 }
 
-/// Extends the range to the overrides before and after it, so that a gap between two imported files is reported too.
+/// Extends the range to the nearest overrides before and after it. This way, a gap between two imported files is
+/// also reported.
 pub(super) fn extend_to_neighbors(schedule: &Schedule, range: Span, future: Span) -> Span {
     let nearby =
         Span { start: range.start.minus(NEIGHBOR_DISTANCE_MAX), end: range.end.plus(NEIGHBOR_DISTANCE_MAX) };

@@ -45,8 +45,8 @@ async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) ->
     let operation = Operation::Configure(desired);
     let (Effect { unchanged, .. }, after) = cx.dry_run(operation.clone())?;
 
-    // Unlike other changes, an import reports its effect over the whole imported range, including on the schedules
-    // that it creates.
+    // Unlike other changes, an import reports its effect over the whole imported range. The report also covers any
+    // schedules that the import creates.
     let mut result = ShiftImport { effect: Effect { unchanged, ..Effect::default() }, schedules: Vec::new() };
     let future = Span { start: cx.deps().clock.now(), ..Span::ALWAYS };
     let mut assigned = BTreeSet::new();

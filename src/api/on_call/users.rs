@@ -108,8 +108,8 @@ impl Editable for User {
     }
 }
 
-/// Returns the user that the token acts for. An account-level token gets an error that is a plain string, whose
-/// exact wording clients rely on.
+/// Returns the user that the token acts for. For an account-level token, the response is an error in the form of a
+/// plain string. Clients rely on that string's exact wording.
 async fn me(cx: RequestContext) -> Result<Response, Error> {
     match cx.token.user {
         Some(id) => {

@@ -22,8 +22,8 @@ const TIME_OFF_LOOKAHEAD: Duration = Duration::from_hours(366 * 24);
 const COST_MAX: u64 = 1_000_000;
 
 impl RequestContext {
-    /// Warns about time off that was added in `after` but leaves the user on call, because everyone who could cover
-    /// is also off.
+    /// Warns about new time off in `after` that does not take the user off call. This happens when everyone who
+    /// could cover is also on time off.
     pub(super) fn ineffective_time_off(&self, after: &State) -> Result<Vec<String>, Error> {
         let before = &*self.state;
         let now = self.deps().clock.now();
@@ -144,7 +144,7 @@ impl RequestContext {
         is_relevant: impl Fn(Conflict) -> bool,
     ) -> Result<Vec<String>, Error> {
         let zone = self.reader_zone(schedule)?;
-        // The schedule may exist only in `state`.
+        // Build the view from `state`, because the schedule may not exist in the request's state yet.
         let view = View { state, ..self.view()? };
         let mut warnings = Vec::new();
         for (conflict, spans) in conflicts(state, schedule, ranges, &self.deps().settings.channels) {

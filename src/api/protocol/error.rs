@@ -15,7 +15,7 @@ use crate::deps::SubmitError;
 
 const ERRORS_BYTES_MAX: usize = 8 << 10;
 
-/// PagerDuty's error codes that clients check.
+/// The PagerDuty error codes that clients check for.
 mod code {
     pub(crate) const INTERNAL: u32 = 2000;
     pub(crate) const INVALID: u32 = 2001;
@@ -87,7 +87,7 @@ impl Error {
         Self::new(StatusCode::REQUEST_TIMEOUT, code::INVALID, "Request Timeout", vec![error.into()])
     }
 
-    /// 409: not possible in the current state, or the state has changed since the client read it.
+    /// 409: the request is not possible in the current state, or the state has changed since the client read it.
     pub fn conflict(error: impl Into<String>) -> Self {
         Self::new(StatusCode::CONFLICT, code::INVALID, "Conflict", vec![error.into()])
     }
@@ -218,7 +218,8 @@ impl Error {
     }
 }
 
-/// Truncates the error messages. They quote the request, and a small request must not produce a large response.
+/// Truncates the error messages. Messages quote parts of the request, so without a limit a small request could
+/// produce a large response.
 fn excerpts(errors: &[String]) -> Vec<String> {
     let mut shown = Vec::new();
     let mut bytes = 0;

@@ -24,8 +24,8 @@ impl Links {
             .or_else(|| uri.authority().map(http::uri::Authority::as_str))
             .filter(|host| is_host(host));
         let public = settings.public_url.as_ref();
-        // The forwarding headers only affect the response to this request, so they are honored even if they do not
-        // come from a trusted proxy.
+        // The forwarding headers only affect the response to this request, so it is safe to honor them even if they
+        // do not come from a trusted proxy.
         let forwarded = |name| Some(headers.get(name)?.to_str().ok()?.split(',').next()?.trim());
         let is_public = |public| {
             host.into_iter().chain(forwarded("x-forwarded-host")).any(|host| is_host_of(public, host))
@@ -65,8 +65,8 @@ impl Links {
         format!("{}/{path}", self.html)
     }
 
-    /// Reconstructs the URL that an external caller requested from the `path` that this server received. A proxy
-    /// may have rewritten the rest of the URL.
+    /// Returns the public URL for a `path` on this server. The URL is not taken from the request, because a proxy
+    /// may have rewritten everything but the path.
     pub fn external_url(&self, path: &str) -> String {
         format!("{}{path}", self.public)
     }
@@ -80,7 +80,8 @@ fn is_host(text: &str) -> bool {
             .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'_' | b':' | b'[' | b']'))
 }
 
-/// Whether `host` is the host of `url`. Compares origins, because only some proxies add the default port.
+/// Whether `host` is the host of `url`. Origins are compared instead of strings, because some proxies add the
+/// default port to the host and others do not.
 fn is_host_of(url: &Url, host: &str) -> bool {
     Url::parse(&format!("{}://{host}", url.scheme()))
         .is_ok_and(|requested| requested.origin() == url.origin())

@@ -8,7 +8,7 @@ use super::error::Error;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json; charset=utf-8");
 
-/// Builds a JSON response. `()` and `None` produce no body, which turns a 200 into a 204.
+/// Builds a JSON response. If `body` is `()` or `None`, the response has no body, and a 200 status becomes 204.
 pub fn json(status: StatusCode, body: &impl Serialize) -> Response {
     from_json(status, serde_json::to_vec(body))
 }

@@ -59,9 +59,9 @@ impl ConfirmationWriter for Deps {
     }
 }
 
-/// Returns the incidents that an ambiguous reply may refer to: those in `notified`, plus any others that are
-/// waiting for the user. The latter are needed because the incident for an outage page is opened after the page is
-/// sent, and is therefore missing from `notified`.
+/// Returns the incidents that an ambiguous reply may refer to. These are the incidents in `notified`, plus any
+/// others that are waiting for the user. An outage page is sent before its incident is opened, so that incident is
+/// missing from `notified`.
 fn candidates(state: &State, user: UserId, notified: &Listed) -> Listed {
     if notified.first.is_empty() || notified.more > 0 {
         return notified.clone();

@@ -22,7 +22,7 @@ const BUTTON: &str = "Accept";
 
 #[derive(Deserialize)]
 struct ButtonPress {
-    /// Set when the button is pressed a second time to confirm.
+    /// Set when the user presses the button a second time, to confirm.
     sure: Option<String>,
 }
 

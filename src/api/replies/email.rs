@@ -1,5 +1,5 @@
-//! Handles email replies. If a reply would not do what its author probably expects, it is rejected, so that the
-//! author gets a bounce message with the reason.
+//! Handles email replies. A reply is rejected if it would not do what its author probably expects. The author then
+//! gets a bounce message that gives the reason.
 
 use futures_util::future::BoxFuture;
 use http::StatusCode;

@@ -1,4 +1,5 @@
-//! Describes an incident's current status to a user who replies to a message, as in `acknowledged by you at 02:15`.
+//! Describes an incident's current status for a user who has replied to a message. For example:
+//! `acknowledged by you at 02:15`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +27,7 @@ use crate::view::timeline_text::agent_name;
 const TITLE_CHARS_MAX: usize = 60;
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The user that a status is written for.
+/// The user who will read the status text.
 pub struct Reader {
     user: Arc<User>,
     pub zone: Zone,
@@ -119,8 +120,8 @@ impl Reader {
 /// Loads an incident from the state or from the archive.
 ///
 /// # Errors
-/// Returns an error if the incident cannot be shown. The error is text that completes a sentence about the
-/// incident.
+/// Returns an error if the incident cannot be shown. The error is a phrase that is meant to follow the incident's
+/// number in a sentence.
 pub(super) async fn load(
     deps: &Deps,
     state: &State,

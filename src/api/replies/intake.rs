@@ -31,8 +31,8 @@ use crate::rest::auth::sha256_hex;
 
 /// How long to wait for the incidents stage to record a message or its outcome.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The maximum time from claiming a message until the provider has accepted it and its receipt is in the state. A
-/// receipt that is still missing after this time will never be recorded.
+/// The maximum time between claiming a message and recording the provider's receipt in the state. A receipt that is
+/// still missing after this time will never be recorded.
 pub(super) const SENDING_MAX: Duration =
     CLAIM_DEADLINE.saturating_add(PROVIDER_TIMEOUT_MAX).saturating_add(MESSAGE_TIMEOUT);
 
@@ -53,7 +53,7 @@ pub struct ReplyIntake {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Handled {
     Decided(ReplyResult),
-    /// The user asked for the status of this message's incidents.
+    /// The user asked for the status of the incidents in the message that they replied to.
     StatusRequested(ReplyGrant),
     /// The token was not signed by this installation.
     InvalidToken,
@@ -226,8 +226,8 @@ impl ReplyIntake {
         Ok(rejected(planned.result, &reason))
     }
 
-    /// Returns the grant of the message with this receipt, or `None` if no report is expected for the receipt, as
-    /// with the second part of a long SMS.
+    /// Returns the reply grant for the message with this receipt, or `None` if no delivery report is expected for
+    /// the receipt. For example, no report is expected for the second part of a long SMS.
     async fn grant_of_receipt(
         &self,
         channels: &[Channel],
@@ -245,8 +245,8 @@ impl ReplyIntake {
             let message = matching.max_by_key(|message| message.at)?;
             Some(ReplyGrant::new(state, message.contact_method, message.asks().to_vec(), message.at))
         };
-        // A delivery report can arrive before the send outcome that contains its receipt is recorded, so wait for
-        // any sends in progress.
+        // A delivery report can arrive before its receipt has been recorded, so wait for any sends that are in
+        // progress.
         let may_be_sending = |state: &State| {
             state.conversations.recent(now, SENDING_MAX).any(|(_, message)| {
                 channels.contains(&message.channel) && message.at <= now && message.receipt().is_none()
@@ -326,8 +326,8 @@ fn is_sent(state: &State, user: UserId, grant: &ReplyGrant, receipt: &str) -> Op
         NotifyOutcome::Undelivered { receipt: recorded, .. } => (**recorded == *receipt).then_some(false),
         NotifyOutcome::Failed { .. } | NotifyOutcome::Unknown { .. } => None,
     });
-    // An outcome that was recorded as unknown does not count as sent, because it has already caused paging to
-    // continue.
+    // A message whose outcome was recorded as unknown does not count as sent. Paging has already moved on as if the
+    // message had failed.
     let is_unknown = |(at, outcome): (_, &NotifyOutcome)| {
         at >= grant.sent_at && matches!(outcome, NotifyOutcome::Unknown { .. })
     };

@@ -10,7 +10,8 @@ use tokio::sync::watch;
 /// How old a server's last report must be for the server to count as silent. Servers report every 15 seconds, and
 /// their reports are read every 5 seconds.
 const SILENT_AFTER: Duration = Duration::from_secs(25);
-/// A server that has been silent for longer than this has more likely been removed than cut off from the database.
+/// How long a server must be silent before it is assumed to have been removed, rather than cut off from the
+/// database.
 const GONE_AFTER: Duration = Duration::from_hours(24);
 
 /// The status of this server and of the others.
@@ -29,14 +30,14 @@ impl Servers {
     }
 }
 
-/// Whether the server has sent outage pages that are not recorded yet. A nonempty buffer means that the outage is
-/// still unrecorded, because the buffer's space is freed only after it has been recorded.
+/// Whether the server has sent outage pages that are not recorded yet. The buffer's space is freed only after the
+/// outage has been recorded, so a nonempty buffer means that the pages are still unrecorded.
 fn has_unrecorded_pages(server: &Process) -> bool {
     server.buffer.as_ref().is_some_and(|buffer| buffer.bytes > 0 && buffer.outage_pages > 0)
 }
 
 /// Whether a peer may have sent outage pages. A server that is cut off from the database cannot report its status,
-/// so a silent peer is treated as a possible outage.
+/// so a silent peer may be sending such pages.
 fn peer_may_have_paged(report: &ProcessReport, now: Timestamp) -> bool {
     let Some(age) = Timestamp::parse(&report.told_at).map(|at| now.since(at)) else { return false };
     let server = &report.process;
@@ -57,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn outage_paging_is_suspected_when_buffer_is_nonempty_or_peer_is_silent() {
+    fn outage_pages_are_assumed_if_buffer_is_nonempty_or_peer_is_silent() {
         let now = Timestamp::from_millis(1_800_000_000_000);
         for (own_bytes, peer, silent_seconds, expected) in [
             (0, server("b", 0, false), 10, false),

@@ -36,8 +36,8 @@ pub(crate) const INVALID_PER_MINUTE: u32 = 30;
 /// The number of client groups, which bounds the size of the rate limiter's table.
 const CLIENT_GROUPS: u64 = 4093;
 
-/// Marks a browser from which a user has already responded. The cookie grants no permissions and is sent for all
-/// paths under `/a`.
+/// The cookie that marks a browser from which a user has already responded. It grants no permissions, and is sent
+/// for all paths under `/a`.
 const COOKIE: &str = "pd_answered=1";
 const SET_COOKIE: &str = "pd_answered=1; Max-Age=31536000; HttpOnly; SameSite=Lax";
 
@@ -165,11 +165,11 @@ pub(crate) async fn act(
     }
 }
 
-/// Handles an action button in a push notification. Apps show the user only whether the HTTP request succeeded, so
-/// a success status is returned only if the chosen action is in effect.
+/// Handles an action button in a push notification. Push apps show the user only whether the HTTP request
+/// succeeded, so a success status is returned only if the chosen action has taken effect.
 ///
-/// A web app calls this from its own origin, so any origin may read the response. That is safe because the response
-/// contains no incident data, and cookies grant no permissions here.
+/// A push service's web app sends this request from a different origin, so any origin may read the response. That
+/// is safe because the response contains no incident data, and cookies grant no permissions here.
 async fn act_for_app(api: &Api, token: &str, request: Request) -> (StatusCode, String) {
     let grant = match authenticate(api, token, &request) {
         Ok(recipient) => recipient.grant,
@@ -217,8 +217,8 @@ pub(super) fn has_responded_before(headers: &HeaderMap) -> bool {
     cookies(headers).any(|cookie| cookie == COOKIE)
 }
 
-/// Whether the request has a session for this user, which a link scanner would not have. The session only lets the
-/// user skip the confirming press; the action is still authorized by the token.
+/// Whether the request has a session for this user. A link scanner would not have a session, so a signed-in user
+/// does not need to press the button twice. The action itself is still authorized by the token.
 fn is_signed_in(api: &Api, headers: &HeaderMap, user: UserId) -> bool {
     let state = Arc::clone(&api.deps.incidents.borrow());
     let secrets = cookies(headers).filter_map(|cookie| {

@@ -24,8 +24,8 @@ use crate::rest::redaction;
 use crate::view::View;
 use crate::view::timeline_text::{after_colon, agent_name};
 
-/// Limits on the number of alerts shown with details, and on the size of each. A phone screen has little room, and
-/// the full incident page shows the rest.
+/// Limits on how many alerts are shown with details, and on the size of each alert's details. A phone screen has
+/// little room, and the full incident page shows the rest.
 const EVENTS_MAX: usize = 5;
 const DETAILS_BYTES_MAX: usize = 4 * 1024;
 const ENTRIES_MAX: usize = 20;
@@ -147,7 +147,7 @@ pub(super) async fn render(
     Ok(redaction::redact(api, html.into()))
 }
 
-/// Returns the page that a test message links to. A test has no incident.
+/// Returns the page that a test message links to. Test messages have no incident to show.
 fn test_page(state: &State, recipient: &TokenHolder) -> Notice {
     let user = state.users.get(&recipient.user.id);
     let method = user.and_then(|user| user.contact_method(recipient.grant.contact_method));

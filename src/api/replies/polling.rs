@@ -22,8 +22,8 @@ use super::intake::{Handled, ReplyIntake};
 
 /// How often a process checks whether the owner is still running. Random jitter of up to the same length is added.
 const OWNER_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// After this many consecutive failed requests, the owner releases the provider and pauses, so that another process
-/// can try.
+/// The number of consecutive failed requests after which the owner releases the provider. The owner then pauses to
+/// let another process try.
 const FAILURES_MAX: u32 = 2;
 const RELEASE_PAUSE: Duration = Duration::from_secs(10);
 /// Maximum number of attempts to store a reply, and the backoff between them.
@@ -61,7 +61,8 @@ impl Polling {
             return;
         }
         let name = provider.name();
-        // `position` can run ahead of the stored position, which is only advanced when a poll returns results.
+        // `position` can be ahead of the stored position, because the stored position only advances when a poll
+        // returns results.
         let mut position = self.stored_position(name);
         let mut failures = 0;
         loop {
@@ -153,8 +154,8 @@ impl Polling {
         state.conversations.recent(now, time).filter_map(awaited).collect()
     }
 
-    /// Handles the results of a poll. Returns `false` if one of them could not be stored and the provider will
-    /// deliver it again.
+    /// Handles the results of a poll. Returns `false` if a result could not be stored and the provider will deliver
+    /// that result again.
     async fn handle_all(&self, provider: &dyn Polled, all: &[Received], is_redelivered: bool) -> bool {
         for received in all.iter().take(if mutants::is(Mutant::PositionSkips) { 1 } else { all.len() }) {
             let confirmation = match self.store(received).await {

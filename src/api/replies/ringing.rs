@@ -1,6 +1,6 @@
-//! Tracks messages that keep ringing until someone confirms them. While a message still needs a response, this
-//! module waits for its confirmation. Once it no longer does, the message is canceled, regardless of the channel on
-//! which the user responded.
+//! Tracks messages that keep ringing until someone confirms them. While a message needs a response, this module
+//! waits for the confirmation. Once no response is needed, the message is canceled, even if the user responded on
+//! another channel.
 //!
 //! Sent messages are recorded in the state, so tracking resumes after a restart. Every process tracks all messages,
 //! because canceling a message twice is harmless.
@@ -25,11 +25,12 @@ use pd_domain::user::channel::Channel;
 use super::intake::SENDING_MAX;
 use crate::deps::Deps;
 
-/// State changes within this interval are handled in one round.
+/// The minimum time between rounds of checks. State changes within this interval are handled together.
 const ROUND_MIN: Duration = Duration::from_millis(500);
-/// How often to check messages that stop ringing on their own.
+/// The maximum time between rounds while any message may be ringing. A message can stop ringing without a state
+/// change.
 const ROUND_MAX: Duration = Duration::from_secs(5);
-/// Maximum number of messages that are stopped in one round.
+/// Maximum number of cancellations that are sent in one round.
 const SILENCED_MAX: usize = 20;
 /// Bounds of the backoff after the provider fails to confirm a cancellation.
 const RETRY_MIN: Duration = Duration::from_secs(5);
@@ -38,7 +39,7 @@ const RETRY_MAX: Duration = Duration::from_secs(60);
 /// A channel's messages that may be ringing.
 #[derive(PartialEq, Eq, Debug, Default)]
 struct Ringing {
-    /// The messages whose confirmation is awaited, by receipt.
+    /// The messages that are still waiting for a confirmation, keyed by receipt.
     needed: BTreeMap<Arc<str>, ReplyGrant>,
     /// The cancellations to send, each with the time by which the provider will have received all affected
     /// messages. A message that reaches the provider after the cancellation still rings.
@@ -90,7 +91,8 @@ pub async fn follow(deps: &Deps, provider: &dyn Rings) {
     }
 }
 
-/// Classifies the messages that the channel accepted, or may have accepted, within this time window.
+/// Sorts recent messages into those that still need a response and those that should be canceled. Only messages
+/// that the provider accepted, or may have accepted, within `window` are considered.
 fn ringing(state: &State, channel: Channel, now: Timestamp, window: Duration) -> Ringing {
     let conversations = &state.conversations;
     let mut ringing = Ringing::default();
@@ -117,8 +119,8 @@ fn ringing(state: &State, channel: Channel, now: Timestamp, window: Duration) ->
             }
         }
     }
-    // Do not cancel a tag that is still needed. Canceling all of an incident's messages would also cancel those
-    // sent to the next level.
+    // Do not cancel a tag that is still needed. A tag covers all of an incident's messages, so canceling it would
+    // also silence the messages sent to the next level.
     ringing.unneeded.retain(|target, _| !needed_tags.contains(target));
     ringing
 }
@@ -199,7 +201,7 @@ mod tests {
         })
     }
 
-    /// Returns the awaited receipts and the cancellations to send.
+    /// Returns the receipts of the messages that should keep ringing, and the cancellations to send.
     fn classify(incidents: &[Arc<Incident>], messages: &[Arc<SentMessage>]) -> (Vec<String>, Vec<Silence>) {
         let user = USER.parse().unwrap();
         let account = Account {
@@ -240,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn message_without_receipt_is_canceled_by_tag_unless_another_must_ring() {
+    fn message_without_receipt_is_canceled_only_if_its_tag_is_unneeded() {
         let unknown = message(None, &[7], START);
         let id = IdKey::new([1, 2]).encode(LongId::Incident(IncidentNumber::new(7)));
         let retriggered = [incident(7, "triggered", START + 60_000, &[])];

@@ -71,8 +71,8 @@ pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Requ
     response
 }
 
-/// Returns the requested route if the token has the access that the route requires, or if the route is self-service
-/// and the request may be about the token's own user.
+/// Returns the requested route if the token has the required access. A self-service route also allows a token with
+/// less access, as long as the request could be about the token's own user.
 pub fn check_access(
     table: &[Route],
     state: &State,
@@ -141,8 +141,8 @@ fn token_in_header(value: &str) -> Option<&str> {
     Some(key.trim_matches('"')).filter(|key| !key.is_empty())
 }
 
-/// Finds the object whose stored hash, as returned by `sha256`, matches `secret`. Every object is compared, to
-/// prevent timing attacks.
+/// Finds the object whose stored hash matches `secret`. `sha256` returns an object's stored hash. Every object is
+/// compared, to prevent timing attacks.
 pub fn find_by_secret<'a, T>(
     objects: impl Iterator<Item = &'a Arc<T>>,
     secret: &str,

@@ -15,7 +15,7 @@ use pd_wire::endpoint::BodyLimit;
 pub async fn read<T: DeserializeOwned>(body: Body, envelope: Option<&str>) -> Result<T, Error> {
     let bytes = to_bytes(body, BodyLimit::File.bytes()).await;
     let bytes = bytes.map_err(|error| Error::internal(error.to_string()))?;
-    // An endpoint that takes no body ignores any that is sent, and an optional body may be empty.
+    // If the endpoint takes no body, ignore whatever was sent. If the body is optional, accept an empty one.
     if (size_of::<T>() == 0 || bytes.is_empty())
         && let Ok(nothing) = parse(b"null")
     {
@@ -29,8 +29,8 @@ pub async fn read<T: DeserializeOwned>(body: Body, envelope: Option<&str>) -> Re
     }
 }
 
-/// Whether the body has an envelope. An object under the wrong key also counts as an envelope, so that the body is
-/// rejected instead of the key being ignored as an unknown field.
+/// Whether the body has an envelope. An object under the wrong key also counts as an envelope, so parsing then
+/// fails. Otherwise, the wrong key would be silently ignored as an unknown field.
 fn has_envelope(bytes: &[u8], key: &str) -> Result<bool, Error> {
     let fields: BTreeMap<String, Box<RawValue>> = parse(bytes)?;
     Ok(fields.contains_key(key) || fields.values().all(|value| value.get().starts_with('{')))
@@ -50,7 +50,7 @@ fn parse_error(bytes: &[u8], path: &str, error: &serde_json::Error) -> Error {
     let is_json = serde_json::from_slice::<IgnoredAny>(bytes).is_ok();
     match error.classify() {
         Category::Data => Error::invalid(format!("{path}: {error}")),
-        // For an enum of strings, the parser reports a value of another type as a syntax error.
+        // If a field expects one of several strings but gets another JSON type, the parser reports a syntax error.
         Category::Syntax if is_json => Error::invalid(format!(
             "{path}: expected a string at line {} column {}",
             error.line(),

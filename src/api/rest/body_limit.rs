@@ -18,9 +18,9 @@ use super::error::Error;
 
 const LARGE_BODIES_MAX: usize = 2;
 
-/// Limits how many large bodies are in memory at once, because applying a 16 MiB configuration takes more than a
-/// gigabyte. Further requests wait. Each access level has its own permits, so that an observer's slow upload cannot
-/// block `pd apply`.
+/// Limits how many large bodies are in memory at once, because applying a 16 MiB configuration uses more than a
+/// gigabyte of memory. Requests over the limit wait. Each access level has its own permits, so that an observer's
+/// slow upload cannot block `pd apply`.
 #[derive(Debug)]
 pub(crate) struct LargeBodies {
     managers: Semaphore,
@@ -51,7 +51,7 @@ impl LargeBodies {
     }
 }
 
-/// Middleware for routes that need no token or session.
+/// Middleware that enforces the body limit on routes that need no token or session.
 pub(crate) async fn limit_public(
     Extract((api, table)): Extract<(Arc<Api>, Arc<[Route]>)>,
     request: Request,

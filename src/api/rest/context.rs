@@ -36,7 +36,7 @@ pub struct Api {
     pub(crate) routes: Vec<Route>,
     pub(crate) large_bodies: LargeBodies,
     pub(crate) rate_limit: RateLimit,
-    /// Limits requests that use an invalid notification link, per group of client addresses.
+    /// Rate limits requests that use an invalid notification link. The key is the client's address group.
     pub(crate) invalid_links: RateLimit<u64>,
     pub computing: ComputePool,
     /// See [`RequestContext::shared`].
@@ -45,13 +45,13 @@ pub struct Api {
 
 pub struct RequestContext {
     api: Arc<Api>,
-    /// The state that the request is served from, which stays consistent throughout the request. Submitting a
-    /// command replaces it with a state that includes the command's result.
+    /// The state that the request is served from. It changes only when the request submits a command, and is then
+    /// replaced with a state that includes the command's result.
     pub state: Arc<State>,
     pub token: Arc<Token>,
     pub query: Query,
     pub links: Links,
-    /// The access needed to make this request for other users.
+    /// The access level that the caller needs in order to make this request on behalf of other users.
     needed_access: Access,
     from: Option<String>,
     requester: Option<UserId>,
@@ -107,7 +107,7 @@ impl RequestContext {
     }
 
     pub(crate) fn id_key(&self) -> Result<IdKey, Error> {
-        // There are no tokens before the installation is set up.
+        // Before the installation is set up there are no tokens, so the caller cannot be authenticated.
         self.state.account.as_ref().map(|account| account.id_key).ok_or_else(Error::unauthenticated)
     }
 
@@ -162,7 +162,8 @@ impl RequestContext {
         self.access() >= self.needed_access
     }
 
-    /// Returns an error unless the caller may make this request for any user, or `whose` is the caller's own user.
+    /// Checks that the caller may make this request on behalf of `whose`. Callers may always act for their own
+    /// user.
     pub fn require_permission_for(&self, whose: Option<UserId>) -> Result<(), Error> {
         if self.may_act_for_others() || (whose.is_some() && whose == self.token.user) {
             return Ok(());

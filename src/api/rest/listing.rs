@@ -1,4 +1,4 @@
-//! Pagination for objects of one kind. Pages are read in the order of the table's indices, so no request needs to
+//! Pagination for objects of one kind. Pages are read in order from the table's indexes, so requests never need to
 //! sort.
 
 use std::collections::BTreeSet;

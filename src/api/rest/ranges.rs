@@ -9,7 +9,7 @@ use pd_domain::span::Span;
 use super::error::Error;
 use super::fields::timestamp;
 
-/// Maximum length of a range that is rendered.
+/// Maximum length of a time range for which shifts are rendered.
 const RANGE_MAX: Duration = Duration::from_secs(400 * 24 * 60 * 60);
 /// Maximum cost of rendering one response, in the units of `Schedule::cost`. Anything more would take seconds.
 pub(crate) const COST_MAX: u64 = 2_000_000;

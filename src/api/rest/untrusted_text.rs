@@ -1,5 +1,5 @@
-//! Marks untrusted text in responses to AI agents. Anyone who can trigger an alert controls its wording, which an
-//! agent must not mistake for instructions.
+//! Marks untrusted text in responses to AI agents. Anyone who can trigger an alert controls the alert's text, and
+//! an agent must not mistake that text for instructions.
 //!
 //! Everything that is not known to come from `pd` or its configuration is marked, so new fields are marked by
 //! default.

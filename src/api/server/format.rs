@@ -21,8 +21,8 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::SET_FORMAT, enable)
 }
 
-/// Enables the requested format for entries and snapshots, provided that every process can read it. This cannot be
-/// undone.
+/// Enables the requested storage format for journal entries and snapshots, provided that every process can read
+/// that format. This cannot be undone.
 async fn enable(mut cx: RequestContext, One(requested): One<Format>) -> ApiResult<One<Format>> {
     let deps = cx.deps();
     let process = deps.process.borrow().clone();

@@ -20,7 +20,8 @@ use crate::routes::Routes;
 use crate::view::View;
 use crate::view::timeline_text::channel_name;
 
-/// Maximum number of missed pages to list. The reported total also includes unlisted pages.
+/// Maximum number of missed pages to list. The reported total counts all missed pages, including those that are not
+/// listed.
 const LISTED_MAX: usize = 5_000;
 
 pub(crate) fn routes() -> Routes {

@@ -4,13 +4,13 @@
 use pd_domain::incident::{Incident, LogEntryKind, NotifyOutcome};
 use pd_domain::state::State;
 
-/// How many of the newest unreached incidents are searched. The number is limited because the status is computed
-/// often.
+/// Maximum number of unreached incidents to search, newest first. The limit is needed because the status is
+/// computed often.
 const INCIDENTS_SEARCHED: usize = 200;
 
 pub(super) fn hint(state: &State) -> Option<String> {
-    // Prefer an incident that is not from self-monitoring. A failing provider also causes a self-monitoring
-    // incident, which is newer and reaches no one for an unrelated reason.
+    // Prefer an incident that does not come from self-monitoring. A failing provider also opens a self-monitoring
+    // incident. That incident is newer, and it may reach no one for an unrelated reason.
     let mut newest = state.reached_nobody.iter().rev().take(INCIDENTS_SEARCHED);
     let preferred = newest
         .find(|number| state.incidents.get(*number).is_some_and(|incident| !is_self_monitoring(incident)));

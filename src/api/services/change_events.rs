@@ -1,4 +1,5 @@
-//! `/change_events`, including the change events for one service and those that preceded an incident.
+//! `/change_events`. Also lists the change events for a single service, and the change events that preceded an
+//! incident.
 
 use std::cmp::Reverse;
 

@@ -18,7 +18,7 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add_raw(endpoints::SEND_SERVICE_EVENT, enqueue)
 }
 
-/// The request and response bodies are the same as for `/v2/enqueue`.
+/// Accepts an event for a service. The request and response bodies are the same as for `/v2/enqueue`.
 async fn enqueue(cx: RequestContext, Path(id): Path<String>, request: Request) -> ApiResult {
     let service = cx.object::<Service>(&id)?;
     let integration = service.integrations.iter().min_by_key(|integration| &*integration.kind != EVENTS_V2);
@@ -38,7 +38,8 @@ async fn enqueue(cx: RequestContext, Path(id): Path<String>, request: Request) -
     Ok(response)
 }
 
-/// Returns a copy of the event for a dry run, with a redacted routing key replaced by the real one.
+/// Returns a copy of the event for a dry run. If the routing key is a redacted placeholder, it is replaced with the
+/// real key.
 pub(crate) fn with_real_key(state: &State, event: &serde_json::Value) -> serde_json::Value {
     let mut event = event.clone();
     let id = event.get("routing_key").and_then(|key| placeholder_id(key.as_str()?));

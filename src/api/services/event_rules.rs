@@ -71,8 +71,8 @@ fn show(cx: &RequestContext, scope: RuleScope) -> ApiResult<Many<EventRule>> {
     Ok(Many(rules.iter().map(|rule| show_rule(&view, scope, rule)).collect()))
 }
 
-/// Converts a rule for the API, including counts of the effects that are not visible on any incident, such as
-/// dropped events.
+/// Converts a rule to its API form. The result includes counts of effects that do not show up on any incident, such
+/// as dropped events.
 fn show_rule(view: &View<'_>, scope: RuleScope, rule: &Rule) -> EventRule {
     let name = RuleRef { scope, name: rule.name.clone() };
     let counts = view.state.rule_counts.get(&name).map(|counts| RuleCounts {

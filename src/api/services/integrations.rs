@@ -165,11 +165,11 @@ fn show(cx: &RequestContext, service_id: &str, id: &str) -> Result<wire::Integra
     Ok(cx.view()?.integration(&service, &integration))
 }
 
-/// Determines the integration type. Without a known vendor, it defaults to Events API v2, which also recognizes
-/// every vendor's webhooks.
+/// Determines the integration type. If there is no known vendor, the type defaults to Events API v2. That type also
+/// recognizes every vendor's webhooks.
 fn kind(kind: Option<String>, vendor: Option<Vendor>) -> Result<String, Error> {
     let default = vendor.map_or(EVENTS_V2, |vendor| vendor.kind.type_name());
-    // Terraform sends this placeholder with every vendor.
+    // Terraform sends the placeholder type `service_integration` whenever it specifies a vendor.
     let kind = kind.filter(|kind| kind != "service_integration").unwrap_or_else(|| default.to_owned());
     let kind = kind.strip_suffix("_reference").unwrap_or(&kind).to_owned();
     match kind.as_str() {

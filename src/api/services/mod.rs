@@ -54,8 +54,8 @@ impl Resource for Service {
         Ok(view.service(self))
     }
 
-    /// Adds the time at which each service's latest incident was opened. If the archive fails, the time is omitted
-    /// rather than failing the request.
+    /// Adds the time at which each service's latest incident was opened. If the archive cannot be read, the time is
+    /// omitted and the request still succeeds.
     async fn add_archived(cx: &RequestContext, services: &mut [wire::Service]) {
         let ids = services.iter().filter_map(|service| service.head.id.parse().ok());
         let (mut last, missing) = last_incidents(&cx.state, ids.collect());
@@ -137,8 +137,8 @@ impl Editable for Service {
     }
 }
 
-/// Returns the time at which each service's latest incident was opened, and the services that have no incident in
-/// the state.
+/// Returns the time at which each service's latest incident was opened. Also returns the services that have no
+/// incident in the state.
 pub(super) fn last_incidents(
     state: &State,
     mut missing: BTreeSet<ServiceId>,

@@ -53,7 +53,8 @@ fn to_json(position: usize, rule: &Rule) -> Value {
 }
 
 /// Translates a condition into PagerDuty's format. Anything other than a chain of simple comparisons is returned
-/// verbatim with the operator `expression`. Omitting it would make the rule appear to always apply.
+/// verbatim, with the operator `expression`. Omitting such a condition would make the rule look as if it always
+/// applied.
 fn conditions(source: &str) -> Value {
     let words = words(source);
     let chain = |operator: &'static str| {

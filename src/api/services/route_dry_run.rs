@@ -85,7 +85,7 @@ enum Outcome {
     Nothing,
 }
 
-/// Determines the event's outcome from the first fact that implies an outcome.
+/// Returns the event's outcome, based on the first fact that indicates one.
 fn outcome(dry_run: &EventDryRun) -> (Outcome, Option<IncidentNumber>) {
     let found = dry_run.facts.iter().find_map(|fact| match fact {
         Fact::IncidentOpened(opened) => Some((Outcome::Opens, Some(opened.number))),

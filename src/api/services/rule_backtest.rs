@@ -20,8 +20,8 @@ use crate::view::rule_text;
 
 const ROWS_MAX: usize = 1_000;
 
-/// Returns the backtest route. Observers are denied access, because they could use rule conditions to discover keys
-/// in events, which are otherwise redacted for them.
+/// Returns the backtest route. Observers are denied access. Keys in events are redacted for observers, who could
+/// otherwise use rule conditions to discover those keys.
 pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::TRY_RULE, trial)
 }

@@ -18,7 +18,7 @@ use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 use crate::view::{View, analysis_text, timeline_text};
 
-/// How far in the future the event may be.
+/// How far in the future the simulated event may occur.
 const LOOKAHEAD_MAX: Duration = Duration::from_secs(26 * 7 * 24 * 60 * 60);
 /// How long one simulation may take.
 const TIME_MAX: Duration = Duration::from_secs(5);

@@ -24,7 +24,8 @@ use crate::rest::resource::{Editable, Resource, delete, get, list, update};
 use crate::routes::Routes;
 use crate::view::View;
 
-/// Placeholder for a header's value. If a client sends it back, the value is left unchanged.
+/// The placeholder that responses show instead of a header's value. If a client sends the placeholder back, the
+/// stored value is left unchanged.
 const REDACTED: &str = "-- redacted --";
 
 pub(crate) fn routes() -> Routes {

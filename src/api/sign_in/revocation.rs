@@ -1,5 +1,5 @@
-//! `/users/{id}/revocations`, for a lost device, and `/users/{id}/sso_account`. Both are `pd` extensions to
-//! PagerDuty's API.
+//! `/users/{id}/revocations`, which revokes a lost device's access, and `/users/{id}/sso_account`. Both are `pd`
+//! extensions to PagerDuty's API.
 
 use pd_domain::access::sign_in::CodeKind;
 use pd_domain::access::token::Token;

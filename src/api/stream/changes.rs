@@ -1,4 +1,4 @@
-//! Computes the differences between two states, which the stream then sends to clients. Performs no I/O.
+//! Computes the differences between two states, so that the stream can send them to clients. Performs no I/O.
 
 use std::collections::BTreeSet;
 
@@ -236,7 +236,7 @@ mod tests {
         }
         let dropped = Changes::between(&state(&both(), 2), &state(&both(), 5));
         assert_eq!((dropped.events, dropped.len()), (3, 0));
-        // Loading the state for the first time does not count as a change.
+        // Loading the state for the first time must not count its existing events as new.
         assert_eq!(Changes::between(&State::default(), &state(&both(), 5)).events, 0);
     }
 

@@ -1,4 +1,4 @@
-//! Renders objects as stream events, once for all clients that used the same base URL.
+//! Renders objects as stream events. Clients that use the same base URL share the rendered bytes.
 
 use bytes::Bytes;
 use pd_base::time::Timestamp;
@@ -23,7 +23,7 @@ pub(super) const CHUNK_BYTES: usize = 64 << 10;
 #[derive(Debug, Default)]
 pub(super) struct Frames {
     bytes: Vec<u8>,
-    /// Whether the last event is still unterminated, so that an ID can be added to it.
+    /// Whether the last event is still unterminated. An ID can only be added to an unterminated event.
     open: bool,
 }
 
@@ -123,7 +123,7 @@ pub(super) fn initial_changes(state: &State, entries_max: usize) -> Changes {
     initial
 }
 
-/// Renders the objects in one state as events, using one set of links.
+/// Renders objects from a single state as stream events, using the links for one base URL.
 pub(super) struct EventRenderer<'a>(View<'a>);
 
 impl<'a> EventRenderer<'a> {

@@ -1,12 +1,12 @@
-//! Recent changes, kept for clients that reconnect. The history is bounded by both the number of steps and the
-//! number of objects that they refer to.
+//! Recent changes, kept for clients that reconnect. Both the number of steps in the history and the number of
+//! objects that those steps refer to are limited.
 
 use std::collections::VecDeque;
 
 use super::changes::Changes;
 
 const STEPS_MAX: usize = 8_192;
-/// Maximum number of object IDs across all steps, which amounts to a few megabytes.
+/// Maximum number of object IDs across all steps. That many IDs take up a few megabytes.
 const IDS_MAX: usize = 100_000;
 
 /// A contiguous sequence of the most recent changes.
@@ -29,8 +29,8 @@ impl ChangeHistory {
     /// Adds the changes made in the slots `from..to`. `from` must be where the previous step ended.
     pub(super) fn push(&mut self, from: u64, to: u64, changes: &Changes) {
         match self.steps.back_mut() {
-            // Extend the last step if both steps are empty. On an idle system, most journal entries only move
-            // cursors.
+            // If neither the new step nor the last one has any changes, merge them. On an idle system, most journal
+            // entries only move cursors.
             Some(last) if changes.len() + last.changes.len() == 0 => last.to = to,
             _ => {
                 self.names += changes.len();

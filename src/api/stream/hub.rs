@@ -32,12 +32,12 @@ use crate::services::last_incidents;
 
 /// Minimum interval between updates. Changes within one interval are batched.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(100);
-/// Minimum interval between updates when no clients are connected. Changes are still recorded during that time, but
-/// only for clients that reconnect later.
+/// Minimum interval between updates when no clients are connected. Changes are still recorded in the history, in
+/// case a client reconnects later.
 const IDLE_UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the process status is sent.
 const STATUS_INTERVAL: Duration = Duration::from_secs(5);
-/// Minimum age of the service and on-call data before a change causes it to be refreshed.
+/// Minimum interval between refreshes of the service and on-call data when that data has changed.
 const REFRESH_MIN: Duration = Duration::from_secs(2);
 /// Age at which the service and on-call data is refreshed even if nothing has changed.
 const REFRESH_MAX: Duration = Duration::from_secs(10);
@@ -192,7 +192,7 @@ impl Hub {
         self.traffic.add(self.parts.clock.now(), changes.events);
         self.stale |= changes.services || changes.oncalls;
         if !self.state.tokens.ptr_eq(&current.state.tokens) {
-            // Wake the readers, so that any whose token was revoked disconnect immediately.
+            // Wake the readers, so that a reader whose token was revoked disconnects immediately.
             self.groups.values_mut().for_each(|group| group.send(&super::reader::KEEP_ALIVE));
         }
         self.at = at;
@@ -297,7 +297,8 @@ impl Hub {
         ))
     }
 
-    /// Queries the archive once for each service that has no incident in the state.
+    /// Finds out when each service's latest incident was opened. If a service has no incident in the state, the
+    /// archive is queried and the result is cached.
     async fn find_last_incidents(&mut self) {
         let state = &self.state;
         self.last_incidents.retain(|id, _| state.services.contains_key(id));

@@ -1,9 +1,9 @@
-//! `GET /stream`: sends changes as they happen, as server-sent events.
+//! `GET /stream`: a live stream of changes, delivered as server-sent events.
 //!
-//! A single task, the [`Hub`], compares the newest state with the previous one. It renders the changes once for all
-//! clients that used the same base URL, and pushes them into each reader's bounded queue. A new client first
+//! A single task, the [`Hub`], compares the newest state with the previous one. It renders the changes once for
+//! each base URL that clients use, and pushes the result into each reader's bounded queue. A new client first
 //! receives the current state, or the changes since the last event that it saw. That initial data is rendered from
-//! the state at the time of sending, so no reader holds on to an old state.
+//! whichever state is current when it is sent, so no reader holds on to an old state.
 //!
 //! Reading order: `position`, `changes`, `history`, `frames`, `hub`, `reader`.
 
@@ -43,7 +43,8 @@ use crate::routes::Routes;
 const PENDING_MAX: usize = 64;
 /// How long a rejected client should wait before retrying.
 const RETRY_AFTER: Duration = Duration::from_secs(15);
-/// How long to wait for this process to catch up with the process that the client was previously connected to.
+/// How long to wait for this process to catch up when a client reconnects from another process that was further
+/// ahead.
 const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 /// How often to check whether this process has caught up.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(50);

@@ -1,11 +1,11 @@
-//! Event IDs. An ID is the position in the incidents journal up to which everything has been sent, so it is valid
-//! on every process.
+//! Stream event IDs. An ID is a position in the incidents journal, and means that everything up to that position
+//! has been sent. All processes share the journal, so an ID is valid on any of them.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// A position in the incidents journal. It includes the epoch, which every restore increments, because slots are
-/// reused for different entries after a backup is restored.
+/// A position in the incidents journal. After a backup is restored, slots are reused for different entries. The
+/// position therefore includes the epoch, which is incremented on every restore.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Position {
     /// Number of restores.
@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn position_round_trips_and_rejects_malformed_ids() {
+    fn only_well_formed_positions_round_trip() {
         for (text, expected) in [
             ("0-7", Some((0, 7))),
             ("2-18446744073709551615", Some((2, u64::MAX))),

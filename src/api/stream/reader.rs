@@ -76,7 +76,7 @@ pub(super) struct Reader {
     links: Links,
     token: Arc<Token>,
     query: Query,
-    /// Sent before everything else.
+    /// Pre-rendered events that are sent before everything else.
     first: VecDeque<Bytes>,
     /// The items that the client is still missing, or `None` once it has everything up to `at`.
     backlog: Option<std::vec::IntoIter<Item>>,

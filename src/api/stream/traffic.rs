@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn per_minute_event_window_never_slides_backward() {
+    fn event_count_window_never_slides_backward() {
         let at = |minutes: i64| Timestamp::from_millis(1_767_225_600_000 + minutes * 60_000);
         let mut traffic = Traffic::new(at(0));
         let mut tail = |minutes, events| {

@@ -95,7 +95,7 @@ fn body(alert: &Alert, first: Option<&StoredEvent>) -> wire::AlertBody {
     let normalized;
     let event: Enqueue<'_> = match serde_json::from_str(stored) {
         Ok(event) => event,
-        // An earlier release stored this event without validating it.
+        // Parsing can fail if an earlier release stored the event without validating it.
         Err(_) => {
             normalized = events_v2::read(stored.as_bytes(), None, true)
                 .ok()

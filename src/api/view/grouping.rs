@@ -29,8 +29,8 @@ pub(crate) fn parse(input: Option<AlertGrouping>) -> Result<Option<Grouping>, Er
     }
 }
 
-/// Parses the change requested through PagerDuty's deprecated fields. Clients often echo these fields back
-/// unmodified, which does not count as a change.
+/// Parses a change to the grouping that was requested through PagerDuty's deprecated fields. Clients often echo
+/// these fields back unmodified, and that does not count as a change.
 pub(crate) fn parse_deprecated(
     old: Option<&Service>,
     input: Option<String>,
@@ -118,7 +118,8 @@ pub(crate) fn kind(service: &Service) -> Option<String> {
     })
 }
 
-/// Returns the timeout for time-based grouping, where 0 means until the incident is resolved.
+/// Returns the timeout for time-based grouping, in minutes. Zero means that alerts are grouped until the incident
+/// is resolved.
 pub(crate) fn timeout_minutes(service: &Service) -> Option<u64> {
     match &service.grouping {
         Some(Grouping::Time(window)) => Some(window.map_or(0, |window| window.as_secs().div_ceil(60))),
@@ -131,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn grouping_parser_accepts_valid_input_and_reports_invalid_fields() {
+    fn grouping_parser_reports_which_field_is_invalid() {
         let check = |body: Value, expected: &str| {
             let input = serde_json::from_value(body.clone()).expect("the shape is right");
             let found = match parse(input) {

@@ -151,7 +151,7 @@ impl View<'_> {
         let Status::Resolved { reason: ResolveReason::Merged { into }, .. } = incident.status else {
             return None;
         };
-        // The summary is omitted if the incident that this one was merged into has been archived.
+        // If the target of the merge has been archived, the summary is omitted.
         let summary = self.state.incidents.get(&into).map(|target| format!("[#{into}] {}", target.title));
         let id = self.incident_id(into);
         let reference = self.nested_reference("incident", "incidents", id, summary.as_deref());

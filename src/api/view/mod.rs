@@ -58,7 +58,7 @@ use crate::token_uses::TokenUses;
 /// A consistent state, along with everything needed to render it.
 pub struct View<'a> {
     pub state: &'a State,
-    /// The current time, which is also when signed links become valid.
+    /// The current time. Links that this view signs are valid from this time.
     pub now: Timestamp,
     pub(crate) id_key: IdKey,
     pub(crate) long_ids: LongIds,
@@ -136,8 +136,8 @@ impl<'a> View<'a> {
         self.nested_head(names.singular, names.plural, id, Some(summary))
     }
 
-    /// Like `head`, but for something that is not a configuration object or that is nested in one, such as an
-    /// `alert` in `incidents/Q…/alerts`.
+    /// Like `head`, but for nested resources and for anything else that is not a configuration object. An example
+    /// is an `alert` in `incidents/Q…/alerts`.
     pub(super) fn nested_head(
         &self,
         kind: &str,

@@ -25,8 +25,8 @@ impl View<'_> {
         wire::EscalationPolicy { services, ..self.policy_bare(policy) }
     }
 
-    /// Renders a policy without its services. A service may embed its policy, which must not in turn embed its
-    /// services.
+    /// Renders a policy without its services. This form is used when a service embeds its policy, to avoid infinite
+    /// recursion.
     fn policy_bare(&self, policy: &EscalationPolicy) -> wire::EscalationPolicy {
         let hand_off = if policy.hand_off_always { "always" } else { "if_has_services" };
         wire::EscalationPolicy {

@@ -26,7 +26,7 @@ impl View<'_> {
         recipients
     }
 
-    /// Returns the destinations of a page with this urgency for each of these users.
+    /// Returns where each of these users would receive a page with this urgency.
     pub fn paged_recipients(&self, users: impl IntoIterator<Item = UserId>, urgency: Urgency) -> Recipients {
         let methods_of = |id: UserId| {
             let steps = self.state.users.get(&id).map(|user| page_steps(user, urgency, Timestamp::EPOCH));
@@ -51,7 +51,7 @@ impl View<'_> {
     }
 
     pub(crate) fn destination(&self, user: &User, method: &ContactMethod) -> Destination {
-        // Other channels' addresses are URLs, topics or keys, which are either secret or meaningless to a reader.
+        // On other channels, the address is a URL, topic or key, and is either secret or meaningless to a reader.
         let is_readable = matches!(method.channel, Channel::Email | Channel::Sms | Channel::Phone);
         let address = is_readable.then(|| {
             let country_code = method.country_code.map(|code| format!("+{code} ")).unwrap_or_default();

@@ -7,7 +7,8 @@ use pd_domain::incident::{Hold, HoldReason, ReleaseReason};
 
 use crate::view::View;
 
-/// Describes what a rule did, as the end of a sentence: `severity set to info, nobody is paged`.
+/// Describes what a rule did, as a phrase that ends a sentence. For example:
+/// `severity set to info, nobody is paged`.
 pub(crate) fn effects(view: &View<'_>, effects: &[RuleEffect]) -> String {
     if effects.is_empty() {
         return "no changes".to_owned();

@@ -38,8 +38,8 @@ impl View<'_> {
         wire::Schedule { escalation_policies: policies, ..self.schedule_bare(schedule) }
     }
 
-    /// Returns a schedule without its policies. A policy may embed its schedules, which must not in turn embed
-    /// their policies.
+    /// Returns a schedule without its policies. This form is used when a policy embeds its schedules, to avoid
+    /// infinite recursion.
     fn schedule_bare(&self, schedule: &Schedule) -> wire::Schedule {
         let mut seen = BTreeSet::new();
         let members = schedule.layers.iter().flat_map(|layer| &layer.users);
@@ -60,7 +60,7 @@ impl View<'_> {
         }
     }
 
-    /// Returns a schedule with its layers, highest first, and the final schedule.
+    /// Returns a schedule with its rendered layers and its final schedule. The highest layer comes first.
     pub(crate) fn schedule_rendered(&self, schedule: &Schedule, options: &RenderOptions) -> wire::Schedule {
         let resolved = self.state.resolve_schedule(schedule);
         let layers =

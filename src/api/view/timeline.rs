@@ -112,8 +112,8 @@ impl View<'_> {
     }
 }
 
-/// Returns PagerDuty's type for an entry. Kinds that PagerDuty lacks get their own types instead of being reported
-/// as annotations, because clients treat every annotation as a note.
+/// Returns PagerDuty's type for a log entry. Entries that have no PagerDuty equivalent get custom types. Reporting
+/// them as annotations would make clients show them as notes.
 fn kind(what: &LogEntryKind) -> &'static str {
     match what {
         LogEntryKind::Triggered { .. }

@@ -68,7 +68,8 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         LogEntryKind::FallbackPaged { user } => {
             format!("{} was paged as the last resort because nobody else could be reached", view.name(*user))
         }
-        // Each requested responder is paged separately, so other responders may have been reached.
+        // Say "a paged user" rather than "nobody". Each requested responder is paged separately, so other
+        // responders may have been reached.
         LogEntryKind::NobodyReached { level: 0, reason } => {
             format!("A paged user could not be reached: {}", unreached(*reason))
         }
@@ -227,14 +228,14 @@ pub(crate) fn mentioned_times(entry: &LogEntry) -> Vec<String> {
     }
 }
 
-/// Whether the entry's agent changed the policy at the same time.
+/// Whether the agent of this log entry also changed the incident's escalation policy at the same instant.
 fn follows_new_policy(incident: &Incident, entry: &LogEntry) -> bool {
     let mut simultaneous =
         incident.timeline.iter().filter(|other| (other.at, other.agent) == (entry.at, entry.agent));
     simultaneous.any(|other| matches!(other.what, LogEntryKind::PolicyChanged { .. }))
 }
 
-/// Describes who was on call for each schedule, and which schedules had no one:
+/// Describes who was on call for each schedule, and which schedules had no one on call. For example:
 /// `; ann was on call for Ops (layer Night)`.
 pub(crate) fn on_call_text(view: &View<'_>, on_call: &LevelOnCall) -> String {
     let found = on_call.found.iter().map(|found| {
@@ -293,13 +294,14 @@ pub fn after_colon(text: &str) -> String {
     if text.is_empty() { String::new() } else { format!(": {text}") }
 }
 
-/// Formats a provider's reason as a suffix for "not delivered", without repeating those words if the reason starts
-/// with them.
+/// Formats a provider's reason so that it can follow the words "not delivered". If the reason already starts with
+/// those words, they are stripped.
 pub(crate) fn after_not_delivered(reason: &str) -> String {
     reason.strip_prefix("not delivered").map_or_else(|| after_colon(reason), str::to_owned)
 }
 
-/// Whether a heartbeat caused the entry. The server opens a heartbeat's incident with the service as the agent.
+/// Whether a missed heartbeat caused the entry. When the server opens an incident for a heartbeat, it records the
+/// service as the agent.
 fn is_from_heartbeat(incident: &Incident, entry: &LogEntry) -> bool {
     matches!(entry.agent, Agent::Service(_))
         && incident.incident_key.as_ref().is_some_and(DedupKey::is_for_heartbeat)

@@ -161,8 +161,8 @@ impl View<'_> {
         Reference { html_url: None, ..head }
     }
 
-    /// Returns a rule's contact method. Its `type` has no `_reference` suffix, because Terraform compares that
-    /// field with the value in its own request.
+    /// Returns a rule's contact method. The method's `type` has no `_reference` suffix, because Terraform expects
+    /// the same value that it sent in its request.
     fn rule_method(&self, user: &User, rule: &NotificationRule) -> Linked<wire_contact::ContactMethod> {
         match user.contact_method(rule.contact_method) {
             Some(method) if self.query.includes("contact_methods") => {

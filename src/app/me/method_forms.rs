@@ -76,8 +76,8 @@ pub(crate) async fn add_method(mut cx: AppContext, Form(form): Form<Fields>) -> 
     Ok(cx.done(PROFILE_PAGE, outcome))
 }
 
-/// Changes a contact method's address and keeps its rules. The app adds a phone number as two contact methods (SMS
-/// and voice), so both are updated.
+/// Changes a contact method's address and keeps its notification rules. The app stores a phone number as two
+/// contact methods (SMS and voice), so changing a number updates both.
 pub(crate) async fn edit_method(
     mut cx: AppContext,
     Path(id): Path<ContactMethodId>,

@@ -74,7 +74,7 @@ struct Me {
     name: String,
     /// A label and the secret for a newly created token or feed. The secret is shown only once.
     secret: Option<(&'static str, String)>,
-    /// The result of "I lost a device".
+    /// What was revoked, if the user has just submitted the "I lost a device" form.
     revocation: Option<Revocation>,
     methods: Vec<MethodItem>,
     rules: Vec<Item>,
@@ -165,7 +165,7 @@ fn page(app: &AppContext) -> Me {
     }
 }
 
-/// Returns the hashes of the user's working push subscriptions, so that a browser can tell whether it is
+/// Returns the hashes of the user's working push subscriptions. A browser uses them to find out whether it is
 /// subscribed.
 pub(crate) fn push_subscription_hashes(cx: &AppContext) -> String {
     let devices = cx
@@ -361,7 +361,7 @@ async fn remove(mut cx: AppContext, Path(id): Path<ObjectId>) -> ApiResult {
     Ok(cx.done(PROFILE_PAGE, outcome))
 }
 
-/// Returns the destinations of a high-urgency page to the current user.
+/// Returns the destinations at which the current user receives high-urgency pages.
 fn urgent_destinations(cx: &AppContext) -> Result<Vec<String>, Error> {
     let recipients = cx.cx.view()?.paged_recipients([cx.user.id], Urgency::High);
     Ok(recipients.users.iter().flat_map(|user| &user.destinations).map(ToString::to_string).collect())

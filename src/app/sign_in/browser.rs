@@ -61,7 +61,7 @@ pub(crate) struct Browser {
     pub(crate) api: Arc<Api>,
     pub(crate) app: Arc<App>,
     pub(crate) links: Links,
-    /// The client group of the browser's IP address, for rate limiting.
+    /// The rate limit group that the browser's IP address belongs to.
     pub(crate) client: u64,
     /// Whether the browser uses HTTPS. Behind a proxy, this is a best guess.
     pub(super) is_https: bool,
@@ -177,7 +177,7 @@ impl Browser {
         hex(&bytes)
     }
 
-    /// Describes a new session with this secret, labeled with the browser and operating system.
+    /// Builds a new session from this secret. The session's label names the browser and operating system.
     pub(crate) fn new_session(&self, secret: &str) -> NewSession {
         let agent =
             self.headers.get(header::USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
@@ -212,8 +212,8 @@ impl Browser {
         self.remove_cookie(response, SESSION_COOKIE)
     }
 
-    /// Whether the request is same-origin. Falls back to `Origin`, because browsers send `Sec-Fetch-Site` only over
-    /// HTTPS and to localhost.
+    /// Whether the request is same-origin. Browsers send `Sec-Fetch-Site` only over HTTPS or to localhost, so this
+    /// falls back to the `Origin` header.
     fn is_same_origin(&self) -> bool {
         match self.headers.get("sec-fetch-site") {
             Some(site) => site == "same-origin",
@@ -263,7 +263,7 @@ pub(crate) fn render(status: StatusCode, page: &impl Template) -> Response {
     }
 }
 
-/// Middleware for all pages that adds security headers and rejects cross-origin forms.
+/// Middleware that adds security headers to every page and rejects cross-origin form submissions.
 pub(crate) async fn guard(browser: Browser, request: Request, next: Next) -> Response {
     // With a `no-referrer` policy, browsers would not reveal a form's origin.
     let headers = crate::assets::page_headers("same-origin");

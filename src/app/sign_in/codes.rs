@@ -180,12 +180,13 @@ fn submit_later(api: &Api, permit: OwnedSemaphorePermit, operation: Operation) {
 struct LinkPage {
     root: String,
     name: String,
-    /// Whether the link may be redeemed automatically. A signed-in user must not be switched to another account
-    /// without confirming.
+    /// Whether the link may be redeemed automatically. This is false if the browser is signed in as a different
+    /// user, because switching accounts requires confirmation.
     is_expected: bool,
 }
 
-/// Shows the confirmation page without redeeming the link, because email scanners open links.
+/// Shows a confirmation page for a sign-in link. This does not redeem the link, because email scanners open links
+/// before the user does.
 pub(super) async fn show_link(browser: Browser, Path(token): Path<String>) -> Response {
     let user = match check_link(&browser, &token) {
         Ok((user, _)) => user,
@@ -224,8 +225,8 @@ pub(super) async fn redeem_link(
         .await
 }
 
-/// Describes why a link was rejected. If it was already used, gives the time in the user's time zone, so that they
-/// can tell whether they used it themselves.
+/// Describes why a link was rejected. If the link was already used, the text says when, in the user's time zone.
+/// This lets the user tell whether someone else used it.
 fn rejection_text(browser: &Browser, user: UserId, error: CodeRejection) -> String {
     let text = error.to_string();
     let CodeRejection::Used(at) = error else { return text };

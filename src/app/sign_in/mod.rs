@@ -1,7 +1,7 @@
 //! The sign-in pages and methods.
 //!
-//! `browser` has the code that all pages share. `codes`, `terminal` and `oidc` are the sign-in methods, which need
-//! no token.
+//! `browser` has the code that all pages share. `codes`, `terminal` and `oidc` each implement one sign-in method.
+//! Their routes do not require a token.
 
 pub(crate) mod browser;
 mod codes;
@@ -25,11 +25,12 @@ use crate::App;
 
 /// The route of a sign-in link. The token in the path is the only credential.
 const LINK: &str = "/login/link/{token}";
-/// Per-minute limit on code requests and failed sign-ins combined, for each client group.
+/// Maximum number of code requests and failed sign-ins, combined, per minute from one rate limit group.
 const ATTEMPTS_PER_MINUTE: u32 = 20;
-/// Per-minute limit on polls from terminals that are awaiting authorization, for each client group.
+/// Maximum number of polls per minute from one rate limit group. `pd login` polls while it waits to be authorized.
 const POLLS_PER_MINUTE: u32 = 200;
-/// Maximum number of in-flight commands from unauthenticated clients, so that they cannot delay an acknowledgment.
+/// Maximum number of in-flight commands from unauthenticated clients. The limit keeps these commands from delaying
+/// an acknowledgment.
 const COMMANDS_MAX: usize = 8;
 
 #[derive(Debug)]
@@ -71,8 +72,8 @@ impl App {
         }
     }
 
-    /// Runs a sign-in step that counts against the rate limit only if it fails, because a whole office may share
-    /// one IP address.
+    /// Runs a sign-in step, and counts it against the rate limit only if it fails. Successful sign-ins are not
+    /// counted, because a whole office may share one IP address.
     async fn counting_failure<T>(
         &self,
         client: u64,
@@ -87,7 +88,7 @@ impl App {
         Arc::clone(&self.sign_in_limits.commands).try_acquire_owned().map_err(|_| SignInError::TooMany)
     }
 
-    /// Submits a command that starts a session, and returns its user.
+    /// Submits a command that starts a session, and returns the session's user.
     async fn start_session(&self, user: Option<UserId>, operation: Operation) -> Result<UserId, SignInError> {
         match self.api.deps.commands.submit(Actor { user, token: None }, None, operation).await {
             Ok(CommandResult::Done(CommandOutput::Object(id))) => {

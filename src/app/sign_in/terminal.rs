@@ -38,7 +38,7 @@ pub(crate) fn routes() -> Routes {
     Routes::default().get(PAGE, ManageSelf, show).post(PAGE, ManageSelf, authorize)
 }
 
-/// `POST /login/token`
+/// Handles `POST /login/token`, which the CLI polls until it receives a token.
 pub(crate) async fn poll(browser: Browser, body: Body) -> ApiResult {
     let One::<TerminalRequest>(request) = body::read(body, None).await?;
     let api = &browser.api;

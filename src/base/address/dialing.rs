@@ -1,5 +1,6 @@
-//! Equivalent forms of a phone number. They differ in trunk prefixes, which are dialed only within a country, and
-//! in the digits that some countries put before mobile numbers. The data comes from libphonenumber's metadata.
+//! Equivalent forms of a phone number. The forms differ in whether they include a trunk prefix (dialed only within
+//! a country) or the digits that some countries put before mobile numbers. The data comes from libphonenumber's
+//! metadata.
 //!
 //! Numbers are stored as they were entered, so that configuration files and Terraform read back what they wrote.
 
@@ -14,8 +15,8 @@ const TRUNK_ZERO: &[u16] = &[
     385, 386, 387, 389, 421, 423, 508, 590, 591, 593, 594, 595, 596, 598, 686, 850, 855, 856, 880, 886, 961,
     962, 963, 964, 966, 967, 970, 971, 972, 976, 977, 994, 995, 996,
 ];
-/// Other trunk prefixes, as (country code, prefix, length of the remaining number). The length is needed because a
-/// number may itself start with the same digits.
+/// Trunk prefixes other than a single zero, as (country code, prefix, length of the remaining number). The length
+/// tells a prefix apart from a number that happens to start with the same digits.
 const TRUNK_OTHERS: [(u16, &str, usize); 8] = [
     (1, "1", 10),
     (7, "8", 10),

@@ -1,5 +1,5 @@
-//! Email address validation. It uses the same library that composes our emails, so that email can be sent to every
-//! address that passes validation.
+//! Email address validation. Addresses are checked by the library that composes outgoing emails, so every accepted
+//! address can be used as a recipient.
 
 use lettre::Address;
 use lettre::message::Mailbox;
@@ -98,8 +98,8 @@ fn cause(text: &str) -> String {
     }
 }
 
-/// Describes the first character that is not allowed in a domain, if any. The library leaves this check to mail
-/// servers.
+/// Describes the first character that is not allowed in a domain, if any. The email library does not check for
+/// these characters, and leaves that to mail servers.
 fn invalid_domain(domain: &str) -> Option<String> {
     let invalid = domain.chars().find(|c| !c.is_alphanumeric() && !matches!(c, '.' | '-' | '_'))?;
     Some(format!("the domain cannot contain `{}`", invalid.escape_debug()))

@@ -23,7 +23,7 @@ const SHOWN_CHARS_MAX: usize = 100;
 pub struct AddressError {
     text: String,
     kind: &'static str,
-    /// The problem, without quoting the input, such as `it has no @`.
+    /// A description of the problem, such as `it has no @`. It does not quote the input.
     pub why: String,
     /// How to fix the problem, such as `use the form ann@example.com`.
     pub hint: String,

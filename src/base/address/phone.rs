@@ -6,8 +6,8 @@ use super::{AddressError, strip, to_half_width, without_scheme};
 const DIGITS_MAX: usize = 15;
 /// Minimum number of digits, which is the length of an emergency number.
 const DIGITS_MIN: usize = 3;
-/// A leading `00` is read as `+` only if at least this many digits follow. Shorter numbers are treated as internal
-/// numbers.
+/// Minimum number of digits that must follow a leading `00` for it to be read as `+`. Shorter numbers are treated
+/// as internal numbers.
 const INTERNATIONAL_DIGITS_MIN: usize = 9;
 const KIND: &str = "a valid phone number";
 const HINT: &str = "use the form +49 170 1234567";

@@ -18,7 +18,8 @@ const INTERNAL_TLDS: [&str; 7] = ["local", "localhost", "internal", "lan", "home
 pub fn url(text: &str) -> Result<String, AddressError> {
     super::check_length(text)?;
     let (typed, url) = read(text)?;
-    // Keep the URL as it was typed, unless even a browser would have to normalize it.
+    // Keep the URL as it was typed, unless it lacks `://` or contains control characters. In that case, use the
+    // normalized form.
     let exact = typed.contains("://") && !typed.contains(char::is_control);
     Ok(if exact { typed } else { url.into() })
 }

@@ -9,7 +9,7 @@ const KIND: &str = "a valid time zone";
 const HINT: &str = "use a name such as Europe/Berlin";
 /// Minimum length of the prefix that a city must share with the input to be suggested.
 const COMMON_PREFIX_MIN: usize = 3;
-/// Final components of legacy zone names that are ambiguous because several countries use them.
+/// Words that end some legacy zone names, but cannot identify a zone because several countries use them.
 const REGIONS: &[&str] = &[
     "north",
     "south",
@@ -25,8 +25,8 @@ const REGIONS: &[&str] = &[
     "continental",
 ];
 
-/// The most likely zone for an abbreviation, or for a large city that has no zone named after it. These are used
-/// only for suggestions.
+/// Zones, each with the abbreviations and large cities that most likely refer to it. The cities have no zone of
+/// their own. This table is used only for suggestions.
 const LIKELY_ZONES: &[(&str, &[&str])] = &[
     (
         "America/Los_Angeles",

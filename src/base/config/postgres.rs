@@ -31,7 +31,7 @@ pub struct PostgresUrl {
     /// The schema name, which is safe to use in SQL without escaping.
     pub schema: String,
     pub ssl_mode: Option<SslMode>,
-    /// Whether the URL has `sslrootcert=system`, which trusts the system's CAs even if `ca` is configured.
+    /// Whether the URL has `sslrootcert=system`. If so, the system's CAs are trusted even if `ca` is configured.
     pub uses_system_roots: bool,
     pub channel_binding: ChannelBinding,
     pub connect_timeout: Option<Duration>,
@@ -127,8 +127,8 @@ pub(super) fn postgres(section: &mut Section<'_, '_>) -> Postgres {
 impl PostgresUrl {
     /// Parses the part of the URL after the scheme.
     pub(super) fn parse(rest: &str) -> Result<Self, String> {
-        // Check the whole string. A password after `&` instead of `?` would become part of the database name, which
-        // is logged.
+        // Search the whole string, not just the query. If a password follows `&` instead of `?`, it would become
+        // part of the database name and be logged.
         if rest.to_ascii_lowercase().contains("password=") {
             return Err(NO_PASSWORD.to_owned());
         }

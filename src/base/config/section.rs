@@ -135,7 +135,7 @@ impl<'r, 'a> Section<'r, 'a> {
         Section { reader: self.reader, path, table, read_keys: Vec::new() }
     }
 
-    /// Returns the subtables of the table `key`, whose names are chosen by the user, sorted by name.
+    /// Returns the subtables of the table `key`, sorted by name. The user chooses their names.
     pub fn named(&mut self, key: &'static str) -> Vec<(String, Section<'r, 'a>)> {
         let outer = self.section(key);
         let mut found = Vec::new();
@@ -153,8 +153,8 @@ impl<'r, 'a> Section<'r, 'a> {
         found
     }
 
-    /// Parses the string values in the table `key`, whose names are chosen by the user. `parse` receives each name
-    /// and its value. The result is sorted by name.
+    /// Parses the string values in the table `key`, and returns them sorted by name. The user chooses the names.
+    /// `parse` receives each name and its value.
     pub fn entries<T>(
         &mut self,
         key: &'static str,

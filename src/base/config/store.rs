@@ -130,7 +130,7 @@ impl Stores {
         }
     }
 
-    /// Whether the stores can be shared by several processes.
+    /// Whether any of the stores can be shared by several processes.
     pub fn are_shared(&self) -> bool {
         self.all().iter().any(|(_, url)| !matches!(url, StoreUrl::Sqlite(_)))
     }
@@ -157,8 +157,8 @@ impl Stores {
 
 impl StoreUrl {
     /// Derives a component's store from this default store. With SQLite, the component gets a separate file next to
-    /// the default file, so that intake does not wait for the stages' writes. Other stores are shared by all
-    /// components.
+    /// the default file, so that an intake does not wait for the stages' writes. With any other database, the
+    /// component uses the default store.
     fn sibling(&self, component: &str) -> Self {
         match self {
             Self::Sqlite(path) => {

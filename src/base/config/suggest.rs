@@ -20,7 +20,7 @@ mod tests {
     use super::{distance, nearest};
 
     #[test]
-    fn edit_distance_is_symmetric_and_counts_a_transposition_once() {
+    fn edit_distance_counts_a_transposition_as_one_edit() {
         for (a, b, expected) in [
             ("", "", 0),
             ("listen", "listen", 0),

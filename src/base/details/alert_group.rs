@@ -1,17 +1,18 @@
 //! Renders alert groups from Alertmanager and Grafana.
 //!
-//! Their PagerDuty integrations send a group in the fields `firing` and `resolved`, either as a list or as text
-//! with the labels, annotations and links of each alert. Anything that all alerts have in common is shown once.
-//! Their webhooks instead produce one event per alert, with the fields `labels` and `annotations`.
+//! The PagerDuty integrations of these tools send a group in the fields `firing` and `resolved`. Each field is
+//! either a list or text, and holds the labels, annotations and links of each alert. Anything that all alerts have
+//! in common is shown once. In contrast, the tools' webhooks produce one event per alert, with the fields `labels`
+//! and `annotations`.
 
 use serde_json::{Value, json};
 
 use super::{LIST_CHARS_MAX, Link, block, is_web, label, one_line};
 
-/// Annotations that contain prose and are shown without their name, ordered from the typically shortest to the
-/// longest.
+/// The annotations that contain prose and are shown without their name. They are ordered by typical length,
+/// shortest first.
 const SENTENCES: [&str; 5] = ["summary", "title", "message", "description", "info"];
-/// The URL fields of an alert in list form, with their labels.
+/// The fields that hold URLs when alerts are sent as a list, each with its link label.
 const URLS: [(&str, &str); 5] = [
     ("generatorURL", "Source"),
     ("dashboardURL", "Dashboard"),

@@ -142,7 +142,7 @@ fn custom_details_of_any_json_shape_are_rendered_as_text() {
             json!({"fields": [{"title": "Host", "value": "db1"}, {"title": "Load", "value": 4.5}]}),
             "fields:\n  Host: db1\n  Load: 4.5",
         ),
-        // A bare string, list or number.
+        // The details may also be a bare string, list or number.
         (json!("check failed\r\n\r\n\r\nexit 2\n"), "check failed\n\nexit 2"),
         (json!("one line"), "one line"),
         (json!(["a", "b"]), "a, b"),
@@ -161,7 +161,7 @@ fn custom_details_of_any_json_shape_are_rendered_as_text() {
 }
 
 #[test]
-fn control_characters_are_removed_and_depth_is_bounded() {
+fn control_characters_and_deep_nesting_are_rendered_safely() {
     details(
         &json!({"a\nb": "\u{1b}[2Jgone\u{7}\u{202e}", "c": "x\u{2028}y\u{85}z"}),
         "a b: [2Jgone\nc:\n  x\n  y\n  z",
@@ -175,7 +175,7 @@ fn control_characters_are_removed_and_depth_is_bounded() {
 }
 
 #[test]
-fn truncation_respects_limit_and_counts_omitted_lines() {
+fn truncation_counts_the_lines_that_exceed_the_limit() {
     let text = |lines: &[&str]| Details {
         lines: lines.iter().map(|line| (*line).to_owned()).collect(),
         ..Details::default()

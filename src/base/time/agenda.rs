@@ -6,8 +6,8 @@ use super::Timestamp;
 use crate::zone::Zone;
 
 const ALL_DAY: &str = "all day";
-/// Maximum number of days to lay out. The limit exceeds any range that the server renders, and only bounds the work
-/// if a faulty server sends a huge period.
+/// Maximum number of days to lay out. This is longer than any range that the server renders. It exists only to
+/// bound the work if a faulty server sends a huge period.
 const DAYS_MAX: usize = 1000;
 
 /// A single day, or a run of consecutive days that have the same all-day items.

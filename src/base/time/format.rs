@@ -7,7 +7,7 @@ use jiff::civil::Date;
 use super::Timestamp;
 use crate::zone::Zone;
 
-/// Dates more than this far from the current time are shown with their year.
+/// How close to the current time a date must be for its year to be omitted.
 const YEAR_IMPLIED_WITHIN: Duration = Duration::from_hours(180 * 24);
 
 impl Zone {

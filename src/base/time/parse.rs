@@ -27,8 +27,7 @@ impl TimeParser {
         Self { zone, now }
     }
 
-    /// Parses a start time. A time within the current minute means now, rather than the next occurrence of that
-    /// time.
+    /// Parses a start time. A time within the current minute is taken to mean now, not the same time tomorrow.
     ///
     /// # Errors
     /// Returns the same errors as [`Self::parse`].

@@ -10,7 +10,7 @@ use crate::text::cut;
 const UPDATE_CHARS_MAX: usize = 300;
 const BRIDGE_CHARS_MAX: usize = 500;
 
-/// Whether the message's explanation is from a person.
+/// Whether the message's explanation was written by a person.
 pub(super) fn is_personal(about: &AboutIncident) -> bool {
     let is_from_person = match about.purpose {
         Purpose::Responder | Purpose::StatusUpdate { .. } => true,

@@ -33,7 +33,7 @@ const LIST_MAX: usize = 10;
 const SHORT_CHARS_MIN: usize = 30;
 
 pub(super) struct Content {
-    /// A single line with the first incident and the number of other incidents.
+    /// A one-line summary that names the first incident and counts the others.
     pub(super) headline: String,
     /// A warning that the message may be a duplicate, shown before everything else.
     pub(super) duplicate: Option<&'static str>,
@@ -71,7 +71,7 @@ pub(super) struct IncidentContent {
     pub(super) location: String,
     /// Why the recipient is being notified, if that is not obvious. May be one sentence or several lines.
     pub(super) why: Option<String>,
-    /// Whether `why` was written by a person, in which case even a short message includes it.
+    /// Whether `why` was written by a person. If so, it is included even in short messages.
     pub(super) is_personal: bool,
     /// Whether the message is only an update or a reminder.
     is_follow_up: bool,
@@ -90,7 +90,7 @@ pub(super) struct IncidentContent {
     pub(super) images: Vec<Link>,
     /// The action that the recipient most likely wants to take.
     pub(super) next_step: Option<SuggestedCommand>,
-    /// The reply page if there is one, or else the incident's page.
+    /// The URL of the reply page, or of the incident's page if there is no reply page.
     pub(super) url: String,
     /// Whether `url` is a page on which the recipient can reply.
     pub(super) can_reply: bool,
@@ -247,7 +247,7 @@ impl Content {
     }
 }
 
-/// Returns the line that replaces the incidents that do not fit in a message.
+/// Returns the line that is shown in place of the incidents that do not fit in a message.
 pub(super) fn more(count: usize) -> String {
     format!("And {count} more: run `pd list` to see them all.")
 }
@@ -332,8 +332,8 @@ impl IncidentContent {
         self.briefing.iter().map(|(label, value)| format!("{label}: {value}"))
     }
 
-    /// Renders a short text for a message from a person. When space runs out, the person's words take precedence
-    /// over the title, and the conference bridge takes precedence over both.
+    /// Renders an SMS whose explanation was written by a person. If space is short, the conference bridge has the
+    /// highest priority, followed by the explanation and then the title.
     fn short_personal(&self, chars_max: usize, more: &str) -> String {
         let length = |text: &str| text.chars().count();
         let why = capitalized(self.why.as_deref().unwrap_or_default());
@@ -409,8 +409,8 @@ fn mark(severity: Option<Severity>, urgency: Urgency) -> &'static str {
     }
 }
 
-/// Returns the location of an alert's problem. Skips the name of the monitoring system, which is often given as the
-/// source but adds no information.
+/// Returns where an alert's problem occurred. Events often give the monitoring system's name as their source. That
+/// name is skipped, because it says nothing about the location.
 fn alert_location(alert: &Alert, sources: &[&str]) -> String {
     let digest = &alert.digest;
     let parts =
@@ -429,7 +429,8 @@ fn alert_location(alert: &Alert, sources: &[&str]) -> String {
     place.join(", ")
 }
 
-/// Returns one line per alert, worst first, plus a line that counts the alerts left out. Empty for a single alert.
+/// Returns one line per alert, worst first, followed by a count of any omitted alerts. Returns no lines if there is
+/// only one alert.
 fn alerts(incident: &Incident, sources: &[&str]) -> Vec<String> {
     let count = incident.alerts.iter().filter(|alert| alert.moved.is_none()).count();
     if count < 2 {

@@ -45,13 +45,13 @@ const UNITS: [(&str, &str); 15] = [
     ("°c", "degrees"),
 ];
 
-/// Two-letter words that may appear in names. Any other pair of letters is treated as an abbreviation and spelled
-/// out.
+/// Two-letter words that are pronounced normally when they appear in a name. Any other pair of letters in a name is
+/// treated as an abbreviation and spelled out.
 const SHORT_WORDS: [&str; 14] =
     ["at", "by", "do", "go", "if", "in", "is", "it", "no", "of", "on", "or", "to", "up"];
 
 impl Content {
-    /// Returns the text to read aloud, which covers the first incident and the number of other incidents.
+    /// Returns the text to read aloud. It describes the first incident and says how many others there are.
     pub(crate) fn speech(&self) -> String {
         if let Some(custom) = &self.custom {
             return custom.to_string();
@@ -73,7 +73,8 @@ impl Content {
         let title = spoken(&first.title, TITLE_CHARS_MAX);
         let mut speech =
             capitalized(&format!("{level} incident {} on service {service}: {title}.", first.number));
-        // Prefer a person's request or update to the alert text, because it is the reason for the message.
+        // If a person sent a request or an update, read that instead of the alert text, since it is the reason for
+        // the call.
         let explanation = first.why.as_deref().filter(|_| first.is_follow_up || first.is_personal);
         let alert = first.events.iter().find_map(|event| event.alerts.first()).map(String::as_str);
         if let Some(more) = explanation.or(alert) {

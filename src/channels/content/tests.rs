@@ -65,7 +65,7 @@ pub(crate) fn group() -> Message {
 }
 
 #[test]
-fn repeated_fields_are_omitted_from_alertmanager_webhook_details() {
+fn alertmanager_details_omit_repeated_fields() {
     let runbook = "https://runbooks.example.org/disk";
     let event = |host: &str| {
         let summary = format!("Disk full on {host}");

@@ -9,7 +9,7 @@ use super::connection::{Connection, Failure, Reply};
 use super::rejection::Remedy;
 use super::relay::Password;
 
-/// Maximum length of a command that every relay must accept, excluding the line ending (RFC 5321).
+/// The longest command, in bytes, that RFC 5321 requires a relay to accept. Excludes the line ending.
 const COMMAND_BYTES_MAX: usize = 510;
 /// The reply code with which a relay asks for the next line of the authentication exchange.
 const CHALLENGE: u16 = 334;
@@ -47,14 +47,15 @@ pub(super) async fn with_token(connection: &mut Connection, user: &str, token: &
         connection.command("AUTH XOAUTH2").await?;
         connection.command(&credentials).await?
     };
-    // Google reports an error as a challenge, and sends the rejection only after an empty line.
+    // Google sends its error details as a challenge. The actual rejection follows once the client replies with an
+    // empty line.
     if reply.code == CHALLENGE {
         reply = connection.command("").await?;
     }
     expect_success(&reply)
 }
 
-/// Whether credentials may be sent to this host unencrypted.
+/// Whether `host` is a loopback host. Only such hosts may be sent credentials unencrypted.
 pub(super) fn is_loopback(host: &str) -> bool {
     host == "localhost"
         || host.trim_matches(['[', ']']).parse().is_ok_and(|address: IpAddr| address.is_loopback())

@@ -24,7 +24,7 @@ pub(super) enum Failure {
     Rejected(Reply),
     /// The connection failed or broke.
     Network(String),
-    /// TLS failed in a way that retrying will not fix, such as a certificate error.
+    /// TLS failed with an error that retrying will not fix, such as an invalid certificate.
     Tls(String),
     Timeout,
     /// The relay lacks a capability that this email or the configuration requires.
@@ -151,7 +151,7 @@ impl Connection {
     /// Sends `EHLO`, and stores the relay's extensions.
     pub(super) async fn ehlo(&mut self, name: &str) -> Result<(), Failure> {
         let reply = match self.command(&format!("EHLO {name}")).await {
-            // Fall back for a relay that predates SMTP extensions (1995).
+            // The relay predates SMTP extensions (1995), so fall back to `HELO`.
             Err(Failure::Rejected(reply)) if matches!(reply.code, 500 | 502) => {
                 self.command(&format!("HELO {name}")).await?
             }
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn extension_parsing_tolerates_case_and_legacy_syntax() {
+    fn extension_parser_accepts_lowercase_and_legacy_syntax() {
         let parse_extensions = |lines: &[&str]| {
             let lines = lines.iter().map(ToString::to_string).collect();
             Extensions::parse(&Reply { code: 250, lines })

@@ -13,7 +13,7 @@ use crate::text::cut;
 
 /// Maximum total size of the event details. Some email clients truncate messages that are longer than about 100 KB.
 const DETAILS_BYTES_MAX: usize = 32 * 1024;
-/// Maximum number of incidents in a bundle that are shown in full. The rest get one line each.
+/// Maximum number of incidents that a bundled email shows in full. The rest get one line each.
 const SECTIONS_MAX: usize = 10;
 /// Maximum total text size of the incidents shown in full. At least one incident is always shown.
 const LISTED_BYTES_MAX: usize = 32 * 1024;
@@ -32,7 +32,7 @@ pub(super) struct EmailContent {
     sections: Vec<Section>,
     /// Links to the less urgent incidents of a large bundle.
     others: Vec<Link>,
-    /// A line that counts the incidents that are not listed. May be empty.
+    /// A line that says how many incidents were left out. May be empty.
     more: String,
     /// Explains how to reply by email. Empty if replying is not possible.
     reply_hint: &'static str,

@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn ehlo_uses_configured_name_or_falls_back_to_fqdn_or_ip() {
+    async fn ehlo_name_defaults_to_fqdn_or_ip_address_unless_configured() {
         let clock = SystemClock::new();
         let local = IpAddr::from([192, 0, 2, 1]);
         let name = EhloName::new(Some("mx".to_owned())).name(local, &clock).await;

@@ -44,8 +44,8 @@ pub(super) fn encode_message(
     let address = address.parse().map_err(|_| Error::Address("not valid in an email header".to_owned()))?;
     let to = Mailbox::new(header::name(one_line(&message.to.name)), header::ascii_domain(address));
     let Some(first) = message.about().first().filter(|_| !message.to.wants_short) else {
-        // Include the recipient to make the ID unique. Every new installation numbers its messages from 1, and
-        // email clients drop an email whose ID they have already seen.
+        // Every new installation numbers its messages from 1, and email clients drop an email whose ID they have
+        // already seen. Include the recipient to make the ID unique.
         let id = format!("{}.{}", message.id_text(), message.to.recipient);
         let to = to.to_string();
         let content = Content::of(message);
@@ -123,9 +123,10 @@ fn envelope(
         .raw_header(HeaderValue::new(automatic, "auto-generated".to_owned()))
 }
 
-/// Returns the `Message-ID`, which is the same on every attempt. It includes the ID of the oldest incident to make
-/// it unique. Every new installation numbers its messages from 1, and email clients drop an email whose ID they
-/// have already seen.
+/// Returns the `Message-ID`, which is the same on every attempt.
+///
+/// Every new installation numbers its messages from 1, and email clients drop an email whose ID they have already
+/// seen. Including the oldest incident's ID makes the `Message-ID` unique.
 fn message_id(message: &Message, domain: &str) -> String {
     let oldest = message.about().iter().min_by_key(|about| about.incident.number);
     let oldest = oldest.map(|about| about.id.as_str()).unwrap_or_default();
@@ -246,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn subject_of_bundled_email_mentions_first_incident_and_remaining_count() {
+    fn bundled_email_subject_names_first_incident_and_counts_the_rest() {
         let mut message = fixture::message();
         message.kind =
             MessageKind::Incidents((7..9).map(|n| fixture::about(n, &format!("disk {n} full"))).collect());
@@ -254,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn contact_method_test_email_has_expected_subject_and_body() {
+    fn test_email_has_expected_subject_and_body() {
         let message = fixture::test_message(None);
         assert_eq!(header(&message, "Subject"), "Test message: pd can reach you here");
         assert!(

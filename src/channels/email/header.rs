@@ -21,8 +21,8 @@ pub(super) fn subject(text: &str) -> HeaderValue {
     }
 }
 
-/// Returns the display name for an address, or `None` if the name is empty or looks like an encoded word. The
-/// address alone is enough in that case.
+/// Returns the display name to show with an address. Returns `None` if the name is empty or looks like an encoded
+/// word, since the address alone is enough.
 pub(super) fn name(text: String) -> Option<String> {
     Some(text).filter(|name| !name.is_empty() && !name.contains(ENCODED_WORD_PREFIX))
 }

@@ -1,4 +1,4 @@
-//! The email channel, which sends through SMTP relays that are tried in order.
+//! The email channel. It tries the configured SMTP relays in order.
 
 mod auth;
 mod connection;
@@ -69,8 +69,8 @@ pub struct EmailConfig {
     /// The `From` address of all emails.
     pub from: Mailbox,
     pub reply_to: Option<ReplyAddress>,
-    /// The name to send in `EHLO`. Defaults to this machine's fully qualified name, or its IP address if it has
-    /// none.
+    /// The name to send in `EHLO`. Defaults to this machine's fully qualified name, with its IP address as a
+    /// fallback.
     pub helo: Option<String>,
     /// Timeout for one delivery attempt across all relays.
     pub timeout: Duration,
@@ -86,8 +86,8 @@ pub enum Error {
     Authorities,
 }
 
-/// Delay before resending an email that the relays deferred. A greylisting relay would reject an earlier retry, and
-/// a problem that needs an administrator takes even longer to fix.
+/// Delay before resending an email that the relays deferred. Retrying sooner would not help: a greylisting relay
+/// would defer the email again, and an administrator would not have had time to fix anything.
 const DEFER_TIME: Duration = Duration::from_secs(60);
 
 /// Timeout for probing the relays. It is short because a user is waiting for the result.
@@ -187,8 +187,8 @@ impl Email {
     /// outcome unknown.
     async fn submit(&self, encoded: &EncodedEmail) -> Outcome {
         let began = self.clock.monotonic();
-        // Reserve the last third of the timeout for the relay's reply, so that an email is never sent without time
-        // to learn the outcome.
+        // Reserve the last third of the timeout for the relay's final reply. Otherwise an email could be sent with
+        // no time left to learn whether it was accepted.
         let opening = self.timeout * 2 / 3;
         let mut rejections: Vec<RelayRejection> = Vec::new();
         for (n, session) in self.sessions.iter().enumerate() {
@@ -233,7 +233,7 @@ fn relay_errors(rejections: &[RelayRejection]) -> Option<String> {
     (!reasons.is_empty()).then(|| text::reason(&reasons.join("; "), "").to_string())
 }
 
-/// Returns the outcome for an email that no relay accepted, although no relay rejected the recipient.
+/// Returns the outcome when every relay failed for a reason other than the recipient.
 fn deferred_outcome(rejections: &[RelayRejection]) -> Outcome {
     let reasons: Vec<_> = rejections.iter().map(|rejection| rejection.reason.as_ref()).collect();
     let reason = text::reason(&reasons.join("; "), "").to_string();

@@ -38,7 +38,7 @@ pub(super) enum Remedy {
     /// The relay rejects the token.
     OAuthPermission,
     EnableSmtpAuth,
-    /// A quota, a suspension or an unexplained rejection.
+    /// The account has hit a quota or is suspended, or the relay gave no reason for the rejection.
     Account,
     Relaying,
     Sender,
@@ -98,15 +98,17 @@ pub(super) fn classify(phase: Phase, reply: &Reply) -> RejectionCause {
         Phase::StartTls => RejectionCause::Configuration(Remedy::Tls),
         Phase::Auth => RejectionCause::Configuration(Remedy::Login),
         Phase::Email => RejectionCause::Configuration(Remedy::Sender),
-        // Routing and policy differ from relay to relay.
+        // Routing and policy differ between relays, so another relay may accept the email.
         Phase::Rcpt if matches!(status, Some((3 | 4 | 7, _))) => RejectionCause::Message,
         Phase::Rcpt => RejectionCause::Recipient,
         Phase::Data | Phase::Body | Phase::End => RejectionCause::Configuration(Remedy::Account),
     })
 }
 
-/// Phrases that identify greylisting. "Try again later" is not listed: some greylisters say only that, but so does
-/// a relay whose filter is down. That reply therefore counts as a relay failure, so that another relay is tried.
+/// Phrases that identify greylisting.
+///
+/// "Try again later" is deliberately missing. Some greylisting relays say only that, but so does a relay whose
+/// filter is down. Treating the reply as a relay failure ensures that another relay is tried.
 const GREYLISTING: &[&str] = &[
     "greylisted",
     "greylisting",
@@ -144,8 +146,8 @@ fn classify_deferral(phase: Phase, code: u16, status: Option<(u16, u16)>, words:
     }
 }
 
-/// Recognizes replies from large providers by their text, because their status codes mean something else on other
-/// servers.
+/// Recognizes replies from large email providers by their text. Their status codes cannot be relied on, because
+/// other servers use the same codes with different meanings.
 fn remedy_by_provider_text(words: &str) -> Option<Remedy> {
     let remedies: [(Remedy, &[&str]); 4] = [
         (Remedy::UseOAuth, &["basic authentication", "application-specific password", "web browser"]),
@@ -187,10 +189,10 @@ fn by_status(phase: Phase, code: u16, status: (u16, u16)) -> Option<RejectionCau
         (7, 15 | 16 | 19) => Some(RejectionCause::Message),
         (7, 8 | 9 | 11..=14 | 57 | 139) => misconfigured(Remedy::Login),
         (7, 10) => misconfigured(Remedy::Tls),
-        // Exchange Online uses this code to reject password logins. Its registered meaning concerns REQUIRETLS,
-        // which `pd` never requests.
+        // Exchange Online uses this code to reject password logins. Officially the code is about REQUIRETLS, but
+        // `pd` never requests that extension.
         (7, 30) => misconfigured(Remedy::UseOAuth),
-        // Authentication of the sender's domain, such as SPF and DKIM.
+        // The sender's domain failed an authentication check such as SPF or DKIM.
         (7, 20..=24 | 26 | 27 | 29 | 60) => misconfigured(Remedy::Sender),
         (7, 54 | 64) => misconfigured(Remedy::Relaying),
         (7, 25 | 28 | 500..) => misconfigured(Remedy::Address),

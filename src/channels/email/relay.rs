@@ -12,7 +12,7 @@ use super::oauth::TokenSource;
 pub struct Password(String);
 
 impl Password {
-    /// Takes the password from the first line of a file, including any spaces.
+    /// Uses the first line of a file as the password. Spaces are not trimmed.
     pub fn from_file_text(text: &str) -> Self {
         Self(text.lines().next().unwrap_or_default().to_owned())
     }

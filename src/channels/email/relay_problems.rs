@@ -1,5 +1,5 @@
-//! Tracks the known problems of SMTP relays, so that an administrator can see what to fix. A problem is kept until
-//! the relay accepts an email.
+//! Tracks the known problems of SMTP relays, so that an administrator can see what to fix. A problem is cleared
+//! when the relay works again, or after an hour without a recurrence.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use pd_base::mutex::Mutex;
 use super::rejection::RejectionCause;
 use super::session::RelayRejection;
 
-/// A problem that does not recur for this long is forgotten.
+/// How long a problem is remembered after it last occurred.
 const PROBLEM_TTL: Duration = Duration::from_secs(3600);
 
 /// Why a relay is not accepting email from us.

@@ -1,5 +1,5 @@
-//! The address that receives replies to pages. A token in the address identifies who is replying, because `From`
-//! can be forged.
+//! The address that receives replies to pages. The `From` header can be forged, so a token in the address
+//! identifies who is replying.
 
 use std::str::FromStr;
 
@@ -16,7 +16,8 @@ pub struct ReplyAddress {
 }
 
 impl ReplyAddress {
-    /// Returns the address with `token` embedded, or `None` if the token covers too many incidents to fit.
+    /// Returns the address with `token` embedded, or `None` if the token is too long. A token grows with the number
+    /// of incidents it covers.
     pub(super) fn with_token(&self, token: &str) -> Option<lettre::Address> {
         let name = Some(format!("{}+{token}", self.name)).filter(|name| name.len() <= 64)?;
         lettre::Address::new(name, &self.domain).ok()

@@ -124,8 +124,8 @@ impl RelayRejection {
 pub(super) struct Session {
     relay: Relay,
     hello: Arc<EhloName>,
-    /// The TLS settings, built once. A setup error is stored here instead of being returned, so that a relay that
-    /// does not need TLS keeps working.
+    /// The TLS settings, or the error from building them. The error is deferred until TLS is used, so that a relay
+    /// that does not need TLS keeps working.
     tls: Result<Tls, String>,
     has_logged_tls_fallback: AtomicBool,
 }
@@ -297,8 +297,8 @@ impl Session {
         }
         progress.enter(Phase::StartTls);
         match step(clock, timeout, self.start_tls(connection, &name)).await {
-            // TLS is optional for this relay, so the email would have been sent unencrypted if the relay had not
-            // offered TLS. A TLS failure therefore must not block the email either (RFC 7435).
+            // TLS is optional for this relay, so fall back to plaintext (RFC 7435). The email would also have been
+            // sent unencrypted if the relay had not offered TLS at all.
             Err(failure) if self.relay.is_tls_optional() => {
                 if !self.has_logged_tls_fallback.swap(true, Ordering::Relaxed) {
                     let reason = self.describe_failure(Phase::StartTls, &failure, "").reason;

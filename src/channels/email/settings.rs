@@ -21,7 +21,7 @@ pub struct Settings {
     pub from: Mailbox,
     /// The address for replies, or `None` if users cannot reply to pages by email.
     pub reply_to: Option<ReplyAddress>,
-    /// The user name and its credentials.
+    /// The username and credentials for logging in to the relays.
     pub login: Option<(String, Credentials)>,
     /// The host name to send with `EHLO`. Detected automatically if `None`.
     pub helo: Option<String>,
@@ -82,7 +82,8 @@ impl Settings {
                 Some(Login::Password { user, password: Password::from_file_text(&text) })
             }
             Some((user, Credentials::OAuth(settings))) => {
-                // Short enough that an email can still be sent with the previous token if the request hangs.
+                // Keep the token request timeout short. If the request hangs, there must still be time to send the
+                // email with the previous token.
                 let timeout = self.timeout / 6;
                 let tokens = TokenSource::new(*settings, user.clone(), timeout, proxy, Arc::clone(clock))?;
                 Some(Login::OAuth { user, tokens: Arc::new(tokens) })

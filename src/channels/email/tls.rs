@@ -1,4 +1,4 @@
-//! TLS connections to relays, and the choice of which certificates to trust.
+//! TLS connections to relays, including certificate verification.
 
 use std::io;
 use std::sync::Arc;
@@ -59,8 +59,9 @@ pub(super) fn certificates(pem: &[u8]) -> Option<Vec<CertificateDer<'static>>> {
     certificates.ok().filter(|certificates| !certificates.is_empty())
 }
 
-/// Accepts every certificate without parsing it, since old relays have X.509 v1 certificates, which rustls cannot parse.
-/// Checking the handshake signature would prove nothing, because an attacker could sign with their own certificate.
+/// A verifier that accepts every certificate. It does not even parse certificates, because old relays use X.509 v1,
+/// which rustls cannot parse. It also skips the handshake signature, because an attacker could sign with their own
+/// certificate.
 #[derive(Debug)]
 struct AcceptAnyCertificate(Arc<CryptoProvider>);
 

@@ -142,8 +142,8 @@ struct Running(Child);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // A child without an ID has already exited. It must not be signaled, because another process group may have
-        // reused its old ID.
+        // A child without an ID has already exited. Do not signal it, because its old ID may now belong to another
+        // process group.
         let id = self.0.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
         if let Some(Err(error)) = id.map(|id| kill_process_group(id, Signal::KILL)) {
             tracing::warn!(%error, "cannot kill a gateway process");

@@ -175,16 +175,17 @@ fn with_texts(
 /// Returns a globally unique message ID.
 ///
 /// Providers drop a message whose ID they have already seen, and different installations use the same message
-/// numbers, so the ID includes a hash of the message's origin. The hash also covers `started_at`, the start time of
-/// the process, to distinguish two installations that were restored from the same backup.
+/// numbers. The ID therefore includes a hash of the public URL and the recipient. The hash also covers
+/// `started_at`, the process's start time, to distinguish two installations that were restored from the same
+/// backup.
 pub(super) fn unique_id(message: &Message, started_at: Timestamp) -> String {
     let origin =
         Sha256::digest(format!("{} {} {}", message.public_url, message.to.recipient, started_at.as_millis()));
     format!("pd-{}-{}", message.id_text(), HEXLOWER.encode(&origin[..6]))
 }
 
-/// Returns the URL to which the gateway sends delivery reports and replies for this message. It includes the
-/// gateway's secret and the message's token, which authenticate the callback.
+/// Returns the URL to which the gateway sends delivery reports and replies for this message. The URL authenticates
+/// these callbacks by including the gateway's secret and the message's token.
 pub(super) fn callback_url(message: &Message, gateway: &str, secret: Option<(&str, &str)>) -> Option<String> {
     let mut url = Url::parse(&format!("{}/answers/gateway", message.public_url)).ok()?;
     let mut query = url.query_pairs_mut();

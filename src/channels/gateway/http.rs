@@ -105,7 +105,8 @@ impl Format {
 pub(super) struct ResponseRules {
     /// Matches if the gateway accepted the message. Defaults to checking for a 2xx status.
     pub(super) accepted: Option<Condition>,
-    /// Matches if the gateway rejected the address permanently, meaning that any other gateway would reject it too.
+    /// Matches if the gateway rejected the address as permanently invalid. Any other gateway would reject such an
+    /// address too.
     pub(super) rejected: Option<Condition>,
     /// Matches if the gateway is temporarily unable to accept messages.
     pub(super) later: Option<Condition>,
@@ -161,7 +162,7 @@ pub(super) struct Http {
     client: ProviderClient,
     settings: Settings,
     basic_auth: Option<(String, String)>,
-    /// The only origin that requests may be sent to, regardless of the message's content.
+    /// The only origin that requests may be sent to. Values from a message cannot redirect a request elsewhere.
     origin: Origin,
     clock: SharedClock,
 }

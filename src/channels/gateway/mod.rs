@@ -1,11 +1,11 @@
 //! Gateways are providers that are defined in the configuration, either as templates for an HTTP API or as a
 //! program to run.
 //!
-//! A gateway either serves phone numbers alongside the built-in providers, or serves gateway contact methods, whose
-//! addresses have the form `NAME:ADDRESS`.
+//! There are two kinds of gateway. One sends to phone numbers alongside the built-in providers. The other sends to
+//! gateway contact methods, whose addresses have the form `NAME:ADDRESS`.
 //!
 //! - `settings` parses and validates `[deliver.gateway.NAME]`.
-//! - `template` has templates and conditions, and `fields` has the message data that they can use.
+//! - `template` compiles templates and conditions, and `fields` provides the message data that they can use.
 //! - `http` and `exec` send a message with an HTTP request or a program, and report the outcome.
 //! - `replies` handles the replies and delivery reports that gateways forward.
 
@@ -44,13 +44,13 @@ pub(super) use self::settings::read_all;
 
 const NAME_CHARS_MAX: usize = 32;
 const ADDRESS_CHARS_MAX: usize = 500;
-/// Secrets shorter than this are not redacted, because they would also match inside unrelated words.
+/// Minimum length of a secret that is redacted. A shorter secret would also match inside unrelated words.
 const SECRET_CHARS_MIN: usize = 4;
 
 pub(crate) const DRIVER: Driver = Driver {
     channel: Channel::Gateway,
     addresses: Addresses::Text(check_address),
-    // The preview is generic, because each gateway has its own templates, which can use any of this content.
+    // Each gateway has its own templates, so show a generic preview of the content that is available to them.
     preview: |message| Preview::titled(message, |content| content.plain(4096)),
     setup: Setup::Shared(|deps| {
         let mut providers = deps.providers_of(Channel::Gateway);

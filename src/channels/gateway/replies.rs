@@ -31,8 +31,8 @@ const DEFAULT_SECRET_NAME: &str = "secret";
 /// The last path segment of the short callback URL.
 const REPORTS_NAME: &str = "g";
 const REPORT_KEY_BYTES: usize = 12;
-/// The largest Unix timestamp that is read as seconds. Larger values are read as milliseconds, because as seconds
-/// they would be thousands of years in the future.
+/// The threshold at which a Unix timestamp is read as milliseconds instead of seconds. In seconds, such a value
+/// would be thousands of years in the future.
 const UNIX_SECONDS_MAX: i64 = 100_000_000_000;
 
 /// The `[deliver.gateway.NAME.answers]` section.
@@ -203,8 +203,8 @@ impl Callbacks for Replies {
     }
 }
 
-/// Handles the short callback URL, which all gateways share. The key identifies the gateway and authorizes only
-/// delivery reports.
+/// Handles the short callback URL, which all gateways share. A key in the query identifies the gateway. That key
+/// authorizes only delivery reports.
 pub(super) struct Reports(pub(super) Arc<Replies>);
 
 impl Callbacks for Reports {
@@ -299,8 +299,8 @@ fn missing(what: &str) -> CallbackError {
 
 /// Parses a Unix, ISO 8601 or RFC 2822 timestamp.
 ///
-/// Any other format is an error. Falling back to the current time would make a delayed reply look recent, so the
-/// reply could resolve an incident that its author has not seen.
+/// Any other format is an error. Falling back to the current time would make a delayed reply look recent. Such a
+/// reply could then resolve an incident that its author has not seen.
 fn parse_timestamp(text: &str) -> Result<Timestamp, CallbackError> {
     let unix =
         text.split('.').next().and_then(|whole| whole.parse::<i64>().ok()).filter(|number| *number > 0);

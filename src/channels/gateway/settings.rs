@@ -16,8 +16,8 @@ use super::template::{Condition, Escaping, Template};
 use super::{exec, fields, is_name, replies};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The gateways in `docs/gateways/` that always post to a shared room. `shared` defaults to true for them, because
-/// users' copies of those configuration files may not set it.
+/// The gateways in `docs/gateways/` that always post to a shared room. `shared` defaults to true for these
+/// gateways, because a user's copy of the configuration may not set it.
 const ROOM_GATEWAYS: [&str; 2] = ["discord", "google-chat"];
 /// Keys that only apply to HTTP gateways.
 const REQUEST_KEYS: [&str; 10] = [
@@ -78,7 +78,7 @@ impl Settings {
     }
 
     /// Whether `callback_url` must be replaced with the short report URL. Vonage rejects long URLs for delivery
-    /// reports, and users' copies of the Vonage configuration file may still use `callback_url` for those reports.
+    /// reports, but a user's copy of the Vonage configuration may still use `callback_url` for them.
     pub(super) fn needs_short_callback(&self) -> bool {
         self.name == "vonage" && self.channels == [Channel::Sms]
     }
@@ -137,7 +137,7 @@ fn phone_channel(text: &str) -> Result<Channel, String> {
 }
 
 fn program(section: &mut Section<'_, '_>, names: &[&str]) -> Option<exec::Settings> {
-    // Secrets are not allowed in arguments, because other users on the machine can read them.
+    // Secrets are not allowed in arguments, because other users on the machine can see a process's command line.
     let public: Vec<&str> = names.iter().copied().filter(|name| *name != "secrets").collect();
     let words = section
         .texts("exec", |text| non_empty(text).and_then(|text| Template::new(&text, Escaping::Text, &public)));

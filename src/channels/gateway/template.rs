@@ -1,8 +1,8 @@
 //! Jinja templates and conditions in the configuration. Every value is escaped for the context in which it is
 //! inserted.
 //!
-//! User-written text therefore cannot break out of a JSON string or inject a URL parameter, even if the template's
-//! author did not think of that. Only the `safe` filter inserts a value unescaped.
+//! User-written text therefore cannot break out of a JSON string or inject a URL parameter, even in a carelessly
+//! written template. Only the `safe` filter inserts a value unescaped.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -77,7 +77,7 @@ impl Template {
         Ok(template)
     }
 
-    /// Whether the template starts with an expression, which means that its output starts with an inserted value.
+    /// Whether the template starts with an expression rather than literal text.
     pub(super) fn begins_with_value(&self) -> bool {
         self.source.starts_with("{{")
     }

@@ -1,9 +1,9 @@
 //! The message that is published to ntfy, truncated to the size that the ntfy server can forward to phones.
 //!
-//! The server accepts larger messages, but then silently drops content (see ntfy's `server_firebase.go`). It passes
-//! each field to Firebase twice, once for Android and once for Apple, and passes the title a third time. If the
-//! total is too large, the server truncates the Android text by the full excess. If the Apple part is too large,
-//! the iPhone receives nothing.
+//! The server accepts larger messages, but then silently drops content (see ntfy's `server_firebase.go`). It sends
+//! Firebase two copies of each field, one for Android and one for Apple, plus a third copy of the title. If the
+//! total is too large, the server removes the entire excess from the Android text. If the Apple part is too large,
+//! an iPhone receives nothing.
 
 use data_encoding::BASE64;
 use pd_pipeline::notify::transport::Message;
@@ -16,8 +16,8 @@ use crate::replies::APP_QUERY;
 use crate::summary::subject;
 
 const FIREBASE_BYTES_MAX: usize = 4_000;
-/// Maximum size of the Apple part. Apple accepts 4,096 bytes, and the remainder is reserved for the fields that
-/// Firebase adds.
+/// Maximum size of the copy that is sent to Apple devices. Apple accepts 4,096 bytes, but some of that is needed
+/// for fields that Firebase adds.
 const APPLE_BYTES_MAX: usize = 3_800;
 /// Size of the fields that the server adds: an ID, the time, and some empty fields.
 const ADDED_BYTES: usize = 110;
@@ -31,13 +31,13 @@ const ALERT_TEXT_BYTES: usize = 100;
 const FIREBASE_FRAME_BYTES: usize = 90;
 /// Maximum size of the title, as encoded by the server.
 const TITLE_BYTES_MAX: usize = 240;
-/// The size limit for the text starts at this value and is lowered in steps until the message fits. Even the
-/// minimum size has room for the key facts of the first incident.
+/// The initial size limit for the text. The limit is lowered in steps until the message fits. Even the lowest limit
+/// leaves room for the key facts of the first incident.
 const TEXT_BYTES_MAX: usize = 1_500;
 const TEXT_BYTES_MIN: usize = 300;
 const TEXT_STEP_BYTES: usize = 50;
-/// Maximum number of buttons. Each takes as much space as 250 bytes of text, and tapping the notification opens a
-/// web page with all choices anyway.
+/// Maximum number of buttons. Each button takes as much space as 250 bytes of text. The remaining choices are on
+/// the web page that opens when the notification is tapped.
 const ACTIONS_MAX: usize = 2;
 
 #[derive(Serialize)]
@@ -49,7 +49,7 @@ pub(crate) struct Publication {
     pub(super) message: String,
     /// The ntfy priority, from 1 to 5.
     priority: u8,
-    /// The ntfy apps show the tag as an emoji.
+    /// A single tag, which the ntfy apps display as an emoji.
     tags: [&'static str; 1],
     /// The URL that is opened by tapping the notification.
     click: Option<String>,
@@ -79,8 +79,8 @@ impl Publication {
         };
         publication.fill(&Content::of(message));
         if publication.title.contains("=?") {
-            // The server decodes RFC 2047 encoded words in the title exactly once. Encoding the whole title means
-            // that this decoding step restores the original text.
+            // The server decodes RFC 2047 encoded words in the title exactly once. Encode the whole title, so that
+            // decoding restores the original text.
             publication.title = format!("=?UTF-8?B?{}?=", BASE64.encode(publication.title.as_bytes()));
         }
         publication
@@ -135,16 +135,16 @@ fn title(message: &Message) -> String {
     fitting.unwrap_or_else(|| subject(message, shortest))
 }
 
-/// Builds a button that makes the ntfy app POST the user's choice and, if the request succeeds, dismiss the
-/// notification.
+/// Builds a button that makes the ntfy app POST the user's choice. The app dismisses the notification if the
+/// request succeeds.
 fn action(button: &Button, url: &str) -> Value {
     json!({
         "action": "http",
         "label": button.label,
         "url": format!("{url}?{APP_QUERY}"),
         "headers": {"Content-Type": "application/x-www-form-urlencoded"},
-        // Without `sure=yes`, a process running the previous release would treat the first press as a request from
-        // a link scanner.
+        // Without `sure=yes`, a server on the previous release would mistake the first press for a link scanner's
+        // request.
         "body": format!("choice={}&sure=yes", button.choice),
         "clear": true,
     })

@@ -21,7 +21,7 @@ pub(crate) fn sent(message: &Message) -> BTreeMap<&'static str, String> {
 }
 
 #[test]
-fn only_initial_high_urgency_page_uses_emergency_priority() {
+fn reminders_and_low_urgency_pages_do_not_use_emergency_priority() {
     let mut message = fixture::message();
     let page = sent(&message);
     let get = |name: &str| page.get(name).map(String::as_str);
@@ -39,7 +39,7 @@ fn only_initial_high_urgency_page_uses_emergency_priority() {
 }
 
 #[test]
-fn long_message_fits_field_limits() {
+fn long_message_is_truncated_to_fit_field_limits() {
     let mut message = fixture::message();
     message.kind = MessageKind::Incidents(vec![fixture::about(7, &"💥".repeat(1000)); 50]);
     message.token = Some("x".repeat(600));

@@ -39,7 +39,8 @@ impl AddressPolicy {
         Self { channel, allow }
     }
 
-    /// Checks whether `address` may be reached, taking into account an IPv4 address embedded in an IPv6 one.
+    /// Checks whether `address` may be reached. If it is an IPv6 address that embeds an IPv4 address, the IPv4
+    /// address is considered too.
     pub(super) fn check(&self, address: IpAddr) -> Result<(), ForbiddenAddress> {
         let embedded_v4 = embedded(address).map(IpAddr::V4);
         let allowed = |address| self.allow.iter().any(|range| range.contains(address));
@@ -49,8 +50,8 @@ impl AddressPolicy {
         kind(address).map_or(Ok(()), |kind| Err(ForbiddenAddress { address, kind, channel: self.channel }))
     }
 
-    /// Returns the reason why requests to this URL would be blocked, if that can be determined without a DNS
-    /// lookup. The reason omits the address, because the address is contact data.
+    /// Returns why requests to this URL would be blocked, if that can be determined without a DNS lookup. The text
+    /// does not include the address, which is private contact data.
     pub(crate) fn blocked_reason(&self, url: &Url) -> Option<String> {
         let forbidden = match url.host()? {
             Host::Ipv4(address) => self.check(address.into()),
@@ -96,8 +97,8 @@ fn embedded(address: IpAddr) -> Option<Ipv4Addr> {
     Some(Ipv4Addr::from_bits((u32::from(high) << 16) | u32::from(low)))
 }
 
-/// Returns the kind of an IPv6 address that embeds an IPv4 address in an obsolete format. Such addresses are
-/// rejected even if the IPv4 address is public, because nothing is reachable through them.
+/// Returns the kind of address if `address` embeds an IPv4 address in an obsolete IPv6 format. Nothing is reachable
+/// through these formats, so they are rejected even if the IPv4 address is public.
 fn obsolete_embedding(address: IpAddr) -> Option<&'static str> {
     let IpAddr::V6(address) = address else { return None };
     match address.segments() {

@@ -1,4 +1,5 @@
-//! HTTP requests to user-supplied URLs: restricts which servers may be reached, and interprets their responses.
+//! Sends HTTP requests to user-supplied URLs. This module restricts which servers may be reached, and interprets
+//! their responses.
 
 mod addresses;
 mod download;
@@ -31,7 +32,8 @@ pub use self::download::Downloads;
 
 /// Maximum number of response bytes to drain so that the connection can be reused.
 const RESPONSE_BYTES_MAX: usize = 64 * 1024;
-/// How long to wait for the response body. The status has already determined the outcome by then.
+/// How long to wait for the response body. The wait is short because the status code has already determined the
+/// outcome.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(250);
 /// Maximum number of idle connections kept per receiver.
 const IDLE_CONNECTIONS_MAX: usize = 96;
@@ -48,7 +50,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Parses the keys that all channels with user-supplied URLs share, and finishes the section.
+    /// Parses the keys that are common to all channels with user-supplied URLs, then finishes the section.
     pub(super) fn read(section: &mut Section<'_, '_>) -> Self {
         let allow = section.texts("allow", str::parse).unwrap_or_default();
         let timeout = section.text("timeout", timeout).unwrap_or(Duration::from_secs(5));
@@ -99,14 +101,14 @@ impl Receivers {
                 .redirect(redirect::Policy::none())
                 .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
                 .pool_idle_timeout(IDLE_TIMEOUT)
-                // The connect timeout is shorter than the overall timeout, so that a failure to connect is reported
-                // as a connection error. Unlike an overall timeout, a connection error proves that nothing was
-                // delivered.
+                // Make the connect timeout fire before the overall timeout. A connection error proves that nothing
+                // was delivered, whereas an overall timeout does not.
                 .connect_timeout(timeout * 2 / 3)
         };
         let resolver = Arc::new(Resolver::new(lookup, Arc::clone(&policy)));
         let direct = builder(&Proxy::default()).dns_resolver(resolver).build()?;
-        // This client needs no address filter, because it only resolves the proxy's name, which may be private.
+        // This client needs no address filter. The only name it resolves is the proxy's, and the proxy is allowed
+        // to have a private address.
         let proxied = proxy.is_set().then(|| builder(proxy).build()).transpose()?;
         let router = Router::new(policy, proxy.clone(), lookup, Arc::clone(&clock));
         Ok(Self { channel, direct, proxied, router, timeout, clock })
@@ -118,7 +120,7 @@ impl Receivers {
         lookup + self.timeout + DRAIN_TIMEOUT
     }
 
-    /// Posts JSON once, without retrying. `complete` can add to the request before it is sent.
+    /// Posts JSON once, without retrying. `complete` can modify the request before it is sent.
     pub(super) async fn post(
         &self,
         address: &str,
@@ -165,7 +167,7 @@ impl Receivers {
 
     /// Returns the parsed URL and the client to use for it, or the outcome to report if the URL cannot be reached.
     async fn target(&self, address: &str) -> Result<(Url, &Client), Outcome> {
-        // Older releases stored addresses that need normalizing.
+        // Normalize the URL, because older releases stored addresses without normalizing them.
         let url = parsed_url(address).map_err(|error| permanent(&format!("invalid URL: {}", error.why)))?;
         let route = self.router.route(&url).await.inspect_err(|_| self.router.forget(&url));
         match (route, &self.proxied) {

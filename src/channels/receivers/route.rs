@@ -17,8 +17,7 @@ use super::addresses::{AddressPolicy, ForbiddenAddress, is_public};
 use super::resolver::Lookup;
 use crate::proxy::{Proxy, is_within};
 
-/// Timeout for a DNS lookup. It is needed because the resolver may never respond on networks that cannot resolve
-/// external names.
+/// Timeout for a DNS lookup. On a network that cannot resolve external names, the resolver may never respond.
 pub(super) const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a name's addresses are cached.
 const CACHE_TTL: Duration = Duration::from_secs(30);
@@ -49,7 +48,7 @@ pub(super) struct Router {
     policy: Arc<AddressPolicy>,
     proxy: Proxy,
     lookup: Lookup,
-    /// Maps each name to the time of its lookup and its addresses. The list is empty if the lookup failed.
+    /// For each name, when it was looked up and the addresses found. A failed lookup has no addresses.
     cache: Mutex<BTreeMap<String, (Duration, Vec<IpAddr>)>>,
     clock: SharedClock,
 }
@@ -80,8 +79,8 @@ impl Router {
         Ok(if has_proxy { Route::Proxy } else { Route::Direct })
     }
 
-    /// Evicts the URL's host from the cache. Called after a failure, so that the next attempt does not reuse a
-    /// transient lookup failure.
+    /// Evicts the URL's host from the cache. Call this after a failure, so that a transient DNS error does not also
+    /// fail the next attempt.
     pub(super) fn forget(&self, url: &Url) {
         if let Some(name) = url.domain() {
             self.cache.lock().remove(name);

@@ -42,7 +42,8 @@ async fn post(proxy_port: u16, allow: &[&str], url: &str) -> Outcome {
     let allow = allow.iter().map(|network| network.parse().unwrap()).collect();
     let settings = Settings { allow, timeout: Duration::from_secs(30) };
     let clock = Arc::new(SystemClock::new());
-    // Teams does not deduplicate, so a request is retried only if it certainly did not arrive.
+    // Use the Teams channel, which does not deduplicate. It retries a request only if the request definitely did
+    // not arrive.
     let receivers = Receivers::with_lookup(Channel::Teams, settings, &proxy, NAMES, clock).unwrap();
     receivers.post(url, Vec::new(), |request| request).await
 }

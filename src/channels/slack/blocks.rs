@@ -31,7 +31,7 @@ const CUSTOM_BYTES_MAX: usize = 6_000;
 const LIST_BYTES_MAX: usize = 1_200;
 /// Maximum size of the service name, the location, and each line in the list of remaining incidents.
 const FACT_BYTES_MAX: usize = 200;
-/// Slack rejects an update whose `text` is longer than this.
+/// Maximum size of a message's `text` field. Slack rejects updates with a longer `text`.
 const TEXT_BYTES_MAX: usize = 4_000;
 const LINK_CHARS_MAX: usize = 75;
 const ALT_CHARS_MAX: usize = 200;
@@ -48,8 +48,8 @@ pub(super) fn message(message: &Message, has_buttons: bool) -> Value {
     json!({"text": escape(&content.headline), "blocks": blocks.unwrap_or_else(|| render(count, BUDGET_MIN))})
 }
 
-/// Returns a plain-text fallback for when Slack rejects the blocks. It includes an empty `blocks` list, so that
-/// updating a message with it removes the old blocks.
+/// Returns a plain-text fallback for when Slack rejects the blocks. The fallback has an empty `blocks` list, which
+/// removes the old blocks when a message is updated.
 pub(super) fn short(message: &Message) -> Value {
     let content = Content::of(message);
     let whole = Some(escape(&content.short(SECTION_CHARS_MAX))).filter(|text| text.len() <= TEXT_BYTES_MAX);
@@ -130,7 +130,8 @@ fn incident(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool, b
     let mut facts = section(&facts.join("\n"));
     if let Some(image) = shown.images.iter().find(|image| image.url.len() <= budget && is_public(&image.url))
     {
-        // Slack rejects a message if it cannot fetch an image, unless the image is an accessory next to text.
+        // Attach the image as an accessory. Anywhere else, an image that Slack cannot fetch would make it reject
+        // the whole message.
         let text = cut(&image.text, ALT_CHARS_MAX, "…");
         facts["accessory"] = json!({"type": "image", "image_url": image.url, "alt_text": text});
     }

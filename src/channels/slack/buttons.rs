@@ -122,8 +122,8 @@ pub(super) struct Reply {
 }
 
 impl Reply {
-    /// Creates a reply from a confirmation. Returns `None` if every line starts with an incident number, because
-    /// such lines only report the action taken, which the updated message will show anyway.
+    /// Creates a reply from a confirmation, or returns `None` if the reply would add nothing. A line that starts
+    /// with an incident number only reports the action taken, and the updated message already shows that.
     pub(super) fn new(payload: &Value, confirmation: &str) -> Option<Self> {
         let url = payload["response_url"].as_str()?.to_owned();
         confirmation
@@ -175,7 +175,7 @@ impl Replies {
     }
 }
 
-/// Polling only drains the reply queue. It never returns incoming messages.
+/// Polling is used only to send the queued replies. It never returns incoming messages.
 impl Polled for Replies {
     fn name(&self) -> Option<&'static str> {
         None

@@ -20,7 +20,8 @@ use super::web_api::{CallError, WebApi, is_about_content};
 const MESSAGE_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum time that a message waits for the rate limit before it is deferred.
 const WAIT_MAX: Duration = Duration::from_secs(4);
-/// Separates the conversation ID from Slack's message ID in the receipt of a message that may be updated later.
+/// The character between the conversation ID and Slack's message ID in a receipt. Only messages that may be updated
+/// later use this separator.
 const SEPARATOR: char = ':';
 /// Maximum number of cached conversation IDs.
 const CONVERSATIONS_MAX: usize = 10_000;
@@ -30,7 +31,7 @@ pub(super) struct Messenger {
     /// Whether `pd` can receive button presses.
     has_buttons: bool,
     rate_limiter: RateLimiter,
-    /// The conversation ID for each member.
+    /// Caches the ID of the app's conversation with each member.
     conversations: Mutex<BTreeMap<String, String>>,
     clock: SharedClock,
 }

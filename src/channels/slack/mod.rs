@@ -3,7 +3,7 @@
 //! - `messenger` sends messages, and updates them when their incidents change.
 //! - `blocks` renders messages as Block Kit.
 //! - `buttons` handles the button presses that Slack posts to `/answers/slack`.
-//! - `socket` receives button presses without a public address, over a connection that `pd` opens.
+//! - `socket` receives button presses over an outbound connection, so no public address is needed.
 //! - `web_api` calls Slack's Web API.
 
 mod blocks;
@@ -48,8 +48,8 @@ struct Settings {
     token_file: PathBuf,
     /// The file that contains the secret with which Slack signs requests to `/answers/slack`.
     signing_secret_file: Option<PathBuf>,
-    /// The file that contains the app-level token, which is used to receive button presses without a public
-    /// address.
+    /// The file that contains the app-level token. With this token, `pd` can receive button presses without a
+    /// public address.
     app_token_file: Option<PathBuf>,
     /// The base URL of Slack's Web API.
     url: Url,

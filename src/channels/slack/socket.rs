@@ -70,7 +70,7 @@ struct Connection {
     envelopes: BTreeMap<String, Value>,
     /// The monotonic time at which the socket will be considered stable, or `None` if it is already stable.
     stable_at: Option<Duration>,
-    /// Whether a connection has closed since the last time that a connection became stable.
+    /// Whether a connection has closed and no later connection has become stable yet.
     has_closed: bool,
 }
 

@@ -81,7 +81,7 @@ impl From<CallError> for Outcome {
     }
 }
 
-/// Whether Slack rejected the text or structure of a message, in which case it may accept a simpler message.
+/// Whether the error is about the text or structure of a message. If so, Slack may accept a simpler message.
 pub(super) fn is_about_content(error: &str) -> bool {
     matches!(
         error,

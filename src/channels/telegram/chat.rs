@@ -5,8 +5,8 @@ use std::fmt;
 use pd_base::address::AddressError;
 use serde_json::{Value, json};
 
-/// The base for converting a link to a chat ID. The ID of a supergroup or channel is this value minus the number in
-/// its links.
+/// The constant for converting a `t.me/c/NUMBER` link to a chat ID. The ID of a supergroup or channel is this value
+/// minus `NUMBER`.
 const LINKED_CHAT_BASE: i64 = -1_000_000_000_000;
 /// The ID of the General topic. Telegram rejects this ID if it is sent explicitly, but posts to the General topic
 /// when no topic is specified.
@@ -70,7 +70,7 @@ impl Address {
             }
         };
         let Some(topic) = topic else { return Some(Self { chat, topic: None }) };
-        // Reject topics in private chats, because replies from a private chat identify only the chat.
+        // Reject topics in private chats, because an incoming reply is matched by chat ID alone, without the topic.
         let topic: i32 = topic.parse().ok().filter(|topic| *topic > 0 && !chat.is_private())?;
         Some(Self { chat, topic: (topic != GENERAL_TOPIC).then_some(topic) })
     }
@@ -86,8 +86,8 @@ impl fmt::Display for Address {
     }
 }
 
-/// Validates a user's address. `@name` addresses are rejected, because users would enter their own username, and a
-/// bot cannot message a person by username.
+/// Validates a user's address. The `@name` form is rejected. Users would enter their own username there, and a bot
+/// cannot message a person by username.
 pub(super) fn check_user_address(text: &str) -> Result<String, AddressError> {
     checked(text, Address::parse(text).filter(|address| matches!(address.chat, Chat::Id(_))))
 }

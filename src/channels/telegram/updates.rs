@@ -17,8 +17,8 @@ use crate::replies::{Awaited, Poll, PollProblem, Polled, Received};
 
 /// How long Telegram holds a long poll open while waiting for an update.
 pub(super) const POLL_TIME: Duration = Duration::from_secs(25);
-/// Maximum number of updates per request. Anyone can fill the queue with updates of up to 512 KiB each, so this
-/// limit ensures that even the largest possible response can be read.
+/// Maximum number of updates per request. Anyone can fill the queue with updates of up to 512 KiB each. This limit
+/// keeps the worst-case response small enough to read.
 const UPDATES_MAX: usize = 16;
 pub(super) const POLL_BYTES_MAX: usize = (UPDATES_MAX + 1) * 512 * 1024;
 /// How long Telegram keeps an update.
@@ -38,9 +38,11 @@ const ID_PREFIX: &str = "telegram:";
 ///
 /// Telegram deletes all updates before a request's offset, whether or not they were read. It numbers each bot's
 /// updates from a random starting point, and picks a new starting point after a week without updates. A stale
-/// offset could therefore delete unread updates. To prevent this, an offset is only sent to the queue that it came
-/// from, and only while that queue may still hold the updates that the offset confirms. Without an offset, Telegram
-/// delivers unconfirmed updates again, and they are deduplicated by reply ID.
+/// offset could therefore delete unread updates.
+///
+/// To prevent this, an offset is sent only to the queue that it came from, and it expires along with the updates
+/// that it confirms. Omitting the offset is safe: Telegram delivers the unconfirmed updates again, and `pd`
+/// deduplicates them by reply ID.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Position<'a> {
     queue: &'a str,
@@ -110,8 +112,8 @@ impl Update {
         }
         let seconds = message["date"].as_i64()?;
         let replied = message["reply_to_message"]["message_id"].as_i64();
-        // If the user replied to a message from another chat, the reply must not be applied to the latest message
-        // in this chat.
+        // A reply to a message in another chat gets a placeholder receipt. Without one, it would be applied to the
+        // latest message in this chat.
         let elsewhere = || message["external_reply"].is_object().then(|| "elsewhere".to_owned());
         Some(Self::Reply(Received::Text {
             // Include the bot's ID, because different bots use the same message numbers.
@@ -131,12 +133,12 @@ fn is_private(action: &Value, message: &Value) -> bool {
     action["from"]["id"].as_i64().is_some_and(|user| message["chat"]["id"].as_i64() == Some(user))
 }
 
-/// The recipients of recent hints, with the monotonic time of each.
+/// The recipient and the monotonic send time of each recent hint.
 #[derive(Default)]
 pub(super) struct HintLimiter(VecDeque<(i64, Duration)>);
 
 impl HintLimiter {
-    /// Records a hint for this user and returns `true`, unless that would exceed a limit.
+    /// Returns whether the limits allow another hint to this user. If so, records the hint.
     fn admit(&mut self, author: i64, now: Duration) -> bool {
         self.0.retain(|(_, at)| now.saturating_sub(*at) < HINTS_WINDOW);
         let sent_to_author = self.0.iter().filter(|(recipient, _)| *recipient == author).count();
@@ -235,7 +237,7 @@ impl Polled for Telegram {
                     }
                 }
             }
-            // Send the hints concurrently, so that they delay replies by at most one request.
+            // Send the hints concurrently, so that they hold up replies for no longer than a single request takes.
             join_all(hints).await;
             let after = |latest: i64| {
                 Position { queue: &self.queue, offset: latest.saturating_add(1), read_at: self.clock.now() }
@@ -336,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn parsed_text_reply_includes_bot_id_send_time_and_original_message() {
+    fn parsed_reply_includes_bot_id_timestamp_and_original_message() {
         for (field, reply_to) in
             [("quote", None), ("reply_to_message", Some("5/42/7")), ("external_reply", Some("elsewhere"))]
         {

@@ -16,7 +16,7 @@ use crate::replies::{Callback, CallbackError, CallbackResponse, Callbacks, Recei
 const STOP_WORDS: [&str; 8] = ["STOP", "STOPALL", "UNSUBSCRIBE", "CANCEL", "END", "QUIT", "REVOKE", "OPTOUT"];
 const START_WORDS: [&str; 2] = ["START", "UNSTOP"];
 const HELP_WORDS: [&str; 2] = ["HELP", "INFO"];
-/// This keyword both opts back in after a STOP and counts as a reply.
+/// The keyword that opts back in after a STOP. It is also treated as an ordinary reply.
 const YES: &str = "YES";
 
 pub(super) struct SignedCallbacks {
@@ -137,8 +137,8 @@ fn read_call(fields: &Fields, sid: &str) -> Option<Received> {
 
 fn report(fields: &Fields, sid: &str, status: &str) -> Option<Received> {
     let failure = reported_failure(status, fields.get("AnsweredBy"), fields.get("ErrorCode").parse().ok())?;
-    // Ignore reports without a token. They are about the confirmations that `pd` sends, and losing a confirmation
-    // is harmless.
+    // Ignore reports without a token. They refer to `pd`'s confirmations of replies, and a lost confirmation is
+    // harmless.
     let token = Some(fields.get("token")).filter(|token| !token.is_empty())?.to_owned();
     Some(Received::Undelivered { token, receipt: sid.to_owned(), failure })
 }
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn incoming_sms_is_parsed_and_answered_with_confirmation() {
+    fn incoming_sms_is_answered_with_confirmation() {
         let text =
             |body| [("MessageSid", "SM1"), ("SmsStatus", "received"), ("From", "+49170"), ("Body", body)];
         let (received, response) = call("", &text("4"), &["#7 a<b: acknowledged by you"]);
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn keypress_selects_choice_or_repeats_menu() {
+    fn keypress_selects_matching_choice_or_else_repeats_menu() {
         let call = |keys: &str, digits| {
             let form = [("CallSid", "CA1"), ("CallStatus", "in-progress"), ("Digits", digits)];
             let (mut received, response) = call(&format!("?token=t&keys={keys}"), &form, &["#7 disk full"]);

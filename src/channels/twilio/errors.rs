@@ -1,5 +1,5 @@
-//! Interprets Twilio's responses and error codes to determine whether a message was accepted and, if it was not,
-//! who is at fault and how to fix the problem.
+//! Interprets Twilio's responses and error codes to determine whether a message was accepted. For a failure, this
+//! module also determines who is at fault and how to fix the problem.
 
 use std::time::Duration;
 
@@ -206,7 +206,8 @@ mod tests {
         }
         let sent = outcome(&response(201, &json!({"sid": "SM1", "status": "queued"})));
         assert_eq!(sent, Outcome::sent("SM1"));
-        // For example, a captive portal's login page.
+        // A success response that is not from Twilio, such as a captive portal's login page, has an unknown
+        // outcome.
         assert!(matches!(outcome(&response(200, &json!("hello"))), Outcome::Unknown { .. }));
     }
 
@@ -227,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn error_code_determines_whether_provider_message_or_recipient_is_at_fault() {
+    fn error_code_determines_who_is_at_fault() {
         let account = |todo| Fault::Provider { todo: Some(todo) };
         for (code, expected) in [
             (Some(30034), account(REGISTER)),

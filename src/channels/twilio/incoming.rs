@@ -1,4 +1,4 @@
-//! The Twilio side of an inbound call: verifies Twilio's signed requests and builds the TwiML instructions for it.
+//! Handles inbound calls through Twilio: verifies Twilio's signed requests and builds the TwiML responses.
 
 use http::HeaderMap;
 use url::form_urlencoded;

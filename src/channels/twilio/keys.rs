@@ -53,7 +53,8 @@ impl Keys {
         [Self::Request, Self::Test].into_iter().find(|keys| keys.name() == name).unwrap_or(Self::Page)
     }
 
-    /// Returns the choice for a key, or `None` if the key is unassigned or is the one that repeats the message.
+    /// Returns the choice for a key. Returns `None` for an unassigned key, and for the key that repeats the
+    /// message.
     pub(super) fn choice(self, digits: &str) -> Option<Choice> {
         match (self, digits) {
             (Self::Page, digits) => Choice::of_digit(digits),

@@ -14,14 +14,14 @@ use crate::replies::{Poll, Received};
 pub(super) const PAGE_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// Maximum number of pages read in one pass.
 const PAGES_MAX: usize = 100;
-/// After this many pages, reading stops as soon as it reaches messages that an earlier pass has already read.
+/// The number of pages after which a pass stops rereading messages that an earlier pass has already seen.
 const OVERLAP_PAGES_MAX: usize = 3;
 
 /// One pass through the list.
 pub(super) struct List<'a> {
     sender: &'a Sender,
     since: Timestamp,
-    /// Messages older than this have already been read, unless Twilio listed them late.
+    /// The time up to which earlier passes have read. An older message is unread only if Twilio listed it late.
     unread_since: Timestamp,
     pages: usize,
     latest: Option<Timestamp>,
@@ -116,7 +116,7 @@ mod tests {
         let others = |minute, pages| vec![message(minute, "outbound-api", "MG1"); pages];
         let text = |minute, service| vec![message(minute, "inbound", service)];
         let [since, unread_since] = [10, 40].map(|minute| Timestamp::parse_rfc2822(&at(minute)).unwrap());
-        // Each message stands for one page.
+        // Each message is served as a page of its own.
         for (all, pages, texts) in [
             ([others(50, 30), text(45, "MG1"), others(39, 30)], 32, 1),
             ([others(50, 1), text(20, ""), others(15, 30)], 3, 1),

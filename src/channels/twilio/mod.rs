@@ -40,7 +40,7 @@ pub(super) fn text_message(message: &Message) -> String {
     sms::text(message)
 }
 
-/// Returns the text that is read out in a call. The call repeats the text, but this returns it only once.
+/// Returns the text that is read aloud in a call, without the repetition.
 pub(super) fn spoken_text(message: &Message) -> String {
     let menu = keys::Keys::of(message).map(|keys| format!(" {}", keys.menu())).unwrap_or_default();
     Content::of(message).speech() + &menu
@@ -125,7 +125,7 @@ impl Twilio {
     }
 }
 
-/// Rejects a number without a country code, because such a number would reach the wrong person or no one.
+/// Rejects a number without a country code. Such a number would reach either the wrong person or no one.
 fn require_international(address: &str) -> Result<(), Outcome> {
     if address.starts_with('+') {
         return Ok(());

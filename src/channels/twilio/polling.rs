@@ -21,16 +21,16 @@ use super::{NAME, Twilio};
 use crate::poll_backoff::PollPause;
 use crate::replies::{Awaited, AwaitedMessage, Poll, PollProblem, Polled, Received};
 
-/// The polling interval after a message was sent recently, when replies are likely.
+/// The polling interval while replies are likely, which is shortly after a message was sent.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Number of polling intervals to wait when no message was sent recently.
 const IDLE_INTERVALS: u32 = 6;
 const RECENT: Duration = Duration::from_secs(15 * 60);
-/// How far before the stored position each poll starts reading inbound SMS. The overlap is needed because Twilio
-/// may list a message later than newer ones.
+/// How far back from the stored position each poll starts reading inbound SMS. The overlap is needed because
+/// messages can appear in Twilio's list late and out of order.
 const OVERLAP: Duration = Duration::from_secs(30 * 60);
-/// Messages up to this age are checked first, because they are the most likely to belong to a page that is still
-/// waiting for a delivery report.
+/// The maximum age of a fresh message. Fresh messages are checked first, because their page is the most likely to
+/// still be waiting for a delivery report.
 const FRESH: Duration = Duration::from_mins(5);
 
 /// How often the status of a message is checked.
@@ -65,8 +65,8 @@ pub(super) struct Poller {
     /// The SMS sender whose replies are polled, or `None` if replies are not polled.
     sms: Option<Arc<Sms>>,
     pace: Pace,
-    /// When to check each awaited message next, keyed by SID, or `None` if the message was delivered. This schedule
-    /// is only an optimization that avoids unnecessary requests.
+    /// When to check each awaited message next, keyed by SID. The value is `None` once the message is delivered.
+    /// This schedule exists only to avoid unnecessary requests.
     checks: Mutex<BTreeMap<Arc<str>, Option<Timestamp>>>,
     /// Whether this process has polled yet. The first poll skips the idle wait, because replies may have arrived
     /// before the process started.
@@ -170,8 +170,9 @@ impl Poller {
 
 impl Polled for Poller {
     fn name(&self) -> Option<&'static str> {
-        // With callbacks, only delivery reports are polled. They need no stored position and are idempotent, so
-        // every server polls for them. This avoids having to store an owner and replace it after a crash.
+        // With callbacks, only delivery reports are polled. They are idempotent and need no stored position, so
+        // every server can poll for them. There is then no need to record which server owns the poller, or to
+        // replace that server after a crash.
         (!self.twilio.callbacks).then_some(NAME)
     }
 
@@ -184,8 +185,8 @@ impl Polled for Poller {
         Box::pin(async move {
             let due = self.due(self.wait(awaited).await);
             if due.is_empty() && self.twilio.callbacks {
-                // Return early, because a round without requests must not be logged as a recovery from an earlier
-                // failure.
+                // Return early. Otherwise this round, which makes no requests, would be logged as a recovery from
+                // an earlier failure.
                 return Poll::default();
             }
             let (poll, failure) = match self.texts(awaited.position).await {
@@ -215,8 +216,8 @@ impl Polled for Poller {
     }
 }
 
-/// Returns the Twilio resource type of a message, or `None` if its receipt is not a SID, which means that a gateway
-/// sent it.
+/// Returns the Twilio resource type of a message. Returns `None` for a message that a gateway sent, whose receipt
+/// is not a Twilio SID.
 fn resource(message: &AwaitedMessage) -> Option<&'static str> {
     let (kind, digits) = message.receipt.split_at_checked(2)?;
     let is_sid = digits.len() == 32 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());

@@ -20,8 +20,7 @@ const GSM_MAX: usize = 2 * 153;
 /// Maximum length of a text that contains any non-GSM character: three segments. With this encoding, a segment
 /// holds only 67 characters.
 const UNICODE_MAX: usize = 3 * 67;
-/// The number of seconds after which Twilio stops trying to deliver a message, because it would arrive too late to
-/// be useful.
+/// How long Twilio keeps trying to deliver a message, in seconds. Any later, the message would no longer be useful.
 const VALIDITY_SECONDS: &str = "3600";
 
 /// Sends SMS messages.
@@ -96,8 +95,8 @@ pub(super) fn shortened(confirmation: &str, chars_max: usize) -> String {
     lines.iter().map(shorten).collect::<Vec<_>>().join("\n")
 }
 
-/// Returns the longest text that fits the segment limit multiplied by `scale`. `compose` is called with the number
-/// of characters that it may use.
+/// Returns the longest text that fits within `scale` times the usual segment limit. `compose` builds the text,
+/// given the number of characters that it may use.
 fn fit_to_segments(scale: usize, compose: impl Fn(usize) -> String) -> String {
     let mut chars = scale * GSM_MAX;
     loop {
@@ -157,7 +156,7 @@ mod tests {
         }
         assert_eq!(gsm_length("[#7] 5 €"), Some(11));
         assert_eq!(gsm_length("ł"), None);
-        // Terminates even if the fixed part, such as the link, exceeds the limit.
+        // The loop must terminate even if a fixed part of the text, such as the link, exceeds the limit.
         assert_eq!(fit_to_segments(1, |chars| "x".repeat(chars + 500)).len(), 500);
     }
 

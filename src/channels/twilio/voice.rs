@@ -12,7 +12,7 @@ use crate::content::Content;
 
 /// Twilio's limit on the size of TwiML in a request.
 const TWIML_CHARS_MAX: usize = 4_000;
-/// Maximum length of the spoken text, which is about half a minute of speech.
+/// Maximum length of the spoken text. This amounts to about half a minute of speech.
 const SPEECH_CHARS_MAX: usize = 500;
 /// How long to ring, in seconds. Most voicemail systems pick up sooner.
 const RING_SECONDS: &str = "45";

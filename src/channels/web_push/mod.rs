@@ -1,4 +1,5 @@
-//! The Web Push channel: notifications that `pd` encrypts for one browser, and hands to that browser's push service.
+//! The Web Push channel. `pd` encrypts each notification for one browser and sends it to that browser's push
+//! service.
 //!
 //! An address is the subscription's endpoint, with its two keys as the fragment: `URL#P256DH.AUTH`. The addressee's
 //! `secret` holds the installation's private VAPID key. Push services do not deduplicate, but the app's service
@@ -112,8 +113,8 @@ struct WebPush {
 }
 
 impl WebPush {
-    /// Returns the contact URI at which the push service can reach the sender. Falls back to the email address if
-    /// the host name is not public, because Apple rejects such names.
+    /// Returns the contact URI at which the push service can reach the sender. Apple rejects host names that are
+    /// not public, so the email address is used in that case.
     fn contact(&self, public_url: &str) -> String {
         let is_public = |host: &str| {
             host.contains('.')
@@ -198,8 +199,9 @@ fn may_retry(endpoint: &Url, status: StatusCode) -> bool {
     match status {
         // Edge's push service uses this status for rate limiting.
         StatusCode::NOT_ACCEPTABLE => true,
-        // The message may have been delivered. Do not retry with Apple's push service: Safari shows pushes without
-        // the service worker, which detects duplicates, so the device would ring twice.
+        // The message may have been delivered, so a retry is safe only if the service worker can detect the
+        // duplicate. Safari shows notifications without the service worker, so retrying with Apple's push service
+        // could make the device ring twice.
         StatusCode::INTERNAL_SERVER_ERROR | StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT => {
             !endpoint.domain().is_some_and(|domain| domain.ends_with(".push.apple.com"))
         }

@@ -12,7 +12,8 @@ use crate::content::Content;
 use crate::replies::APP_QUERY;
 use crate::summary::{notice_url, subject};
 
-/// Maximum payload size. Mozilla's bridge to Android accepts 2,744 bytes, of which encryption uses 103.
+/// Maximum payload size. Mozilla's bridge to Android accepts 2,744 bytes, and encryption adds 103 bytes of
+/// overhead.
 const BYTES_MAX: usize = 2_600;
 const TITLE_CHARS_MAX: usize = 120;
 /// Maximum size of the body. A notification only shows a few lines.

@@ -29,8 +29,8 @@ const NAME_CHARS_MAX: usize = 255;
 const DETAILS_BYTES_MAX: usize = 16 * 1024;
 const UPDATE_CHARS_MAX: usize = 4096;
 
-/// Returns the message's stable ID. It includes the ID of the incident or of the object being tested, so that it is
-/// unique across installations.
+/// Returns the message's stable ID. To be unique across installations, it includes the incident's ID, or the
+/// recipient's ID if there is no incident.
 pub(super) fn message_id(message: &Message) -> String {
     let about = message.about().first().map(|about| about.id.clone());
     format!("{}-{}", about.unwrap_or_else(|| message.to.recipient.to_string()), message.id_text())
@@ -349,8 +349,8 @@ fn agent(message: &Message, about: &AboutIncident) -> Option<webhook::Reference>
     }
 }
 
-/// Returns the key that was supplied when the incident was opened manually, or else the dedup key of its first
-/// alert.
+/// Returns the incident key. This is the key that was supplied when the incident was opened manually, or else the
+/// dedup key of the first alert.
 fn key(incident: &Incident) -> Option<String> {
     let alert = || incident.alerts.first().map(|alert| &alert.dedup_key);
     incident.incident_key.as_ref().or_else(alert).map(|key| cut(key.as_str(), TEXT_CHARS_MAX))

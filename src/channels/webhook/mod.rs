@@ -39,7 +39,7 @@ pub(crate) const DRIVER: Driver = Driver {
 /// The driver for webhook subscriptions. It behaves like the webhook driver, but has a separate connection pool.
 pub(crate) const SUBSCRIPTION: Driver = Driver { channel: Channel::Subscription, ..DRIVER };
 
-/// Returns the request body for the first incident, for previews.
+/// Returns the request body to show in a preview. Only the first incident is included.
 fn body(message: &Message) -> Value {
     let ping = || event::json(&event::ping(message));
     let body = message.about().first().map_or_else(ping, |about| event::body(message, about));

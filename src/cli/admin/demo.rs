@@ -40,7 +40,7 @@ const INTRO: &str = "you are ann, on call with bob and carol. This panel shows w
 const OUTRO: &str = "End of the scenario. The server is still running, so you can acknowledge, resolve and trigger \
      incidents.";
 
-/// How long the terminal UI may take to restore the terminal.
+/// How long to wait for the TUI to restore the terminal and exit.
 const TUI_EXIT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Run a demo server

@@ -87,7 +87,7 @@ pub(crate) async fn run(session: &mut Session, _: Args) -> anyhow::Result<Exit> 
     Ok(if worst == State::Fail { Exit::Failed } else { Exit::Ok })
 }
 
-/// Formats the report with one line per finding, each followed by its suggested fix, and a summary at the end.
+/// Formats the report. Each finding gets one line, followed by its suggested fix. A summary comes last.
 fn describe(findings: &[Finding]) -> String {
     let width = findings.iter().map(|finding| finding.what.len()).max().unwrap_or(0);
     let mut lines = vec![format!("pd {} on {}", env!("CARGO_PKG_VERSION"), std::env::consts::OS)];

@@ -36,8 +36,8 @@ pub(crate) struct Args {
     place: InstallationArgs,
 }
 
-/// Streams the entries. They are printed as JSON regardless of the output format, because a table would hide their
-/// content.
+/// Streams the journal's entries. Each entry is printed as JSON even in table mode, because a table cannot show its
+/// nested content.
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let installation = args.place.installation(session)?;
     let query = JournalQuery { journal: args.log, from: args.from, limit: args.limit };

@@ -96,8 +96,8 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if let Some(key_file) = &args.key_file {
         match offline::install_key(&installation, key_file) {
             Ok(()) => {}
-            // Only warn if a key is already installed. A misconfigured deployment secret must not stop a server
-            // that is able to send pages.
+            // If a key is already installed, a warning is enough. A misconfigured deployment secret must not stop a
+            // server that can still send pages.
             Err(error) if data.join("key").exists() => {
                 session.out.warn(&format!("ignoring --key-file: {error}"))
             }

@@ -35,11 +35,11 @@ use crate::admin::serve::InstallationArgs;
 
 const WARNINGS_RULE: &str = "page on warnings";
 
-/// The time window for grouping alerts. It must be longer than the 5-minute group interval of Alertmanager and
-/// Grafana, which is how long they wait before sending further alerts for a group.
+/// The time window for grouping alerts. Alertmanager and Grafana wait 5 minutes before they send more alerts for a
+/// group, so the window must be longer than that.
 const GROUPING_WINDOW: Duration = Duration::from_mins(10);
 
-/// How long to wait for the first certificate.
+/// How long to wait for the server to obtain its first TLS certificate.
 const CERTIFICATE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Set up a team by answering ten questions
@@ -156,8 +156,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     Ok(test_exit)
 }
 
-/// Shows the plan without contacting a server. This is used for a dry run, because reading the server's
-/// configuration requires a token, and a dry run must not create one.
+/// Shows the plan for a dry run without contacting a server. Reading the server's configuration would require a
+/// token, and a dry run must not create one.
 fn plan_without_server(session: &mut Session) -> anyhow::Result<Exit> {
     let Answers { plan, .. } = ask_questions(session, &Configuration::default())?;
     apply::print_configuration(session, &plan)?;
@@ -168,7 +168,7 @@ fn plan_without_server(session: &mut Session) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// Offers to invite the new teammates, who cannot sign in or add a phone number until they are invited.
+/// Offers to invite the new teammates. They need an invitation before they can sign in or add a phone number.
 async fn offer_invitations(session: &mut Session, client: &Client, emails: &[String]) -> anyhow::Result<()> {
     if emails.is_empty() {
         return Ok(());
@@ -388,8 +388,8 @@ fn ask_questions(session: &mut Session, existing: &Configuration) -> anyhow::Res
                 kind: Some(source_kind.name().to_owned()),
                 ..Integration::default()
             }]),
-            // With severity-based urgency, warnings would be low urgency. This rule raises their severity so that
-            // they page, until the team removes the rule.
+            // Severity-based urgency treats warnings as low urgency. This rule raises them to errors so that they
+            // page. The team can remove the rule later.
             event_rules: Some(vec![Rule {
                 name: WARNINGS_RULE.to_owned(),
                 when: Some("severity == 'warning'".to_owned()),

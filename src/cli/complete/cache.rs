@@ -1,5 +1,5 @@
-//! Caches the names that the server returns, for use when the server does not respond. There is one small file per
-//! context and kind of name.
+//! Caches the names that the server returns, so that completion still works when the server does not respond. Each
+//! context has one small file for each kind of name.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::names::{Name, NameKind};
 
-/// Maximum age of cached names. Older ones are ignored.
+/// Maximum age of cached names. Older names are ignored.
 const AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// Maximum number of bytes read from a cache file. `pd` never writes a larger file.
 const SIZE_MAX: u64 = 128 << 10;

@@ -77,7 +77,7 @@ impl Name {
     }
 
     fn new(words: &[&str], help: &str) -> Self {
-        // The shell shows the description on one line, and does not escape control characters.
+        // Replace control characters, because the shell prints the description on one line without escaping it.
         let help: String =
             help.chars().map(|c| if c.is_control() { ' ' } else { c }).take(HELP_MAX).collect();
         let usable = words.iter().filter(|word| !word.is_empty() && !word.chars().any(char::is_control));

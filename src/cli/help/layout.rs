@@ -1,5 +1,5 @@
-//! Lays out a command's help and manual page, with examples before the options and a reference to the global
-//! options.
+//! Lays out a command's help and manual page. Examples come before the options, and the global options are replaced
+//! by a pointer to their own help topic.
 //!
 //! Commands declare their examples in `after_long_help`. Parsing, completion and suggestions use the command
 //! definitions as declared, without this layout.

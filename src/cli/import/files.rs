@@ -13,7 +13,7 @@ use pd_wire::configuration::Configuration;
 use serde_json::json;
 
 /// Creates the directory if needed and checks that it is empty. Existing files must not be overwritten, because
-/// they may have been edited by hand. Call this before reading the source, which is slow.
+/// they may have been edited by hand. Call this first, because reading the import source is slow.
 pub(super) fn check_empty(folder: &Path) -> anyhow::Result<()> {
     std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
     if std::fs::read_dir(folder)?

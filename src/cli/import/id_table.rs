@@ -1,4 +1,4 @@
-//! Writes the table of old and new IDs, for updating references in other tools after an import.
+//! Writes a table that maps old IDs to new ones. Users need it to update references in other tools after an import.
 
 use std::collections::BTreeMap;
 use std::path::Path;

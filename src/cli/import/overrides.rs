@@ -1,4 +1,4 @@
-//! Creates imported overrides through the API, because configuration files cannot contain them.
+//! Creates imported overrides through the API, because configuration files cannot contain overrides.
 
 use std::collections::BTreeMap;
 

@@ -244,8 +244,7 @@ fn add_slack(user: &mut User, member_id: &str, notes: &mut Vec<String>) {
     }
 }
 
-/// Adds a phone number to the user. Existing numbers are kept, because they may be more recent than the
-/// spreadsheet.
+/// Adds a phone number to the user. Existing numbers are kept, because the spreadsheet may be out of date.
 fn add_phone(user: &mut User, phone: &str, notes: &mut Vec<String>) {
     let methods = user.contact_methods.as_deref().unwrap_or_default();
     let known_count = methods.len();

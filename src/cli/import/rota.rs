@@ -20,7 +20,7 @@ use pd_wire::{endpoints, param};
 
 use super::spreadsheet::{Source, confirm, print_notes};
 
-/// Maximum number of characters of a source row that are shown in the plan.
+/// Maximum number of characters to show from each source row in the plan.
 const EXAMPLE_CHARS_MAX: usize = 120;
 
 const EXAMPLES: &str = "\
@@ -153,7 +153,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         confirm(session)?;
     }
     let applied = client.submit(request).await?;
-    // Shifts may have changed while the prompt was open.
+    // The result can differ from the plan, because shifts may have changed while the prompt was open.
     let text = if applied.schedules == plan.schedules {
         summary(&applied)
     } else {

@@ -17,7 +17,8 @@ use pd_wire::{endpoints, param};
 
 use super::overrides::Ids;
 
-/// Maximum number of lines printed for each schedule's differences, and for misrouted alerts.
+/// Maximum number of lines to print per list. Each schedule's differences form one list, and misrouted alerts form
+/// another.
 const LINES_MAX: usize = 50;
 
 /// Compares the server's shifts with the source's, and returns whether all schedules match. `read_at` is when the
@@ -38,8 +39,8 @@ pub(super) async fn shifts_on_server(
         entries
             .filter_map(|entry| Shift::parse(&entry.start, &entry.end?, emails.get(entry.user.id.as_str())?))
     };
-    // Skip the first minute, because overrides that were already in progress were recreated to start at the
-    // server's current time.
+    // Skip the first minute. An override that was already in progress is imported with the server's current time as
+    // its start, so it cannot match the source at first.
     let range = session.now().plus(std::time::Duration::from_secs(60)).whole_second()
         ..read_at.plus(COMPARISON_PERIOD);
     let bar = session.out.progress();

@@ -1,5 +1,5 @@
-//! Translates the syntax of PagerDuty's community CLI (npm `pagerduty-cli`, whose binary is also called `pd`) into
-//! our native syntax.
+//! Translates the syntax of PagerDuty's community CLI into our native syntax. That CLI is the npm package
+//! `pagerduty-cli`, and its binary is also called `pd`.
 //!
 //! The translation is a pure function from arguments to arguments, and is only used if our own parser rejects a
 //! command line. It is driven by the table in [`mod@rules`].

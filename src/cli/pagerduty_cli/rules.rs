@@ -6,7 +6,7 @@ use pd_commands::error::CliError;
 use super::parser::ParsedArgs;
 use super::{incidents, others};
 
-/// A custom translator from the community CLI's parsed arguments to `pd` arguments.
+/// A function that converts the community CLI's parsed arguments into `pd` arguments.
 pub(super) type Translator = fn(&ParsedArgs) -> Result<Vec<String>, CliError>;
 
 /// A community CLI command and its translation.

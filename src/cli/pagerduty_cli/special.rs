@@ -1,4 +1,4 @@
-//! Custom translators for commands that the table cannot express.
+//! Custom translators for commands that the translation table cannot express.
 
 use pd_commands::error::CliError;
 use serde_json::Value;

@@ -141,7 +141,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn pressing_enter_selects_marked_rows_or_else_the_current_row() {
+    fn enter_selects_marked_rows_and_falls_back_to_the_current_row() {
         for (many, keys, expected) in [
             (true, "<enter>", picked(&["Q14"])),
             (true, "<down><enter>", picked(&["Q13"])),

@@ -6,7 +6,7 @@ use ratatui::style::{Color, Modifier, Style};
 
 use super::model::{Model, Row};
 
-/// Maximum number of rows. The prompt and the key hints take two more lines.
+/// Maximum number of incident rows to show. The prompt and the key hints take two more lines.
 const ROWS_MAX: u16 = 10;
 
 /// Returns the picker's height on a terminal with the given number of lines.

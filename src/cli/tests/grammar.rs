@@ -60,7 +60,7 @@ fn options_accept_standard_synonyms() {
 }
 
 #[test]
-fn list_is_paired_with_show_and_enable_with_disable() {
+fn list_requires_show_and_enable_requires_disable() {
     for_each_command(|path, command| {
         assert!(
             command.find_subcommand("list").is_none() || command.find_subcommand("show").is_some(),

@@ -19,8 +19,8 @@ use super::shell_words;
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/golden");
 const RELEASES: [&str; 4] = ["15bf717", "c7cfcbd", "aead8df3", "e2dc4287"];
 
-/// Collects the lines for one argument, such as `pd list --status STATUS`, `pd list --status=triggered` and
-/// `pd list -s STATUS`.
+/// Collects the golden file's lines for one argument, such as `pd list --status STATUS`,
+/// `pd list --status=triggered` and `pd list -s STATUS`.
 fn argument(path: &str, arg: &Arg, into: &mut BTreeSet<String>) {
     let takes = arg.get_action().takes_values();
     let many = arg.get_num_args().is_some_and(|range| range.max_values() > 1)
@@ -61,7 +61,8 @@ fn name(arg: &Arg) -> String {
     arg.get_long().map_or_else(|| "VALUE".to_owned(), |long| format!("--{long}"))
 }
 
-/// Collects the lines for a command and its subcommands. Required arguments are collected separately.
+/// Collects the golden file's lines for a command and its subcommands. Required arguments are also recorded in
+/// `required`.
 fn command(path: &str, command_: &Command, into: &mut BTreeSet<String>, required: &mut BTreeSet<String>) {
     into.insert(path.to_owned());
     for arg in command_.get_arguments().filter(|arg| path == "pd" || !arg.is_global_set()) {

@@ -17,7 +17,7 @@ fn context(name: &str, url: &str) -> Context {
 }
 
 #[test]
-fn adding_contexts_persists_them_and_preserves_comments() {
+fn added_contexts_are_saved_without_losing_comments() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("pd/config.toml");
     let mut contexts = Contexts::load(&path).unwrap();

@@ -9,7 +9,8 @@ use crate::{Client, events};
 pub struct FlushResult {
     /// Number of events that the server has accepted.
     pub sent: usize,
-    /// The dedup key and reason for each rejected event, and the file name and reason for each unreadable file.
+    /// The events that were set aside, each with the reason. A rejected event is identified by its dedup key, and
+    /// an unreadable file by its name.
     pub rejected: Vec<(String, String)>,
     /// Number of events that are too old to be sent automatically.
     pub stale: usize,
@@ -86,12 +87,12 @@ async fn send(
             spool.remove(id)?;
             result.sent += 1;
         }
-        // These errors are not caused by the event, so keep it queued. Either a retry may succeed, or the wrong
-        // server responded.
+        // The event did not cause these errors, so keep it queued. The failure may be temporary, or the response
+        // may have come from the wrong server.
         Err(error @ (crate::Error::InvalidResponse { .. } | crate::Error::Setup(_))) => stop(result, error),
         Err(error) if error.is_unavailable() => stop(result, error),
-        // Looking up the event's service requires a valid token, so leave the event queued for a later command that
-        // has one.
+        // Looking up the event's service requires a valid token. Leave the event queued so that a later command
+        // with a valid token can send it.
         Err(crate::Error::Auth { .. }) if entry.event.get(events::SERVICE_FIELD).is_some() => {
             result.remaining += 1
         }

@@ -28,8 +28,8 @@ use super::private_file;
 
 /// Maximum number of events in the spool, including rejected ones.
 pub(crate) const EVENTS_MAX: usize = 10_000;
-/// Events older than this are sent only when the user asks for it, because paging someone about yesterday's problem
-/// may do harm.
+/// The age at which an event is no longer sent automatically. Paging someone about yesterday's problem may do harm,
+/// so the user must ask for older events to be sent.
 pub(crate) const STALE_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -68,7 +68,7 @@ impl Entry {
         now.since(self.spooled_at) > STALE_AFTER
     }
 
-    /// Whether the event is for a server that has one of these endpoints.
+    /// Whether the event is addressed to at least one of these endpoints.
     pub fn is_for(&self, urls: &[String]) -> bool {
         self.urls.iter().any(|url| urls.contains(url))
     }
@@ -263,7 +263,8 @@ mod tests {
         let spool = Spool::at(dir.path().join("spool"));
         let clock = SystemClock::new();
         assert_eq!(spool.list().unwrap(), []);
-        // The second part of a name is random and must not affect the order.
+        // In production, the event ID in a file name is random. These IDs are out of order to show that they do not
+        // affect sorting.
         for (n, name) in [(1, "z"), (2, "a"), (3, "m")] {
             spool.add(&entry(n), name, &clock).await.unwrap();
         }

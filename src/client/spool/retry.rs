@@ -15,7 +15,7 @@ use super::{Error, Lock, Spool, SpooledEvent};
 const LOCK_FILE: &str = "retry.lock";
 /// Maximum delay before the first retry.
 const FIRST_PAUSE_MAX: Duration = Duration::from_secs(1);
-/// Maximum delay between retries. It is low so that an alert is sent soon after the server recovers.
+/// Maximum delay between retries. It is kept short so that an alert is sent soon after the server recovers.
 const PAUSE_MAX: Duration = Duration::from_secs(120);
 
 /// The background sender's progress, as recorded in the lock file.
@@ -89,7 +89,7 @@ mod tests {
     use pd_base::clock::SystemClock;
 
     #[tokio::test]
-    async fn only_one_process_holds_retry_lock_and_its_progress_is_visible() {
+    async fn retry_lock_is_exclusive_and_exposes_the_holders_progress() {
         let dir = tempfile::tempdir().unwrap();
         let spool = Spool::at(dir.path().join("spool"));
         let clock = SystemClock::new();
@@ -99,7 +99,7 @@ mod tests {
         assert!(spool.lock_background(Duration::ZERO, &clock).await.unwrap().is_none());
         let at = Timestamp::from_millis(1000);
         let progress = |error: &str| Progress { pid: 7, attempts: 2, next_at: at, error: error.to_owned() };
-        // The second text is shorter, and must replace the first completely.
+        // The second error message is shorter than the first, which checks that no old text is left in the file.
         for error in ["cannot reach it", "no"] {
             lock.write_progress(&progress(error)).unwrap();
             assert_eq!(spool.progress(), Some(Some(progress(error))));

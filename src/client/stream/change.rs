@@ -21,7 +21,7 @@ pub enum Change {
     Synced,
     Incident(Box<Typed<Incident>>),
     IncidentGone(Gone),
-    /// A new timeline entry. These include pages, messages and their outcomes.
+    /// A new timeline entry, such as a page, a message or a delivery outcome.
     LogEntry(Box<Typed<LogEntry>>),
     /// The full list of on-call users, sent whenever it changes.
     Oncalls(Vec<Oncall>),
@@ -31,7 +31,7 @@ pub enum Change {
     Status(Box<Status>),
     /// The number of events accepted per minute. See [`Traffic`].
     Traffic(Vec<u64>),
-    /// An unknown event from a newer release, which should be ignored.
+    /// An event of an unknown type, sent by a newer release. Callers should ignore it.
     Other(String),
 }
 

@@ -1,4 +1,5 @@
-//! Decodes server-sent events from a byte stream, regardless of how it is split into chunks. Does no I/O.
+//! Decodes server-sent events from a byte stream that may be split into chunks at any point. This module does no
+//! I/O.
 
 /// Maximum size of an event, in bytes.
 pub(crate) const EVENT_MAX: usize = 16 << 20;
@@ -23,8 +24,8 @@ pub struct TooLong;
 pub struct Decoder {
     /// The unfinished line.
     line: Vec<u8>,
-    /// Whether the last line ended with a carriage return, so that a following line feed is part of the same line
-    /// ending.
+    /// Whether the last line ended with a carriage return. If it did, a line feed that comes next is part of the
+    /// same line ending.
     after_return: bool,
     /// Whether the first line has been read.
     started: bool,

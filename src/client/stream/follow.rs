@@ -1,4 +1,5 @@
-//! Follows the stream across connections, reconnecting with backoff and resuming from the last event ID.
+//! Follows the event stream across connections. After a disconnect, it reconnects with backoff and resumes from the
+//! last event ID.
 
 use std::time::Duration;
 
@@ -100,8 +101,8 @@ impl StreamFollower {
         match &event.change {
             // The server did not resume the stream, so the old event ID is no longer valid.
             Change::Hello(hello) if !hello.resumed => self.resume = None,
-            // Reset the backoff only after a full sync, so that a server that accepts connections and then drops
-            // them is not retried in a tight loop.
+            // Reset the backoff only after a full sync. Otherwise, a server that accepts connections and then drops
+            // them would be retried in a tight loop.
             Change::Synced => self.backoff.reset(),
             Change::Hello(_)
             | Change::Incident(_)

@@ -92,7 +92,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let response = client.send(&request).await?;
     match response.json::<Value>() {
         Ok(value) => print(session, &value, Format::Json)?,
-        // Metrics and HTML pages are not JSON.
+        // Some responses, such as metrics and HTML pages, are not JSON.
         Err(_) => session.out.write_untrusted(&response.body)?,
     }
     Ok(Exit::Ok)

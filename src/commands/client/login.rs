@@ -184,8 +184,8 @@ async fn wait_for_token(
 
 pub async fn logout(session: &mut Session, args: Logout) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    // With `--url` and no token, the request carries no credentials. A rejection then does not prove that the saved
-    // login has expired.
+    // With `--url` and no token, the request carries no credentials. In that case, an authentication error says
+    // nothing about whether the saved login has expired.
     let has_credentials = client.target().context.is_some() || client.target().token.is_some();
     let current_session = match client.all(&endpoints::LIST_SESSIONS.call()).await {
         // The session has already expired or been revoked.

@@ -244,7 +244,7 @@ async fn drop_events(session: &mut Session, args: Drop) -> anyhow::Result<Exit> 
     if !ids.is_empty() {
         args.confirmation.ask(session, &format!("drop {}", count_of(ids.len(), "event")))?;
     }
-    // Take the lock so that no other process is sending these events.
+    // Take the lock so that no other process can send these events while they are being dropped.
     let lock = session.lock_spool(&spool).await?;
     if lock.is_none() {
         return Err(spool::Error::Busy.into());

@@ -26,8 +26,8 @@ pub use plan::{describe as describe_plan, effect as describe_move, summary as su
 /// configuration.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// One of the apply endpoints. They differ in which objects they accept, and therefore in the permissions they
-/// require.
+/// One of the apply endpoints. Each endpoint accepts different kinds of objects, and therefore requires different
+/// permissions.
 pub(crate) type ApplyEndpoint = Endpoint<(), Apply, One<Plan>>;
 
 const EXAMPLES: &str = "\

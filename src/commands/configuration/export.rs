@@ -18,7 +18,7 @@ Examples:
   $ pd export --only schedules,escalation_policies
   $ pd export -o json > oncall.json";
 
-/// Keys whose items are short enough to be written inline, one per line.
+/// The keys of lists whose items are short enough to be written inline, one item per line.
 const INLINE: [&str; 12] = [
     "depends_on",
     "conditions",
@@ -181,7 +181,7 @@ mod tests {
     use pd_wire::configuration::Team;
 
     #[test]
-    fn exported_control_characters_are_escaped_and_survive_reimport() {
+    fn exported_control_characters_round_trip_as_escape_sequences() {
         let written = "a\u{202e}b\u{9b}\u{1b} 'c' \"d\"\\\nmی\u{200c}خ";
         let team = Team { name: written.to_owned(), ..Team::default() };
         let all = Configuration { teams: Some(vec![team]), ..Configuration::default() };

@@ -135,8 +135,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
 }
 
-/// Lists tokens with their effective roles. A token's role is only an upper limit, so the table shows the user's
-/// role if that is lower.
+/// Lists tokens with their effective roles. A token's role is only an upper limit, so the table shows the lower of
+/// the token's role and its user's role.
 async fn list_with_effective_roles(session: &mut Session) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     session.out.check_columns(&COLUMNS)?;

@@ -1,4 +1,4 @@
-//! The commands for the configuration as a whole, and for credentials.
+//! The commands that manage credentials and the configuration as a whole.
 
 pub mod apply;
 pub mod audit;

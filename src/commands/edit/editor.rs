@@ -24,8 +24,8 @@ pub(crate) async fn edit_configuration(
     consent: Consent,
     build_request: impl Fn(&mut Configuration) -> anyhow::Result<Apply>,
 ) -> anyhow::Result<Exit> {
-    // The temporary file is readable only by its owner, which matters because it may contain keys and contact
-    // details.
+    // The configuration may contain keys and contact details, so it goes into a temporary file that only the
+    // current user can read.
     let mut file = tempfile::Builder::new()
         .prefix("pd-")
         .suffix(".toml")

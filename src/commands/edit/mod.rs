@@ -1,7 +1,7 @@
 //! The `set` and `edit` commands, implemented once for every kind of object that configuration files support.
 //!
-//! Both modify the object's file representation and apply the result, so they show the same plan as `pd apply`,
-//! including the effect on shifts.
+//! Both commands modify the object as it would appear in a configuration file, and then apply the result. They
+//! therefore show the same plan as `pd apply`, including the effect on shifts.
 
 mod editor;
 pub mod on_call;

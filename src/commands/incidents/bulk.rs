@@ -18,7 +18,7 @@ use crate::error::{CliError, Exit};
 use crate::lookup;
 use crate::session::Session;
 
-/// Maximum number of incidents fetched per round.
+/// Maximum number of incidents in one round. Each round fetches the matching incidents and then changes them.
 const ROUND_SIZE: usize = 10_000;
 /// Maximum number of incidents changed per request.
 const REQUEST_SIZE: usize = 250;
@@ -113,8 +113,8 @@ fn confirm(
     session.out.confirm(&format!("{} {more}{count} incidents{p1}?", target.verb()))
 }
 
-/// Returns a suffix that lists the P1 incidents, such as `, including P1 #4`. It keeps the user from accidentally
-/// silencing a major incident along with an alert storm.
+/// Returns a suffix that lists the P1 incidents, such as `, including P1 #4`. The suffix warns a user who is about
+/// to silence a major incident along with an alert storm.
 fn p1_incidents(incidents: &[Typed<Incident>]) -> String {
     let p1 = incidents.iter().filter(|incident| incident.priority_level() == Some(1));
     including_p1(&p1.map(|incident| incident.incident_number).collect::<Vec<_>>())

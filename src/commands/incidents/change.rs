@@ -138,8 +138,8 @@ pub struct Priority {
 
 pub async fn priority(session: &mut Session, mut args: Priority) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    // Skip fetching the priorities for `none`, so that clearing a priority also works in a PagerDuty account that
-    // cannot list priorities.
+    // Do not fetch the priorities when the argument is `none`. Some PagerDuty accounts cannot list priorities, and
+    // clearing a priority should still work there.
     let known =
         if args.priority == "none" { Vec::new() } else { lookup::fetch_all(&client, Kind::Priority).await? };
     let is_priority = |word: &str| word == "none" || matches!(names::find(&known, word), NameMatch::Exact(_));
@@ -181,7 +181,7 @@ impl Change {
     }
 
     /// Whether the incident was already in the requested state. Escalation is never a no-op, because escalating to
-    /// the current level pages it again.
+    /// the current level pages that level again.
     fn was_no_op(self, before: &Incident, after: &Incident) -> bool {
         let priority = |incident: &Incident| incident.priority.as_ref().map(|priority| priority.name.clone());
         match self {

@@ -141,7 +141,8 @@ impl BulkResult {
         error: impl Into<anyhow::Error>,
     ) {
         let error = error.into();
-        // The server's message may be a single word, so add the incident's name unless it is already there.
+        // The server's message may be as short as one word. Add the incident's name if the message does not already
+        // contain it.
         let error =
             if contains_word(&format!("{error}"), name) { error } else { error.context(name.to_owned()) };
         self.record_failures(session, &[name], &error);
@@ -154,12 +155,12 @@ impl BulkResult {
         session.report_error(error);
     }
 
-    /// Applies the changes in one request. The server applies all of them or none, so if it rejects the batch, each
-    /// change is retried individually.
+    /// Applies the changes in one request. The server applies either all of them or none. If it rejects the batch,
+    /// each change is retried individually.
     ///
     /// # Errors
-    /// Returns an error, and records nothing, if the request fails. The exception is a rejected batch of several
-    /// incidents, which is retried as described above.
+    /// Returns an error if the request fails for any reason other than the rejection of a batch with several
+    /// incidents. Nothing is recorded in that case.
     pub(crate) async fn change<T>(
         &mut self,
         session: &mut Session,

@@ -31,11 +31,11 @@ pub(crate) struct UpdateFilter {
 
 #[derive(Debug)]
 pub(crate) enum Update {
-    /// Marks the start of a full sync. The current state of every open incident follows, and then
-    /// [`Update::Synced`]. A reset is sent at the start, and whenever missed changes cannot be replayed
-    /// individually.
+    /// Marks the start of a full sync. It is followed by the current state of every open incident and then by
+    /// [`Update::Synced`]. A full sync happens when following begins, and whenever missed changes cannot be
+    /// replayed individually.
     Reset,
-    /// The initial sync is complete.
+    /// Marks the end of a sync.
     Synced,
     /// An incident in its current state.
     Incident(Box<Typed<Incident>>),
@@ -56,7 +56,7 @@ pub(crate) enum ConnectionChange {
     },
     /// The server has no stream, so it is polled.
     Polling,
-    /// The server cannot reach its database and is buffering events, which have not become incidents yet.
+    /// The server cannot reach its database and is buffering events. Buffered events have not opened incidents yet.
     DatabaseDown,
     DatabaseBack,
 }
@@ -102,7 +102,7 @@ pub(crate) struct Updates {
     filter: UpdateFilter,
     source: Source,
     offline_since: Option<Timestamp>,
-    /// Whether the server last reported events in its outage buffer.
+    /// Whether the server's latest status showed events in its outage buffer.
     is_buffering: bool,
     ready: VecDeque<Update>,
     /// When the client started following updates, according to the server's clock.

@@ -96,8 +96,8 @@ pub struct Args {
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let result = list(session, args).await;
-    // A server that was restarted during a database outage cannot list incidents and responds with 503, but it may
-    // still have buffered alerts to warn about.
+    // A server that was restarted during a database outage cannot list incidents, and responds with 503. It may
+    // still hold buffered alerts that the user should be warned about.
     let is_loading = result.as_ref().is_err_and(|error| {
         matches!(error.downcast_ref(), Some(pd_client::Error::Unavailable { status: 503, .. }))
     });
@@ -180,7 +180,8 @@ async fn list(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
         (None, None) => request.with(param::DATE_RANGE, "all"),
         (since, until) => {
             let request = request.with(param::SINCE, since.unwrap_or(Timestamp::EPOCH).to_iso());
-            // Request times have one-second precision, so round up to include incidents that have just opened.
+            // Timestamps in requests are precise only to the second. Add a second to include incidents that have
+            // just opened.
             request.with(param::UNTIL, until.unwrap_or(now.plus(Duration::from_secs(1))).to_iso())
         }
     };

@@ -23,7 +23,7 @@ Examples:
   Follow all incidents, as JSON Lines:
   $ pd log -f -o jsonl";
 
-/// Default number of entries to show for one incident and for all incidents.
+/// Default number of entries to show, depending on whether the log covers one incident or all of them.
 const DEFAULT_LIMIT_ONE_INCIDENT: u32 = 1_000;
 const DEFAULT_LIMIT_ALL_INCIDENTS: u32 = 10;
 /// Maximum number of missed entries to fetch after reconnecting.
@@ -38,7 +38,7 @@ pub(crate) const FOLLOW_COLUMNS: [Column<LogEntry>; 5] = [
     wide("ID", |entry, _| Cell::new(&entry.head.id)),
 ];
 
-/// Extracts the number, such as `#12`, from the start of the incident's summary.
+/// Extracts the incident number, such as `#12`, from the start of the incident's summary.
 fn incident_number(entry: &LogEntry) -> &str {
     let summary = entry.incident.name();
     let number = summary.strip_prefix('[').and_then(|rest| rest.split_once(']'));
@@ -136,7 +136,7 @@ async fn follow(
 #[derive(Default)]
 struct PrintedEntries {
     seen: SeenIds,
-    /// `created_at` of the newest printed entry.
+    /// The `created_at` timestamp of the newest entry that has been printed.
     newest: Option<String>,
 }
 

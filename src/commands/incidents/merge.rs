@@ -49,8 +49,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let merged =
         client.submit(endpoints::MERGE_INCIDENTS.send_to(&into.head.id, Merge { source_incidents })).await?;
 
-    // Do not count resolved sources. The server accepts one only if it had already been merged into the target
-    // incident.
+    // Do not count source incidents that were already resolved. The server accepts a resolved source only if it was
+    // merged into the target earlier, so this command did not change it.
     let count = found.iter().filter(|source| source.status != IncidentStatus::Resolved).count();
     let headline = view::headline(&merged);
     let text = if count == 0 {

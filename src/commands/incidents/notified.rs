@@ -50,8 +50,8 @@ pub(super) async fn pages(session: &mut Session, client: &Client, incident: &Inc
     format!("  paging {}\n", escape(&recipients.describe(NAMES_MAX)))
 }
 
-/// Returns an indented line that lists the subscribers and channels notified of the resolution, or an empty string
-/// if there are none.
+/// Returns an indented line that lists the subscribers and channels that are notified of the resolution. Returns an
+/// empty string if nobody is notified.
 pub(super) async fn resolution(session: &mut Session, client: &Client, incident: &Incident) -> String {
     let Some(IncidentSummary { mut audience, .. }) = summary(client, incident).await else {
         return String::new();

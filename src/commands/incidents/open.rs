@@ -53,8 +53,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     for incident in &found {
         let url = page_url(incident)?;
         let in_app = match found.len() == 1 && !args.print && platform::browser_command().is_some() {
-            // A sign-in link cannot be created with PagerDuty, older releases or limited tokens. In those cases,
-            // fall back to the plain incident page.
+            // Creating a sign-in link fails on PagerDuty, on older servers, and with a limited token. In those
+            // cases, fall back to the plain incident page.
             true => sign_in_link(&client, &format!("/app/incidents/{}", incident.incident_number)).await.ok(),
             false => None,
         };
@@ -102,7 +102,7 @@ pub async fn sign_in_link(client: &Client, page: &str) -> anyhow::Result<String>
     ))
 }
 
-/// Returns the incident's web URL. Anything other than an http or https URL is rejected, because it is not safe to
+/// Returns the incident's web URL. Only HTTP and HTTPS URLs are accepted, because other schemes are not safe to
 /// pass to a browser.
 fn page_url(incident: &Incident) -> anyhow::Result<&str> {
     let url = incident.head.html_url.as_deref().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Finds the incidents that a command's arguments name, including ranges such as `4-15` and lists such as `4,7`.
+//! Finds the incidents given as command arguments. Ranges such as `4-15` and lists such as `4,7` are expanded.
 
 use std::ops::RangeInclusive;
 
@@ -91,8 +91,8 @@ async fn expand(
     for ((number, name), result) in numbers.into_iter().zip(names).zip(found) {
         let is_endpoint = ranges.iter().any(|range| number == *range.start() || number == *range.end());
         match result {
-            // If the first or last number of the range does not exist, the argument is more likely a typo, or a
-            // dedup key that has no incident.
+            // If the range's first or last incident does not exist, the argument is probably not meant as a range.
+            // It is more likely a typo or an unknown dedup key.
             Err(Error::NotFound { .. }) if is_endpoint => {
                 return Err(not_found(format!("there is no incident {name}")));
             }
@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn incident_range_parser_rejects_anything_but_plain_number_ranges() {
+    fn range_parser_accepts_only_ranges_and_lists_of_plain_numbers() {
         assert_eq!(parse_ranges("4-15"), Some(vec![4..=15]));
         assert_eq!(parse_ranges("#4,7-9"), Some(vec![4..=4, 7..=9]));
         for key in ["4", "2027-01", "1-2-3", "db-1", "4-", "-4", "4,", "+4-5", "1-99999999999999999999"] {

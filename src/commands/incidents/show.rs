@@ -24,9 +24,10 @@ Examples:
   $ pd show 12 --all
   $ pd show disk-db-1 -o json";
 
-/// Maximum number of log entries, and of alerts, to fetch without `--all`. `pd log` shows more.
+/// Maximum number of log entries to fetch without `--all`. The same limit applies to alerts. `pd log` shows more
+/// entries.
 const PARTS_MAX: usize = 200;
-/// Maximum number of log entries, and of alerts, to fetch with `--all`. No incident has more than this.
+/// Maximum number of log entries to fetch with `--all`. The same limit applies to alerts. No incident exceeds it.
 const ALL_PARTS_MAX: usize = 1_000;
 /// Without `--all`, alerts are grouped if there are more than this many.
 const UNGROUPED_MAX: u64 = 3;
@@ -82,7 +83,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// Fetches the incident's summary, which is empty for PagerDuty and older servers.
+/// Fetches the incident's summary. Returns an empty summary for PagerDuty and older servers.
 async fn fetch_summary(client: &Client, incident: &str) -> Result<IncidentSummary, pd_client::Error> {
     match client.one(&endpoints::GET_INCIDENT_SUMMARY.call_at(incident)).await {
         Err(pd_client::Error::NotFound { .. } | pd_client::Error::PdOnly { .. }) => {
@@ -125,7 +126,8 @@ fn describe(
             &Vec::from_iter(details.alerts.iter().map(|alert| alert_line(alert, time_format))),
         );
     }
-    // When alerts are grouped, show only the events of the first alert, which is the most likely cause.
+    // When alerts are grouped, show only the first alert's events. That alert is the most likely to point to the
+    // cause.
     let first_alert = details.events.first().map(|event| &event.alert.id);
     text += &events(
         events_to_show(&details.events).filter(|event| !is_grouped || Some(&event.alert.id) == first_alert),
@@ -178,8 +180,8 @@ fn timeline(details: &IncidentDetails, show_all: bool, time_format: &TimeFormat)
     let entries: Vec<_> = entries.collect();
     let width = entries.iter().map(|(when, ..)| when.chars().count()).max().unwrap_or(0);
     let mut lines = Vec::new();
-    // Collapse repeated entries. Canceled notifications are logged separately for each page that was sent, which
-    // often produces identical entries.
+    // Collapse repeated entries. Each page that was sent gets its own cancellation entry, and these entries are
+    // often identical.
     for run in entries.chunk_by(|first, second| first == second && first.2) {
         let (mut when, mut text, _) = run[0].clone();
         if run.len() > 1 {

@@ -79,8 +79,8 @@ pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> 
     change_status::change_by_name(session, names, target, args.dry.is_set(), false).await
 }
 
-/// Extracts a duration or time from the arguments, as in `pd snooze 12 8h`. A word that is an existing incident's
-/// dedup key is left alone.
+/// Extracts a duration or time from the arguments, as in `pd snooze 12 8h`. A word is not treated as a duration or
+/// time if it is the dedup key of an existing incident.
 async fn take_end(
     session: &mut Session,
     clock: &WallClock,
@@ -101,7 +101,8 @@ async fn take_end(
         words.truncate(start);
         end
     } else if !has_option && is_unknown(session, &last).await? {
-        // The word is probably a mistyped duration, so do not snooze the other incidents for the default time.
+        // The word is probably a mistyped duration. Fail instead of snoozing the other incidents for the default
+        // duration.
         let message =
             format!("`{}` is neither an incident nor a duration; nothing was snoozed", escape(&last));
         return Err(

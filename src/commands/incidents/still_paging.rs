@@ -1,5 +1,5 @@
-//! Warnings for commands that silence pages, about the incidents that can still page afterward. The warnings are
-//! only hints, so a failed lookup prints nothing.
+//! Warns about incidents that can still page after a command that is meant to silence them. The warnings are only
+//! hints, so a failed lookup prints nothing.
 
 use std::collections::BTreeMap;
 
@@ -27,8 +27,8 @@ const SERVICES_PER_REQUEST: usize = 50;
 const WINDOWS_READ: usize = 1000;
 const WINDOWS_CHECKED: usize = 10;
 
-/// Notes that a snooze ends when its incident resolves, so an alert that fires again will page as a new incident.
-/// The note is skipped for services that reopen incidents.
+/// Prints a reminder that a snooze ends when its incident resolves. If the alert then fires again, it opens a new
+/// incident and pages. The reminder is skipped for services that reopen incidents.
 pub(super) async fn after_snooze(session: &mut Session, client: &Client, snoozed: &[Typed<Incident>]) {
     if !session.out.is_prose() || client.target().is_pagerduty() {
         return;
@@ -48,8 +48,8 @@ pub(super) async fn after_snooze(session: &mut Session, client: &Client, snoozed
     }
 }
 
-/// Warns about incidents that `pd snooze --all` skipped because they were already acknowledged, and that can page
-/// again before the snooze ends. `acknowledged` is the request that lists the acknowledged incidents.
+/// Warns about acknowledged incidents that can page again before the snooze ends. `pd snooze --all` skips incidents
+/// that are already acknowledged. `acknowledged` is the request that lists those incidents.
 pub(super) async fn after_snoozing_all(
     session: &mut Session,
     client: &Client,
@@ -70,7 +70,8 @@ pub(super) async fn after_snoozing_all(
     ));
 }
 
-/// Warns if an acknowledgment or snooze replaced a longer hold, so that the incident will now page sooner.
+/// Warns if an acknowledgment or snooze replaced a longer hold. In that case, the incident will page sooner than it
+/// would have.
 pub(super) fn after_ending_holds(
     session: &mut Session,
     before: &[Typed<Incident>],
@@ -96,8 +97,8 @@ fn pages_again_at(incident: &Incident) -> Option<Timestamp> {
     Timestamp::parse(&action.at)
 }
 
-/// Warns that already open incidents can still page, because a maintenance window holds only the incidents that
-/// open while it is active.
+/// Warns that incidents that are already open can still page. A maintenance window holds only the incidents that
+/// open while the window is active.
 pub(crate) async fn after_window(session: &mut Session, client: &Client, window: &MaintenanceWindow) {
     let name = if window.description.is_empty() { &window.head.id } else { &window.description };
     let name = format!("the window \"{name}\"");
@@ -136,8 +137,8 @@ pub(crate) async fn open_windows(client: &Client) -> Option<Vec<MaintenanceWindo
     Some(found.items.iter().map(|window| MaintenanceWindow::clone(window)).collect())
 }
 
-/// Prints the warnings for each window that is new or has changed since `before`. The plan cannot be used to find
-/// these windows, because it lists only their descriptions, which need not be unique.
+/// Calls `after_window` for each window that is new or has changed since `before`. The plan cannot be used to find
+/// these windows. It lists only their descriptions, and descriptions are not unique.
 pub(crate) async fn after_windows(session: &mut Session, client: &Client, before: &[MaintenanceWindow]) {
     let windows = open_windows(client).await.unwrap_or_default();
     for window in windows.iter().filter(|window| !before.contains(window)).take(WINDOWS_CHECKED) {
@@ -153,7 +154,7 @@ pub(crate) async fn after_disabling(session: &mut Session, client: &Client, serv
     let can_page = |incident: &Incident| incident.hold.as_ref().is_none_or(|hold| hold.until.is_some());
     let Some(open) = OpenIncidents::find(client, &request, can_page).await else { return };
     let has_held = open.incidents.iter().any(|incident| incident.hold.is_some());
-    // `--all` skips held incidents.
+    // `--all` skips held incidents, so suggest explicit numbers if any incident is held.
     let arguments = if open.are_many() && !has_held { select_all(services) } else { open.ranges() };
     session.out.warn(&format!(
         "disabling a service does not silence its open incidents, so {} can still page; to silence {}, run \

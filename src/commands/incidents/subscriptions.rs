@@ -13,8 +13,8 @@ use crate::lookup;
 use crate::output::escape;
 use crate::session::Session;
 
-// clap uses this type's name as an argument group ID, and `update::Subscribe` refers to that ID by a string
-// literal.
+// clap uses this type's name as an argument group ID. `update::Subscribe` refers to that ID in a string literal, so
+// renaming the type would break it.
 #[derive(Debug, clap::Args)]
 pub(super) struct Standing {
     /// Subscribe to all of this service's incidents
@@ -53,7 +53,7 @@ impl Standing {
             service: find(Kind::Service, &self.service).await?,
             team: find(Kind::Team, &self.team).await?,
         };
-        // Removing without a service or team matches every subscription to the topic.
+        // When unsubscribing without a service or team, match every subscription to the topic.
         let is_match = |subscription: &Subscription| {
             subscription.to == topic
                 && ((remove && scope(&requested).is_none())

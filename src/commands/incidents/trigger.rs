@@ -98,7 +98,7 @@ impl DeliveryArgs {
     }
 }
 
-/// Sets the event's destination to the named service, or to the routing key if no service is named.
+/// Addresses the event to the named service, or to the routing key if no service is named.
 ///
 /// The service is not looked up until the event is sent, so that an unreachable server does not prevent the alert
 /// from being spooled.

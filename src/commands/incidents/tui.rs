@@ -100,7 +100,8 @@ fn prepare(session: &mut Session, args: &Args, name: Option<&str>) -> anyhow::Re
         Some(name) => session.contexts()?.get(name)?.resolve()?,
         None => session.target()?,
     };
-    // The TUI reconnects indefinitely and shows a banner meanwhile, so the client itself does not retry.
+    // The client does not need to retry, because the TUI keeps reconnecting on its own and shows a banner while it
+    // does.
     let timeouts = Timeouts { attempt: CONNECT_TIMEOUT, total: Duration::ZERO };
     Ok((session.client_with(target, timeouts)?, settings))
 }
@@ -117,7 +118,7 @@ fn settings(session: &mut Session, args: &Args, name: Option<&str>) -> anyhow::R
         (None, true) => ThemeName::Mono,
         (None, false) => file.theme.unwrap_or_default(),
     };
-    // These 16 digits form one half of each idempotency key, and the action's sequence number forms the other half.
+    // The TUI builds each idempotency key from these 16 hex digits and the action's sequence number.
     let seed: String = session.fresh_key().chars().rev().take(16).collect();
     let links = !plain && supports_hyperlinks::on(supports_hyperlinks::Stream::Stdout);
     let contexts = session.contexts()?.all().map(|context| context.name.clone()).collect();

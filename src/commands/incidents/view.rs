@@ -64,7 +64,7 @@ pub(crate) fn already_resolved(incident: &Incident) -> String {
     }
 }
 
-/// Warns that text added to a merged incident will not appear on the target of the merge.
+/// Warns that text added to a merged incident will not appear on the incident that it was merged into.
 pub(crate) fn warn_if_merged(session: &mut Session, incident: &Incident) {
     if merged_into(incident).is_some() {
         session.out.warn(&format!("{}, which will not show this", already_resolved(incident)));
@@ -110,16 +110,15 @@ pub(crate) fn entry_text(entry: &LogEntry, time_format: &TimeFormat) -> String {
     words
 }
 
-/// Returns the status to display. A hold or snooze is shown instead of the plain status because it is more
-/// informative.
+/// Returns the status to display. If the incident is held or snoozed, that is shown instead of the plain status.
 pub(crate) fn status_text(incident: &Incident, time_format: &TimeFormat) -> String {
     match (&incident.hold, &incident.snoozed_until) {
         (Some(hold), _) => hold.kind.clone(),
         (None, Some(until)) if time_format.local => {
             format!("snoozed until {}", time_format.short_clock(until))
         }
-        // Keep the plain status in piped output, which scripts parse. Scripts can read the `unreached` flag from
-        // the JSON output.
+        // Show "unreached" only in human-readable output. Scripts parse the piped status, and can read the
+        // `unreached` flag from the JSON output instead.
         (None, _) if incident.unreached && time_format.local => "triggered, unreached".to_owned(),
         (None, _) => incident.status.as_str().to_owned(),
     }

@@ -16,7 +16,7 @@ use crate::error::{CliError, Exit};
 use crate::session::{Session, find_incident};
 use crate::time_args::length;
 
-/// The timeout for each request. In this command, `--timeout` limits the whole wait instead.
+/// The timeout for each request. It is fixed, because this command's `--timeout` limits the whole wait.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 const ENTRIES_MAX: usize = 1_000;
@@ -46,13 +46,13 @@ pub struct Args {
     limit: WaitTimeout,
 }
 
-/// A `--timeout` option that limits the whole wait, rather than each request as it does in other commands.
+/// A `--timeout` option that limits the whole wait. In other commands, `--timeout` limits each request.
 #[derive(Debug)]
 pub(super) struct WaitTimeout(Option<Duration>);
 
 impl WaitTimeout {
-    /// Restores the per-request timeout. Call this before creating a client, which would otherwise apply the full
-    /// wait timeout to each request.
+    /// Restores the per-request timeout. Call this before creating a client. Otherwise, the client would apply the
+    /// timeout for the whole wait to each request.
     pub(super) fn limit_requests(&self, session: &mut Session) {
         if self.0.is_some() {
             session.global.timeout = REQUEST_TIMEOUT;
@@ -67,7 +67,8 @@ pub(super) enum EarlierEntries {
     Skipped,
 }
 
-/// The argument ID of `--timeout`. It must match the ID of the global option that it replaces.
+/// The argument ID of this `--timeout` option. It must match the ID of the global `--timeout` in order to replace
+/// it.
 const TIMEOUT: &str = "timeout";
 
 impl clap::Args for WaitTimeout {
@@ -191,7 +192,8 @@ async fn wait(
             break;
         }
     }
-    // The entries that record who changed the status may arrive after the incident update.
+    // Fetch the timeline once more, because the entry that records who changed the status may arrive after the
+    // incident update.
     print_missed(session, client, &id, &mut seen).await
 }
 

@@ -40,10 +40,10 @@ pub struct Args {
     command: Command,
 }
 
-/// Maximum number of lines in each of these parts of an import summary: per-user time off, periods in which all
-/// users of a layer are absent, and warnings.
+/// Maximum number of lines per section of an import summary. The limit applies to per-user time off, to warnings,
+/// and to periods in which all users of a layer are absent.
 const ABSENT_SHOWN: usize = 10;
-/// Maximum number of ignored events, and of unmatched names, that an import summary lists.
+/// Maximum number of ignored events listed in an import summary. The same limit applies to unmatched names.
 const IGNORED_SHOWN: usize = 20;
 
 const IMPORT_EXAMPLES: &str = "\
@@ -217,8 +217,7 @@ fn warn_about_dropped_users(session: &mut Session, same_name: &[Calendar], reque
     }
 }
 
-/// Deletes the calendars that are left over from an earlier import with the same name, because their users are not
-/// part of the current import.
+/// Deletes same-named calendars from an earlier import that the current import no longer uses.
 async fn delete_replaced(session: &mut Session, client: &Client, imported: &Calendar) -> anyhow::Result<()> {
     let others = imported.import.iter().flat_map(|import| &import.others);
     let current: Vec<&str> = others.chain([imported]).map(|calendar| calendar.head.id.as_str()).collect();

@@ -105,8 +105,8 @@ fn is_problem(finding: &Finding) -> bool {
     finding.severity == "problem"
 }
 
-/// Returns the user whose setup a finding is about. Returns `None` for findings about the last resort, which is an
-/// account setting and gets a separate row.
+/// Returns the user if the finding is about a user's setup. Findings about the last resort return `None`, because
+/// the last resort is an account setting and gets its own row.
 fn user_of(finding: &Finding) -> Option<&Reference> {
     let user =
         finding.subject.as_ref().filter(|subject| subject.kind.trim_end_matches("_reference") == "user");

@@ -1,4 +1,4 @@
-//! The chart in `pd schedule show`. It is complete without color, which only makes it easier to read.
+//! Draws the chart for `pd schedule show`. Color improves readability, but no information is lost without it.
 
 use jiff::tz::TimeZone;
 use pd_base::time::Timestamp;
@@ -11,11 +11,11 @@ use ratatui::style::{Color, Modifier, Style};
 
 use crate::output::escape;
 
-/// Minimum width of the chart, below which it is unreadable.
+/// Minimum width of the chart, in columns. A narrower chart would be unreadable.
 const COLUMNS_MIN: u16 = 20;
-/// Maximum width of a label.
+/// Maximum width of a row label, in columns.
 const LABEL_MAX: u16 = 24;
-/// Maximum width of the whole line.
+/// Maximum width of a line, including its label, in columns.
 const WIDTH_MAX: u16 = 1000;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -33,7 +33,7 @@ pub(crate) struct Frame {
     pub(crate) until: Timestamp,
     pub(crate) now: Timestamp,
     pub(crate) zone: TimeZone,
-    /// Width of the whole line.
+    /// Width of a line, including its label, in columns.
     pub(crate) width: usize,
 }
 

@@ -303,8 +303,8 @@ async fn delete(session: &mut Session, args: Delete) -> anyhow::Result<Exit> {
     let deleted = json!({"id": args.id, "type": "override"});
     let found = match find(&client, &schedule, &args.id, now).await {
         Ok(None) if args.dry.is_set() => return Err(not_found(&args.id).into()),
-        // A failed lookup is not an error, because the lookup only adds detail to the messages. The override may
-        // lie beyond the search range, and the server can still delete it.
+        // Ignore a failed lookup, since its result only adds detail to the messages. The server can delete an
+        // override even if it lies beyond the search range.
         found => found.ok().flatten(),
     };
     let details = found.map_or_else(String::new, |entry| {

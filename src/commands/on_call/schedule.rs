@@ -153,8 +153,8 @@ async fn show(session: &mut Session, args: Show) -> anyhow::Result<Exit> {
     SCHEDULES.print(session, &response, chart)
 }
 
-/// If the schedule started earlier today, removes the time before its start so that this time does not count as a
-/// coverage gap. Returns the schedule's start time, or `None` if there is nothing to remove.
+/// If the schedule started earlier today, excludes the time before its start, which would otherwise count as a
+/// coverage gap. Returns the schedule's start time, or `None` if nothing was excluded.
 fn skip_time_before_start(schedule: &mut Schedule, now: Timestamp, until: Timestamp) -> Option<Timestamp> {
     let layers = schedule.schedule_layers.iter().flatten().map(|layer| &layer.start);
     let overrides = entries(schedule.overrides_subschedule.as_ref()).iter().map(|entry| &entry.start);
@@ -172,7 +172,7 @@ fn skip_time_before_start(schedule: &mut Schedule, now: Timestamp, until: Timest
     let length = |gap: &Gap| Some(Timestamp::parse(&gap.end)?.since(Timestamp::parse(&gap.start)?));
     final_schedule.gaps.retain(|gap| length(gap).is_none_or(|length| !length.is_zero()));
     let uncovered: Duration = final_schedule.gaps.iter().filter_map(length).sum();
-    // Rounded down, so that a short gap never shows as 100%.
+    // Round down, so that a schedule with a short gap never shows 100% coverage.
     let permille = ((1.0 - uncovered.div_duration_f64(until.since(schedule_start))) * 1000.0).floor();
     final_schedule.rendered_coverage_percentage = Some(permille / 10.0);
     Some(schedule_start)

@@ -231,7 +231,7 @@ pub(super) async fn find_schedule(
     if let Some((start, end)) = range {
         request = request.with(param::SINCE, start.to_iso()).with(param::UNTIL, end.to_iso());
     }
-    // Older servers cannot list shifts, in which case the user must be in exactly one schedule.
+    // Older servers cannot list shifts. The lookup below then requires the user to be in exactly one schedule.
     let mut shifts = client.many::<AgendaEntry>(&request).await.unwrap_or_default();
     shifts.retain(|shift| shift.kind.is_on_call());
     if let Some(first_start) = shifts.first().map(|shift| shift.start.clone()).filter(|_| range.is_none()) {

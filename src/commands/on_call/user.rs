@@ -142,8 +142,8 @@ fn describe(user: &User, times: &TimeFormat) -> String {
     output
 }
 
-/// Returns the user's notification rules, each as a description of when it applies and the contact method that it
-/// uses.
+/// Returns a pair for each of the user's notification rules: a description of when it applies, and the contact
+/// method it uses.
 fn rules(user: &User) -> Vec<(String, &Linked<ContactMethod>)> {
     let pages = user.notification_rules.iter().filter_map(Linked::object);
     let pages = pages.map(|rule| {

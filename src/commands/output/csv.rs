@@ -50,7 +50,7 @@ pub fn spreadsheet_csv<R: IntoIterator<Item = String>>(rows: Vec<R>) -> io::Resu
 
 /// Whether a spreadsheet would evaluate `text` as a formula. Signed numbers are harmless and do not count.
 fn is_formula(text: &str) -> bool {
-    // Some keyboards produce the full-width forms of these characters, and some spreadsheets accept them.
+    // Some keyboards produce full-width forms of the formula prefixes, and some spreadsheets accept those forms.
     let has_formula_prefix = text
         .trim_start_matches([' ', '\n'])
         .starts_with(|c| FORMULA_PREFIXES.contains(&c) || "＝＋－＠".contains(c));

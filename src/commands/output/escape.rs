@@ -65,7 +65,7 @@ pub(super) fn yaml(value: &Value) -> io::Result<String> {
     Ok(yaml)
 }
 
-/// Collects the strings that contain control characters, including field names.
+/// Collects the strings and field names that contain control characters.
 fn collect<'v>(value: &'v Value, marked: &mut BTreeSet<&'v str>) {
     let mut check = |text: &'v str| {
         if text.contains(|c| c != '\n' && is_control(c)) {

@@ -15,7 +15,8 @@ use serde_json::Value;
 use super::escape::{escape_json, escape_lines};
 use super::sandbox::{STACK_SIZE, TIMEOUT, with_deep_stack};
 
-/// Maximum filter length in characters. This bounds stack use, because every character could open a nested bracket.
+/// Maximum filter length in characters. The limit also bounds stack use, because a filter cannot be nested more
+/// levels deep than it has characters.
 pub(super) const CHARS_MAX: usize = 20_000;
 /// Maximum output size in bytes.
 const OUTPUT_MAX: usize = 64 << 20;
@@ -34,7 +35,7 @@ def @csv: map(
 
 type Data = JustLut<Val>;
 
-/// A filter with valid syntax.
+/// A jq filter whose syntax has been validated.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Filter(String);
 
@@ -60,8 +61,8 @@ impl Filter {
         self.run_with_timeout(input, terminal, TIMEOUT)
     }
 
-    /// Runs the filter with a timeout. The filter runs on a separate thread, because it cannot be interrupted: on a
-    /// timeout, the thread is simply abandoned.
+    /// Runs the filter with a timeout. Evaluation cannot be interrupted, so it runs on a separate thread that is
+    /// abandoned on timeout.
     fn run_with_timeout(&self, input: &Value, terminal: bool, timeout: Duration) -> Result<String, String> {
         let text = self.0.clone();
         let input = input.to_string();
@@ -100,7 +101,7 @@ fn evaluate(text: &str, input: &str, terminal: bool) -> Result<String, String> {
     Ok(out)
 }
 
-/// Shortens a long error message by eliding the middle, where it quotes the offending value.
+/// Shortens a long error message by eliding its middle, which is the part that quotes the offending value.
 fn shorten_error(message: &str) -> String {
     const BEGIN: usize = 100;
     const END: usize = 60;
@@ -238,7 +239,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(12))]
         /// The output of each jq format parses back to its input, and JSON stays valid when escaped for a terminal.
         #[test]
-        fn output_of_jq_format_filters_survives_round_trip(value in values(), texts in prop::collection::vec("[\\PC\"',\\\\\t\n\r\u{1b}\u{202e}]{1,9}", 1..4)) {
+        fn jq_format_filters_round_trip(value in values(), texts in prop::collection::vec("[\\PC\"',\\\\\t\n\r\u{1b}\u{202e}]{1,9}", 1..4)) {
             for (terminal, filter) in [(false, "@json"), (true, "@json"), (true, "tojson"), (false, "."), (true, ".")] {
                 // Wrap the value in an array, because a top-level string is printed without quotes.
                 let text = Filter::parse(&format!("[.] | {filter}")).unwrap().run(&value, terminal).unwrap();

@@ -82,7 +82,7 @@ pub struct OutputOptions {
     /// The list columns or object fields to print. If empty, the defaults are used.
     pub(super) columns: Vec<String>,
     pub(super) sort: Option<Sort>,
-    /// Pairs of a column name and the text that the column must contain for a row to be listed.
+    /// Row filters, as pairs of a column name and a text. A row is listed only if that column contains the text.
     pub(super) filter: Vec<(String, String)>,
     /// Whether text that does not fit on the terminal may be shown in a pager.
     pub(super) pager: bool,
@@ -155,7 +155,8 @@ impl Output {
         self.is_text() && self.options.transformation.is_none()
     }
 
-    /// Whether the output is human-readable prose, meaning text with no columns selected by the user.
+    /// Whether the output is free-form prose. This is the case for human-readable text, unless the user selected
+    /// columns.
     pub(super) fn is_prose(&self) -> bool {
         self.is_text() && self.options.columns.is_empty()
     }
@@ -164,8 +165,7 @@ impl Output {
         self.options.sort.is_some() || !self.options.filter.is_empty()
     }
 
-    /// Whether the API's data is printed as is, without being transformed, filtered, sorted or reduced to selected
-    /// columns.
+    /// Whether the API's data is printed as is, with no transformation, filtering, sorting or column selection.
     pub(super) fn is_unchanged(&self) -> bool {
         self.options.transformation.is_none() && self.options.columns.is_empty() && !self.sorts_or_filters()
     }
@@ -260,7 +260,7 @@ impl Output {
         let out = io::stdout();
         let is_file = fstat(&out).is_ok_and(|stat| FileType::from_raw_mode(stat.st_mode).is_file());
         if is_file {
-            // This fails if another user owns the file, in which case it keeps its mode.
+            // This fails if another user owns the file. The file then keeps its current permissions.
             let _ = fchmod(&out, Mode::RUSR | Mode::WUSR);
         }
     }

@@ -14,8 +14,8 @@ pub(super) fn command_line(variable: impl Fn(&str) -> Option<String>) -> Option<
     (!line.is_empty() && line != "cat").then(|| line.to_owned())
 }
 
-/// Shows `text` in the pager with the command line `line`. Returns `false` if the pager could not be run and
-/// nothing was shown.
+/// Runs the pager command `line` and pipes `text` to it. Returns `false` if the pager could not be run, in which
+/// case nothing was shown.
 ///
 /// # Errors
 /// Returns an error if waiting for the pager fails.
@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn pager_that_is_missing_or_exits_early_causes_no_error() {
+    fn missing_pager_or_early_exit_is_not_an_error() {
         let long = "a line\n".repeat(100_000);
         assert!(!show("/nowhere/pager 2>/dev/null", &long).unwrap());
         assert!(show("true", &long).unwrap(), "a pager that exits early should count as success");

@@ -19,19 +19,19 @@ use super::template::Audience;
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 /// Memory limit in bytes, excluding the stack.
 pub(super) const MEMORY_MAX: u64 = 1 << 30;
-/// A generous estimate of the memory that the binary itself maps.
+/// A generous estimate of the memory that the binary itself maps, in bytes.
 const BINARY_MEMORY: u64 = 512 << 20;
-/// Stack size, large enough for deep recursion and nesting. Unused stack space consumes no memory.
+/// Stack size in bytes, large enough for deep recursion and nesting. Unused stack space consumes no memory.
 pub(super) const STACK_SIZE: usize = 512 << 20;
 
-/// The only argument of the helper process.
+/// The command-line argument that starts the binary as the helper process.
 const HELPER_ARGUMENT: &str = "__shape";
 /// The first byte of the helper's output is one of these two status markers.
 const DONE: u8 = b'+';
 const FAILED: u8 = b'-';
 
-/// A task for the helper process. The input value is sent separately on the next line, because embedding it in this
-/// struct would nest its JSON one level deeper.
+/// A task for the helper process. The input value is sent separately, on the line after the task. Embedding the
+/// value in this struct would add a level of JSON nesting.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct Work {
     shape: Transformation,

@@ -230,8 +230,8 @@ fn truncated_widths(table: &Table, columns: &[&FilledColumn<'_>]) -> Vec<u16> {
     for (width, column) in
         widths.iter_mut().zip(columns).filter(|(_, column)| column.fit == Fit::ShrinksFirst)
     {
-        // Keep the column wide enough for its heading. A wrapped heading would take up lines that are meant for the
-        // last rows.
+        // Keep the column wide enough for its heading. A wrapped heading would take up extra lines and push the
+        // last rows off the screen.
         let width_min = (room / NAME_SHARE).max(u16::try_from(column.title.len()).unwrap_or(u16::MAX));
         let cut = excess.min(width.saturating_sub(width_min));
         *width -= cut;

@@ -24,7 +24,7 @@ pub(super) struct Audience {
     pub(super) color: bool,
 }
 
-/// A template with valid syntax.
+/// A template whose syntax has been validated.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Template(String);
 

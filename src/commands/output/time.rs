@@ -14,7 +14,8 @@ pub struct TimeFormat {
 }
 
 impl TimeFormat {
-    /// Formats a timestamp from the API. Text that is not a timestamp is just escaped.
+    /// Formats a timestamp from the API. Text that is not a valid timestamp is escaped and otherwise left
+    /// unchanged.
     pub(crate) fn show(&self, iso: &str) -> String {
         match Timestamp::parse(iso) {
             Some(at) if self.relative => self.ago(at),

@@ -255,8 +255,8 @@ async fn print_dry_run(
     Ok(args.dry.report(session, "drill", new_drill, &description)?.unwrap_or(Exit::Ok))
 }
 
-/// Returns how long the injected failure should last. The default is shorter for a single-node installation: no
-/// other node can take over, so its stages may be stopped only briefly.
+/// Returns how long the injected failure should last. On a single-node installation, the `node` drill has a shorter
+/// default, because no other node can take over while the stages are stopped.
 async fn failure_duration(client: &Client, args: &Run) -> anyhow::Result<Duration> {
     if let Some(duration) = args.lasts {
         return Ok(duration);

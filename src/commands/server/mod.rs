@@ -1,4 +1,4 @@
-//! The server commands that need only the REST API. The others are in `pd_cli::admin`.
+//! The server commands that need only the REST API. The remaining server commands are in `pd_cli::admin`.
 
 pub mod drill;
 pub mod status;

@@ -129,8 +129,8 @@ fn describe(status: &Status, urls: &str, times: &TimeFormat) -> String {
 
 fn incident_and_stage_lines(status: &Status) -> String {
     let process = &status.process;
-    // Even a new installation has a journal entry, so position 0 means that this server started during an outage or
-    // is still starting.
+    // Even a new installation has one journal entry. Position 0 therefore means that this server has not loaded its
+    // data, either because it is still starting or because it started during an outage.
     let is_loading = process.stages.iter().any(|stage| stage.name == "incidents" && stage.position == 0);
     if is_loading && !process.health.ready {
         return "incidents: unknown until the server has loaded its data\n".to_owned();
@@ -177,8 +177,8 @@ fn provider_line(provider: &Provider) -> String {
     format!("provider {} ({}): {state}", escape(&provider.name), escape(&provider.channel))
 }
 
-/// Describes the storage format and any remaining upgrade steps. Returns an empty string if the server runs the
-/// first release, which does not report its format.
+/// Describes the storage format and any remaining upgrade steps. Returns an empty string if the server does not
+/// report its format, as was the case in the first release of `pd`.
 fn storage_format_line(status: &Status) -> String {
     match (status.format, upgrade_advice(status)) {
         (0, _) => String::new(),

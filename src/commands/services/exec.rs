@@ -108,7 +108,7 @@ async fn run_async(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     Ok(Exit::Child(code))
 }
 
-/// Builds a ping in the format used both for sending and for queuing.
+/// Builds a ping. The same format is used whether the ping is sent immediately or spooled.
 fn ping(key: &str, kind: &str, status: Option<u8>, at: Timestamp, detail: &str) -> Value {
     json!({
         "heartbeat": key,

@@ -118,8 +118,8 @@ struct Add {
     fields: Fields,
 }
 
-/// Parses an integration kind. Lists the canonical names in help and shell completions, but also accepts
-/// alternative spellings.
+/// Parses an integration kind. Alternative spellings are accepted, but help and shell completions list only the
+/// canonical names.
 #[derive(Clone)]
 struct KindParser;
 

@@ -209,8 +209,8 @@ fn print_window(
     WINDOWS.print(session, window, |_| line())
 }
 
-/// Reports that an occurrence of a weekly window was ended. By this point, the window's times refer to the next
-/// occurrence.
+/// Reports that the current occurrence of a weekly window has been ended. The times in `window` already refer to
+/// the next occurrence.
 fn print_ended_occurrence(
     session: &mut Session,
     clock: &WallClock,
@@ -300,8 +300,8 @@ async fn change_window(
     Ok(exit)
 }
 
-/// Prints the current or next occurrence of a weekly window, because the changed fields alone do not show whether
-/// it is holding alerts right now.
+/// Prints the current or next occurrence of a weekly window. Without this, the user could not tell from the changed
+/// fields whether the window is holding alerts right now.
 fn note_occurrence(session: &mut Session, window: &MaintenanceWindow) {
     let Ok(clock) = ZoneArgs::default().clock(session.now()) else { return };
     let which = if window.status == "future" { "next" } else { "current" };

@@ -180,8 +180,8 @@ async fn show(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
     })
 }
 
-/// Converts the error from a server that lacks a feature into `None`. Earlier releases and some PagerDuty plans
-/// lack certain features.
+/// Returns `None` if the request failed because the server lacks the feature. This can happen with earlier releases
+/// and with some PagerDuty plans.
 fn optional<T>(response: Result<T, pd_client::Error>) -> Result<Option<T>, pd_client::Error> {
     use pd_client::Error::{Auth, NotFound, PdOnly, Rejected};
     match response {
@@ -311,8 +311,8 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     if session.out.is_text() {
         let id = escape(&created.head.id);
         session.out.note(&format!("created the service {name} ({id}); send events to this routing key"));
-        // Point out the default urgency. It matches PagerDuty's default, and differs from that of the service that
-        // `pd setup` creates.
+        // Point out the default urgency, since it may be surprising: it matches PagerDuty's default, but the
+        // service that `pd setup` creates uses a different one.
         if urgency.is_none() && created.incident_urgency_rule.urgency == Some(RuleUrgency::High) {
             session.out.note(&format!(
                 "it pages at high urgency for every severity, including info; to make warning and info low \
@@ -369,7 +369,7 @@ async fn set_status(session: &mut Session, args: Named, status: &'static str) ->
     Ok(Exit::Ok)
 }
 
-/// The name of a new service's integration.
+/// The name of the integration that is created with a new service.
 const INTEGRATION: &str = "Events API v2";
 const LISTED_MAX: usize = 10;
 

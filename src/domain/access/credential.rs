@@ -1,5 +1,6 @@
-//! How one credential derives from another. Tokens, sessions, sign-in codes, invitations and feeds record their
-//! [`Origin`], and never have more permissions or a longer lifetime than the credential that created them.
+//! Rules for credentials that are created with other credentials. Tokens, sessions, sign-in codes, invitations and
+//! feeds record their [`Origin`], and never have more permissions or a longer lifetime than the credential that
+//! created them.
 //!
 //! [`destinations`](crate::query::access::destinations) decides where sign-in codes may be sent. [`revocation`](crate::query::access::revocation) decides which credentials are revoked
 //! when a device is lost or a user leaves.

@@ -19,16 +19,16 @@ pub const INVITATION_LIFETIME: Duration = Duration::from_hours(7 * 24);
 /// Number of failed attempts after which a code can no longer be typed in. The code's link still works, so an
 /// attacker cannot lock a user out by guessing.
 pub const FAILED_ATTEMPTS_MAX: u8 = 5;
-/// Maximum number of valid codes that a user may have per channel before no more are sent. The limit prevents
-/// flooding, because anyone can request a code.
+/// Maximum number of valid codes per user and channel. No more are sent once the limit is reached. Anyone can
+/// request a code, so without a limit a user could be flooded with messages.
 const SENT_MAX: usize = 2;
 
 /// The sign-in state of one user.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SignIns {
-    /// The user's codes, oldest first. Some used or expired codes are kept, so that their links can report why they
-    /// no longer work.
+    /// The user's codes, oldest first. Some used or expired codes are kept, so that anyone who follows an old link
+    /// can be told why it no longer works.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub codes: Vec<Code>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -49,8 +49,8 @@ pub struct SignIns {
     /// credential or may be on a lost device. Added in format 7.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub untrusted_methods: BTreeSet<ContactMethodId>,
-    /// Links in notifications that were sent to the user before this time can no longer perform actions. Added in
-    /// format 7.
+    /// When the user's notification links were last revoked. Links that were sent before this time can no longer
+    /// perform actions. Added in format 7.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub links_revoked_at: Option<Timestamp>,
     /// The fingerprint of the user's email address, set when the user is deleted. Together with `identity`, it
@@ -80,7 +80,7 @@ pub enum CodeKind {
     Sent(CodeChannel),
     /// A link that is valid for a week. If no channel is given, it is displayed instead of sent.
     Invitation(Option<CodeChannel>),
-    /// The user has authorized the terminal whose code is the nonce.
+    /// A terminal sign-in that the user has authorized. The terminal's code serves as the nonce.
     Terminal,
 }
 
@@ -126,8 +126,8 @@ impl Code {
         self.used_at.is_none() && now < self.expires_at()
     }
 
-    /// Returns the origin that a session started with this code inherits. An emailed invitation passes on no
-    /// limits, because its creator never sees the link.
+    /// Returns the origin to be inherited by a session that is started with this code. An emailed invitation passes
+    /// on no limits, because its creator never sees the link.
     pub fn session_origin(&self) -> Option<Origin> {
         self.origin.filter(|_| self.kind != CodeKind::Invitation(Some(CodeChannel::Email)))
     }

@@ -15,7 +15,7 @@ use crate::user::Role;
 /// A session expires when it has not been used for this long.
 pub(crate) const SESSION_IDLE_MAX: Duration = Duration::from_hours(90 * 24);
 
-/// An API token. The token itself, 20 base62 characters, is shown once and never stored.
+/// An API token. Its secret consists of 20 base62 characters, and is shown once and never stored.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Token {
     pub id: TokenId,

@@ -1,4 +1,4 @@
-//! Checks that every policy reaches someone at every instant of a future range, for both urgencies.
+//! Checks that every policy reaches someone throughout a future time range, for both urgencies.
 //!
 //! Escalation skips a level that cannot notify anyone, so a policy reaches someone at a given instant if any of its
 //! levels does. The on-call users change only at schedule boundaries, so the check compares whole intervals instead
@@ -98,8 +98,8 @@ pub enum FindingKind {
         /// The policies that use the schedule.
         policies: Vec<PolicyId>,
     },
-    /// A schedule that is used by policies consists only of overrides, as can happen after an import, and the last
-    /// override ends soon.
+    /// A schedule that a policy uses is about to run out of overrides and has no layers to fall back on. This can
+    /// happen after an import.
     OverridesRunOut {
         schedule: ScheduleId,
         at: Timestamp,
@@ -412,8 +412,8 @@ impl Checker<'_> {
     fn level(&mut self, policy: &EscalationPolicy, level: usize, rule: &EscalationRule, uncovered: &[Span]) {
         if !uncovered.is_empty() {
             let why = self.causes(rule, uncovered);
-            // If the level's only target is a schedule that is unstaffed for part of the range, only the schedule
-            // is reported.
+            // If the level's only target is a schedule that is unstaffed for part of the range, the gap is reported
+            // for the schedule instead of the level.
             let is_gap = matches!(
                 (&*rule.targets, &*why),
                 ([Target::Schedule(_)], [UnreachableCause::NobodyOnCall(_)])

@@ -22,8 +22,8 @@ pub enum Conflict {
     /// The user is their own backup: they are also the only person on call in schedule `other`, which another level
     /// of the policy targets.
     TwoLevels { user: UserId, policy: PolicyId, other: ScheduleId },
-    /// An override or a stand-in makes the user their own backup, because another level (1-based) targets them or
-    /// their team.
+    /// An override or a stand-in shift makes the user their own backup, because another level of the policy also
+    /// targets them, directly or through their team. `level` is 1-based.
     OwnBackup { user: UserId, policy: PolicyId, level: usize },
     /// No provider can deliver a high-urgency page to the user.
     Unreachable(UserId),

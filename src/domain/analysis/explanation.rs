@@ -106,8 +106,7 @@ pub enum PageReason {
         channel: Channel,
         contact_method: ContactMethodId,
         rule: MatchedRule,
-        /// The delay between the time at which the rule scheduled the message and the time at which its outcome was
-        /// recorded.
+        /// How long after the rule's scheduled time the outcome was recorded.
         waited: Option<Duration>,
         outcome: NotifyOutcome,
     },
@@ -150,7 +149,7 @@ pub enum PageReason {
         schedule: ScheduleId,
         /// Who was on call instead, if anyone.
         instead: Option<UserId>,
-        /// Whether it was the user's shift, but they were absent.
+        /// Whether the user would have been on call if they had not been absent.
         absent: bool,
     },
     /// When the level was paged, its round robin selected someone else.
@@ -191,7 +190,7 @@ impl PageReason {
 /// The notification rule that a message matches, according to the user's current rules.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum MatchedRule {
-    /// A rule that sends a message with this delay after the page.
+    /// A rule that sends a message this long after the page.
     Rule(Duration),
     /// The user has no rule for this urgency, so their first contact method is used immediately.
     NoRule,
@@ -210,7 +209,7 @@ pub enum MessageDelay {
     Retried { error: Option<Arc<str>> },
 }
 
-/// Why an escalation does not, or did not, continue.
+/// Why an escalation has stopped or is waiting.
 #[derive(Clone, PartialEq, Debug)]
 pub enum EscalationStop {
     /// The level is not due until this time.
@@ -427,9 +426,9 @@ impl Explainer<'_> {
         }
     }
 
-    /// Whether the incident's status has made a notification with this purpose unnecessary. A notification that was
-    /// in flight when the incident was acknowledged or resolved can remain planned, but it is canceled before its
-    /// next attempt.
+    /// Whether the incident's status has made a notification with this purpose unnecessary. A notification can
+    /// still be planned if it was in flight when the incident was acknowledged or resolved. It will be canceled
+    /// before its next attempt.
     fn is_obsolete(&self, purpose: Purpose) -> bool {
         match self.incident.status {
             Status::Triggered => false,

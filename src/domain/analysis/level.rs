@@ -63,7 +63,7 @@ impl RenderedSchedules {
         merge_spans(spans)
     }
 
-    /// Returns all users whom `targets` resolve to at any time in the range.
+    /// Returns every user that `targets` resolves to at any time in the range.
     pub(super) fn users(&self, targets: &[DirectTarget]) -> BTreeSet<UserId> {
         let mut users = BTreeSet::new();
         for target in targets {

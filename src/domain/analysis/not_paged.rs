@@ -63,7 +63,7 @@ fn level_paging(entry: &LogEntry, expected_level: u8) -> Option<LevelPaging<'_>>
     }
 }
 
-/// Returns all users whom this target could resolve to from `since` onward.
+/// Returns every user that this target could resolve to from `since` onward.
 fn target_users(state: &State, target: &DirectTarget, since: Timestamp) -> BTreeSet<UserId> {
     match target {
         DirectTarget::User(user) => BTreeSet::from([*user]),

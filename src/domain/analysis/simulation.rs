@@ -1,4 +1,4 @@
-//! Simulates whom an event would page, when and how, by running both state machines on a copy of the state with a
+//! Simulates who would be paged for an event, when and how. Both state machines run on a copy of the state, with a
 //! simulated clock.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -20,7 +20,7 @@ use crate::notify::input::AttemptOutcome;
 use crate::state::State;
 use crate::user::Channel;
 
-/// How far past the event the simulation runs.
+/// How much time after the event is simulated.
 pub(crate) const HORIZON: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// Maximum number of decisions in one simulation.
 pub const STEPS_MAX: usize = 20_000;
@@ -81,7 +81,7 @@ pub enum SimulationEnd {
     LimitReached,
 }
 
-/// The simulation ran out of steps before it reached the event.
+/// The simulation ran out of steps before it reached the time of the event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("too many steps to simulate: choose an earlier time")]
 pub struct TooManySteps;
@@ -89,9 +89,9 @@ pub struct TooManySteps;
 /// Simulates `event` at the time it was accepted, or at `now` if that is later. Assumes that no user acts and that
 /// messages can be sent on `channels`.
 ///
-/// Before the event, time advances only for maintenance windows and for the event's own incident, if that is
-/// already open. All other incidents are frozen. Delays caused by earlier messages are taken from `notify`.
-/// `should_continue` is called before each step.
+/// Until the event, only the timers of maintenance windows and of the event's own incident (if already open) run.
+/// All other incidents are frozen. Delays caused by earlier messages are taken from `notify`. `should_continue` is
+/// called before each step.
 ///
 /// # Errors
 /// Returns [`TooManySteps`] if the simulation stops before it reaches the event, either because it hits the step
@@ -248,7 +248,7 @@ impl<'a> Simulator<'a> {
                 return false;
             }
             self.record_timeline(&facts);
-            // Drop pages about other incidents, and do not simulate events for subscribers.
+            // Ignore pages about other incidents, and events that are published to subscribers.
             let is_relevant = |fact: &&Fact| {
                 !matches!(fact, Fact::UserPaged(page) if page.number.is_none() || page.number != self.number)
                     && !matches!(fact, Fact::EventsPublished { .. })

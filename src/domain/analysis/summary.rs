@@ -95,8 +95,8 @@ pub fn contributions(incident: &Incident) -> Vec<(UserId, Vec<Contribution>)> {
                 found.extend(lead.filter(has_led).map(|user| (user, Contribution::Lead)));
                 continue;
             }
-            // Reopening the incident cancels the responder request, but a user who joined still counts as a
-            // responder.
+            // A user who joined still counts as a responder, even if a reopening later canceled the responder
+            // request.
             LogEntryKind::ResponderReplied { user, reply: ResponderReply::Joined } => {
                 found.push((*user, Contribution::Responder));
                 continue;

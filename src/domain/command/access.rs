@@ -59,10 +59,10 @@ pub struct NewToken {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct ProviderSignIn {
     pub identity: Identity,
-    /// A user who is already signed in by other means and is linking this account.
+    /// The user to link this account to, if they are already signed in by other means.
     pub connects: Option<UserId>,
-    /// The user's profile, if the provider's claim about their email address is trusted. The user is created only
-    /// if their groups grant a role.
+    /// The profile for a new user, or `None` if the provider's claim about the email address is not trusted. A user
+    /// is created only if their groups grant a role.
     pub person: Option<NewUser>,
     /// The role that the user's groups map to, or `None` if it is unknown or no roles are configured.
     pub role: Option<Role>,

@@ -1,5 +1,5 @@
-//! Desired configuration. It refers to objects by name instead of by ID, so that it can be stored in a file and
-//! applied to another installation.
+//! The desired configuration. It refers to objects by name instead of by ID, so that the same configuration file
+//! can be applied to another installation.
 //!
 //! A user is identified by the fingerprint of their email address, and every other object by its name. The desired
 //! state is compared with the current state when the command is decided, so repeating a command changes nothing.
@@ -73,7 +73,8 @@ pub enum Desired {
 /// themselves.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct DesiredUser {
-    /// The key that seals the user's data. This is the existing key, or a newly generated one for a new user.
+    /// The key that seals the user's data. An existing user keeps their key, and a new user gets a newly generated
+    /// one.
     pub key: SealedKey,
     /// Identifies the user.
     pub email: Sealed,
@@ -87,7 +88,8 @@ pub struct DesiredUser {
     pub description: Option<Arc<str>>,
     /// A color name.
     pub color: Option<Arc<str>>,
-    /// Contact methods to add or update, identified by channel and address. Any others are kept.
+    /// Contact methods to add or update, identified by channel and address. Contact methods that are not listed are
+    /// kept.
     pub contact_methods: Option<Vec<NewContactMethod>>,
     /// The user's complete list of notification rules.
     pub notification_rules: Option<Vec<DesiredNotificationRule>>,
@@ -106,7 +108,8 @@ pub struct DesiredNotificationRule {
     pub address: Arc<str>,
 }
 
-/// A team. Ownership is declared on the policies and schedules, not here.
+/// The desired state of a team. The policies and schedules that it owns are not listed here, because they name
+/// their owning teams themselves.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct DesiredTeam {
     /// Identifies the team.
@@ -149,7 +152,7 @@ pub struct DesiredLayer {
     pub end: Option<Timestamp>,
     /// The users, in rotation order.
     pub users: Vec<EmailFingerprint>,
-    /// The start time of any one shift that belongs to the first user.
+    /// The reference point of the rotation: the start time of any of the first user's shifts.
     pub rotation_virtual_start: Timestamp,
     /// The length of one shift.
     pub turn: Duration,
@@ -185,7 +188,7 @@ pub struct DesiredLevel {
     pub channels: Vec<Arc<str>>,
 }
 
-/// Whom a level pages.
+/// Who a level pages.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DesiredTarget {
@@ -204,7 +207,7 @@ pub struct DesiredService {
     pub change: ServiceChange,
     /// Name of the policy.
     pub escalation_policy: Arc<str>,
-    /// Integrations to add or update. Any others are kept.
+    /// Integrations to add or update. Integrations that are not listed are kept.
     pub integrations: Option<Vec<DesiredIntegration>>,
     /// The service's complete list of event rules.
     pub rules: Option<Vec<DesiredRule>>,
@@ -252,8 +255,8 @@ pub struct DesiredRule {
     pub route: Option<Arc<str>>,
 }
 
-/// A maintenance window. It is matched against the windows that have not ended, by its description and by its
-/// position among windows with the same description.
+/// A maintenance window, identified by its description and by its position among windows with the same description.
+/// Windows that have ended are ignored.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct DesiredWindow {
     pub description: Arc<str>,

@@ -9,8 +9,8 @@ use crate::format::{FIRST, FORMAT_7, FORMAT_8, PREVIOUS};
 use crate::on_call::policy::Target;
 use crate::service::IntegrationSetup;
 
-/// Checks that an operation that requires format `needed` may run on data in format `current`. This ensures that
-/// every server that shares the data understands the operation.
+/// Checks that the data's format, `current`, is at least the format that an operation needs. This ensures that all
+/// servers sharing the data understand the operation.
 ///
 /// # Errors
 /// Returns an error if the rolling upgrade to the required format has not been finished.

@@ -90,7 +90,7 @@ pub enum Operation {
         /// At most 1,000 characters.
         message: Arc<str>,
         users: Vec<UserId>,
-        /// The first-level on-call users of these policies are also requested.
+        /// Escalation policies whose first-level on-call users are also asked to help.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         policies: Vec<PolicyId>,
     },
@@ -333,8 +333,8 @@ pub enum Operation {
         /// The provider's ID for the message.
         receipt: Arc<str>,
         reason: Arc<str>,
-        /// Whether the provider was at fault, in which case another provider can retry the same address. Older
-        /// releases ignore this field.
+        /// Whether the provider was at fault. If so, the message can be sent to the same address through another
+        /// provider. Older releases ignore this field.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         resend: bool,
     },
@@ -350,7 +350,7 @@ pub enum Operation {
         /// The fingerprint of the verified address.
         address: Arc<str>,
     },
-    /// Apply this configuration in order, atomically.
+    /// Atomically apply these configuration changes, in order.
     Configure(Vec<Desired>),
     /// Create both overrides atomically.
     SwapShifts {
@@ -378,7 +378,7 @@ pub enum Operation {
     ChooseLastResort {
         user: UserId,
     },
-    /// Give an integration a new routing key. All earlier keys stop working within `overlap`.
+    /// Give an integration a new routing key. Earlier keys keep working for at most `overlap`.
     ReplaceRoutingKey {
         service: ServiceId,
         id: IntegrationId,
@@ -434,7 +434,7 @@ pub enum Operation {
         user: UserId,
         report: Arc<WeeklyReport>,
     },
-    /// Create a sign-in code, and send it to the user if it is a kind of code that gets sent.
+    /// Create a sign-in code. Depending on `kind`, the code is also sent to the user.
     IssueCode {
         user: UserId,
         nonce: u64,
@@ -477,7 +477,8 @@ pub enum Operation {
     UnlinkIdentity {
         user: UserId,
     },
-    /// Create an override without notifying its user, who already knows about it from another system.
+    /// Create an override that was imported from another system. Its user already knows about it and is not
+    /// notified.
     ImportOverride {
         schedule: ScheduleId,
         new: NewOverride,
@@ -487,8 +488,8 @@ pub enum Operation {
     /// Remove dependencies between services. Those that do not exist are ignored.
     RemoveDependencies(Vec<Dependency>),
     ChangeTags(Box<TagChange>),
-    /// Open an incident to page someone. Unlike with `CreateIncident`, if the assignees do not acknowledge, they
-    /// are paged again, and then the escalation policy takes over and the requester is notified.
+    /// Open an incident to page someone. Unlike `CreateIncident`, this pages the assignees again if they do not
+    /// acknowledge. After that, the escalation policy takes over and the requester is notified.
     SendPage(Box<NewIncident>),
     /// Send a status update that has been added to an archived incident.
     SendLateUpdate {
@@ -498,7 +499,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// Returns this operation's user-written text fields that are shown to anyone who views the incident.
+    /// Returns the user-written text fields of this operation that are visible to anyone who views the incident.
     pub fn texts_mut(&mut self) -> Vec<&mut Arc<str>> {
         match self {
             Self::AddNote { content, .. } | Self::EditNote { content, .. } => vec![content],

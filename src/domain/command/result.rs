@@ -68,7 +68,7 @@ pub enum Rejection {
     /// The command requires an acting user, but does not identify one.
     #[error("{reason}")]
     NoRequester {
-        /// A message that names the action that requires a user, and explains how to specify the user.
+        /// An error message that says which action requires a user and how to specify one.
         reason: Arc<str>,
     },
     /// There is nothing to undo, or the last action cannot be undone.

@@ -42,7 +42,7 @@ pub struct ServiceChange {
     /// `Some(None)` removes the support hours.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub support_hours: Option<Option<SupportHours>>,
-    /// At most one action for the start of support hours, and one for the end.
+    /// The scheduled actions: at most one for the start of support hours, and one for the end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scheduled_actions: Option<Vec<ScheduledAction>>,
     /// `Some(None)` disables alert grouping.

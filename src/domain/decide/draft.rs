@@ -25,14 +25,14 @@ pub(crate) struct Draft {
     pub(super) state: State,
     pub(super) budget: Budget,
     facts: Vec<Fact>,
-    /// The incidents to page for at the end of the batch if they are still triggered, each with the purpose of the
-    /// page.
+    /// The incidents that need a page at the end of the batch, each with the page's purpose. An incident that is no
+    /// longer triggered by then is skipped.
     pending_pages: BTreeMap<IncidentNumber, Purpose>,
-    /// Repeated triggers of open alerts that have not been emitted as facts yet.
+    /// Repeated triggers of open alerts. These have not been emitted as facts yet.
     repeats: BTreeMap<(IncidentNumber, u32), Repeats>,
-    /// Drop and failure counts of event rules that have not been emitted as facts yet.
+    /// Drop and failure counts per event rule. These have not been emitted as facts yet.
     rule_counts: BTreeMap<RuleRef, RuleCount>,
-    /// Events that had no effect, and whose records have not been emitted as facts yet.
+    /// Records of events that had no effect. These have not been emitted as facts yet.
     unapplied: BTreeMap<ListKey, Vec<Unapplied>>,
 }
 
@@ -169,8 +169,8 @@ impl Draft {
         address: EventAddress,
     ) {
         let existing = self.incident(number).and_then(|incident| incident.alerts.get(alert as usize));
-        // A trigger may be read late if its intake journal was unavailable. It must not replace a more recent
-        // trigger as the latest one.
+        // A trigger may be read late if its intake journal was unavailable. Such a trigger must not replace a more
+        // recent one as the alert's latest trigger.
         let (last_at, latest) = existing.map_or((at, address), |alert| (alert.latest_at, alert.latest));
         let fresh = Repeats { count: 0, first_at: at, last_at, latest };
         let repeats = self.repeats.entry((number, alert)).or_insert(fresh);

@@ -41,7 +41,7 @@ pub enum Input {
         number: IncidentNumber,
         revision: u32,
     },
-    /// An input that cannot be processed. It is quarantined in its journal.
+    /// An input that cannot be processed. It stays in its journal and is marked as quarantined.
     Poison(Poison),
     /// The store was restored from a backup.
     Restored,
@@ -62,8 +62,8 @@ pub struct Poison {
     pub reason: Arc<str>,
     /// Set if the event is a trigger, or may be one.
     pub trigger: Option<FailedTrigger>,
-    /// Whether to page the last resort, because quarantining this input and paging the service's on-call user also
-    /// failed.
+    /// Whether to page the last resort. This is set after an attempt to quarantine the input and page the service's
+    /// on-call user has itself failed.
     pub needs_last_resort: bool,
 }
 

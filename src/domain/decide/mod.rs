@@ -72,8 +72,8 @@ pub fn preview_schedule(
     let mut draft = Draft::new(state, now);
     let before = draft.savepoint();
     let schedule = schedule::preview(&mut draft, id, change)?;
-    // `schedule::preview` removed the other schedules from the draft. Restore them, because the choice of stand-ins
-    // depends on them.
+    // `schedule::preview` removed the other schedules from the draft. Restore them, because they affect which
+    // stand-ins are chosen.
     draft.roll_back(before.clone());
     draft.emit(Fact::ScheduleUpdated(Box::new(schedule.clone())));
     history::keep_past(&mut draft, &before);

@@ -12,16 +12,16 @@ use crate::fact::Fact;
 use crate::id::IncidentNumber;
 use crate::incident::{ResolveReason, Timer};
 
-/// Maximum number of incident timers that fire in one decision. The pages they cause are planned later, and do not
-/// count toward the timers' budget.
+/// Maximum number of incident timers that fire in one decision. This limit is needed because the resulting pages
+/// are planned later and do not count toward the timers' budget.
 pub const TIMERS_MAX: usize = 256;
 
-/// A timer that fires later than this indicates that the server was down or that the clock jumped.
+/// If a timer is overdue by more than this, the server must have been down or the clock must have jumped.
 const LATE_AFTER: Duration = Duration::from_secs(60);
 
 pub(super) fn decide(draft: &mut Draft) {
-    // Windows go first, because moving a maintenance window to its next occurrence can make timers due for the
-    // incidents that it held.
+    // Process maintenance windows first. When a window moves to its next occurrence, the timers of the incidents
+    // that it held can become due.
     super::services::maintenance::process_due_windows(draft);
     heartbeat_pings::process_due(draft);
     let now = draft.now;
@@ -53,15 +53,16 @@ fn fire(draft: &mut Draft, number: IncidentNumber, timer: Timer) {
 
 /// Resolves an incident whose auto-resolve timeout has passed.
 ///
-/// If the escalation had to be retried because it reached no one, the timeout counts from the retry that reached
-/// someone. Otherwise the incident could be resolved before anyone had been notified.
+/// If the escalation reached no one and had to be retried, the timeout counts from the retry that reached someone.
+/// Without this rule, the incident could be resolved before anyone had been notified.
 fn auto_resolve(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number) else { return };
     let service = draft.state.services.get(&incident.service);
     // If the service has no timeout, either the timer was set when the incident was suppressed, or the setting has
     // since been removed.
     let timeout = service.and_then(|service| service.auto_resolve_timeout).unwrap_or(hold::SUPPRESSED_FOR);
-    // After downtime or a clock jump, the escalation has not had time to run, and resolving would cancel its pages.
+    // A late timer restarts the timeout. After downtime or a clock jump, the escalation has not had time to run,
+    // and resolving the incident would cancel its pages.
     let is_late = incident.hold.is_none()
         && incident.auto_resolve_at.is_some_and(|at| draft.now.since(at) > LATE_AFTER);
     let starts_over = is_late || incident.has_reached_nobody();

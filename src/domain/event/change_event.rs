@@ -32,7 +32,7 @@ pub struct ChangeReport {
 /// A change event as the incidents stage receives it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct IncomingChange {
-    /// The change event's ID, which stays the same across retries if the source supplies one.
+    /// The change event's ID. If the source supplies an idempotency key, the ID stays the same across retries.
     pub id: Uuid,
     pub routing_key: RoutingKey,
     pub accepted_at: Timestamp,

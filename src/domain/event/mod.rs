@@ -88,7 +88,7 @@ impl Severity {
     }
 }
 
-/// Identifies the alert that an event belongs to. It has at most 255 characters and is unique within an
+/// Identifies the alert that an event belongs to. A key has at most 255 characters and is unique within an
 /// integration.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -158,7 +158,7 @@ pub struct Event {
 }
 
 /// The part of an event that is kept in the state. Each field is truncated to its own limit by
-/// [`EventExcerpt::truncate`]. The rest of the event is read from its address when needed.
+/// [`EventExcerpt::truncate`]. The rest of the event is read from the intake journal when needed.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct EventExcerpt {
     /// A one-line description, which becomes the incident's title.
@@ -176,14 +176,14 @@ pub struct EventExcerpt {
     pub class: Option<Arc<str>>,
 }
 
-/// Maximum length of a summary, which matches PagerDuty's limit.
+/// Maximum length of a summary, in characters. This matches PagerDuty's limit.
 pub const SUMMARY_CHARS_MAX: usize = 1024;
 pub(crate) const SOURCE_CHARS_MAX: usize = 512;
-/// Maximum length of `component`, `group` and `class`.
+/// Maximum length of `component`, `group` and `class`, in characters.
 pub const NAME_CHARS_MAX: usize = 255;
 
 impl EventExcerpt {
-    /// Maximum combined size of all text fields, at up to four bytes per character.
+    /// Maximum combined size of all text fields in bytes, allowing four bytes per character.
     pub const BYTES_MAX: usize = 4 * (SUMMARY_CHARS_MAX + SOURCE_CHARS_MAX + 3 * NAME_CHARS_MAX);
 
     /// Truncates each field that is too long, ending it with `…`.

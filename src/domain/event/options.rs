@@ -1,4 +1,4 @@
-//! Event options: extra instructions from some alert sources that cannot be expressed in Events API v2.
+//! Event options, which let some alert sources request behavior that Events API v2 cannot express.
 //!
 //! The intake stores the options next to the event rather than in its body. A client that sends plain events
 //! therefore cannot set options, and events with options stay in order with plain events.
@@ -15,7 +15,8 @@ use crate::id::{AlertPosition, IntegrationId, PolicyId, PriorityId, ServiceId, U
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct EventOptions {
-    /// The ID under which the request's result is stored, and the name of the requested action.
+    /// Set if the result of this event should be stored as a `RequestResult`. Holds the ID to store it under, and
+    /// the name of the requested action.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<(Uuid, Arc<str>)>,
     /// The alert to act on, instead of the one with the event's dedup key.
@@ -30,8 +31,8 @@ pub struct EventOptions {
     /// The responders to page for a new incident, overriding the service's escalation policy.
     #[serde(default, skip_serializing_if = "is_default")]
     pub responders: Responders,
-    /// The services whose rules apply to the event in place of the rules of the integration's own service.
-    /// `responders` are paged in addition to these services. Requires format 6 or later.
+    /// The services that the event is routed to. Their rules apply instead of those of the integration's own
+    /// service, and any `responders` are paged as well. Requires format 6 or later.
     #[serde(default, skip_serializing_if = "is_default")]
     pub services: Vec<ServiceId>,
     /// Notes to add to the incident, unless it already has identical ones.
@@ -48,8 +49,8 @@ pub struct EventOptions {
     /// Whether this resolve was only inferred from another event. Such a resolve usually has no matching alert.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_implied: bool,
-    /// Set if the payload should be recorded but otherwise ignored. In that case the event itself is a resolve that
-    /// matches no alert, so it has no effect on an older release that does not know this field.
+    /// Set if the payload should be recorded but otherwise ignored. The event itself is then a resolve that matches
+    /// no alert, so an older release that does not know this field also ignores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ignored: Option<Ignored>,
 }
@@ -84,7 +85,7 @@ pub enum AlertUpdate {
     Details,
 }
 
-/// The outcome of a request.
+/// The stored result of an event whose options include a `request`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct RequestResult {
     pub id: Uuid,

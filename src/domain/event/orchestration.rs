@@ -24,8 +24,8 @@ pub const START: &str = "start";
 /// Maximum number of rules across all sets.
 pub const RULES_MAX: usize = 200;
 const SETS_MAX: usize = 50;
-/// Maximum size of an orchestration as JSON. The limit is needed because the whole orchestration is stored in a
-/// single fact.
+/// Maximum size of an orchestration, in bytes of JSON. The limit is needed because the whole orchestration is
+/// stored in a single fact.
 const BYTES_MAX: usize = 128 << 10;
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
@@ -98,7 +98,8 @@ impl Orchestration {
         self.sets.iter().find(|candidate| &*candidate.id == set).map_or(&[], |set| &set.rules)
     }
 
-    /// Passes rules to `apply` in the order of evaluation. `apply` executes a rule's actions if it matches.
+    /// Passes rules to `apply` in the order of evaluation. `apply` evaluates each rule, and executes its actions if
+    /// the rule matches.
     pub(crate) fn run(&self, mut apply: impl FnMut(&Rule) -> Match) {
         let mut set = START;
         // Routes have no cycles, so no set is entered twice.
@@ -175,7 +176,7 @@ fn check_actions(path: &str, actions: &Actions, errors: &mut Errors) {
         errors.duration(&format!("{path}.actions.suspend"), pause, Duration::from_secs(1), PAUSE_MAX);
     }
     let Some(note) = &actions.note else { return };
-    // PagerDuty's placeholders have different names from those in event rules.
+    // Reject placeholders, because PagerDuty's have different names from those in event rules.
     if note.source().contains("{{") {
         errors.add(format!("{path}.actions.annotate: placeholders in notes are not supported"));
     } else if let Some(invalid) = note.error() {

@@ -161,7 +161,7 @@ pub struct AmendedFields {
     pub class: Option<Arc<str>>,
 }
 
-/// Counters for a rule's effects that are not visible on any incident.
+/// Counts the effects of a rule that do not appear on any incident.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RuleCount {
@@ -172,7 +172,7 @@ pub struct RuleCount {
     /// The latest error.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<Arc<str>>,
-    /// When the latest event was counted.
+    /// When an event was last counted.
     pub last_at: Timestamp,
     /// The latest event that was counted.
     #[serde(skip_serializing_if = "Option::is_none")]

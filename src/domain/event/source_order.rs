@@ -1,5 +1,5 @@
-//! Orders an alert's events according to the alert source. Events can arrive out of order because of retries,
-//! multiple instances of the source, or slow jobs.
+//! Puts an alert's events in the order that the alert source gives them. Events can arrive out of order because of
+//! retries, multiple instances of the source, or slow jobs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -67,8 +67,8 @@ impl SourceOrder {
         }
     }
 
-    /// Returns how long after this resolve a trigger with an older position is still treated as a late delivery.
-    /// Once that time has passed, such a trigger pages.
+    /// Returns how long this resolve is trusted. During that time, a trigger with an older position is treated as a
+    /// late delivery. Afterward, such a trigger pages.
     fn trusted_for(self) -> Duration {
         Duration::from_secs(match self {
             // Two instances of an alert source may disagree on when a recurring problem started.
@@ -89,8 +89,8 @@ pub struct Mark {
     pub order: SourceOrder,
     pub resolves: bool,
     pub accepted_at: Timestamp,
-    /// For a trigger that resumes a resolved period, the end time that the resolve reported. Requires format 8 or
-    /// later.
+    /// If this is a trigger that resumes a resolved period, the end time that the earlier resolve reported.
+    /// Requires storage format 8 or later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resumed_after: Option<Timestamp>,
 }
@@ -130,7 +130,7 @@ impl Mark {
         end.filter(|_| !self.resolves && latest.resolves && self.may_resume(latest))
     }
 
-    /// Whether the alert has fired again since the end time in `resolve`, which makes `resolve` a duplicate.
+    /// Whether the alert has fired again since the end time in `resolve`. If it has, `resolve` is a duplicate.
     fn has_resumed_after(&self, resolve: SourceOrder) -> bool {
         let SourceOrder::Period { end: Some(end), .. } = resolve else { return false };
         self.resumed_after.is_some_and(|resumed_after| end <= resumed_after)
@@ -184,8 +184,8 @@ impl Marks {
     }
 }
 
-/// Maximum clock skew between processes. Events that two processes accepted within this time of each other have no
-/// defined order.
+/// Maximum clock skew between processes. If two processes accept events within this interval of each other, the
+/// order of those events is undefined.
 pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(2);
 
 #[cfg(test)]

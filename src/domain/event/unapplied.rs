@@ -1,4 +1,4 @@
-//! Records of events that were accepted but had no effect on any alert, along with the reason.
+//! Records the events that were accepted but had no effect on any alert, and why they had none.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,8 +13,8 @@ use crate::event::rule::RuleRef;
 use crate::event::{DedupKey, EventAction, EventAddress};
 use crate::id::IntegrationId;
 
-/// Maximum number of records per integration and reason kind. Each kind has its own limit, so that routine events
-/// do not evict rare ones.
+/// Maximum number of records for each integration and kind of reason. Each kind has its own limit, so routine
+/// events cannot evict rare ones.
 pub(crate) const UNAPPLIED_MAX: usize = 200;
 const UNAPPLIED_KEPT_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 pub const SUMMARY_CHARS_MAX: usize = 200;
@@ -30,8 +30,8 @@ pub struct Unapplied {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<Arc<str>>,
     pub reason: Reason,
-    /// Number of later events in the same batch that had the same reason kind. Those events are counted but not
-    /// recorded individually.
+    /// Number of later events in the same batch that had no effect for the same kind of reason. Those events are
+    /// counted but not recorded individually.
     #[serde(default, skip_serializing_if = "is_default")]
     pub more: u64,
 }

@@ -13,7 +13,7 @@ use crate::incident::action::{ActionKind, LastAction, OverrideChange, UndoState}
 use crate::incident::{LogEntryKind, PageState, Status};
 use crate::state::State;
 
-/// Saves the state of these incidents before the action, so that it can be undone.
+/// Saves the current state of these incidents so that the action can be undone later.
 pub(super) fn begin(
     state: &mut State,
     by: UserId,

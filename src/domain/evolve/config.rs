@@ -73,7 +73,7 @@ pub(super) fn remove_team(state: &mut State, id: TeamId) {
     remove_from_tags(state, id.object_id());
 }
 
-/// Removes an object of a kind that has no dedicated fact types.
+/// Removes an object whose kind has no dedicated fact type.
 pub(super) fn remove_object(state: &mut State, kind: Kind, id: ObjectId) {
     state.forward_queues.remove(&id);
     if let Some(remove) = state.table(kind).map(|table| table.remover()) {
@@ -207,7 +207,7 @@ pub(crate) fn restore_history(state: &mut State, record: HistoryRecord) {
     rebuild_absences(state, &user.into_iter().collect());
 }
 
-/// Rebuilds the absences of these users from their history and all calendars.
+/// Rebuilds each user's absences from the user's time-off history and from the calendars that include the user.
 fn rebuild_absences(state: &mut State, users: &BTreeSet<UserId>) {
     for user in users {
         let calendars = state.calendars.referrers(*user);

@@ -114,8 +114,8 @@ fn paged_levels(
     };
     let escalation = &incident.escalation;
     let continues = match reason {
-        // These reasons normally advance to a later level, but they re-enter an earlier one when the only remaining
-        // users are on time off.
+        // In these cases, the escalation normally advances to a later level. However, it re-enters an earlier level
+        // when the only remaining users are on time off.
         EscalateReason::Timeout | EscalateReason::NobodyReached => level > state.escalation_level(incident),
         EscalateReason::Unacknowledged | EscalateReason::ShiftEnded => true,
         EscalateReason::Opened

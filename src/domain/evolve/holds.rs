@@ -1,4 +1,4 @@
-//! Alert grouping and holds, including how long a maintenance window holds an incident.
+//! Applies facts about alert grouping and holds, and updates holds when a maintenance window changes.
 
 use std::sync::Arc;
 
@@ -45,16 +45,16 @@ pub(super) fn set_group(state: &mut State, number: IncidentNumber, keys: &[Arc<s
     });
 }
 
-/// Assigns a group key to an incident, so that alerts with that key join it. The key is removed from the incident
-/// that previously had it.
+/// Assigns a group key to an incident, so that alerts with that key join the incident. If another incident had the
+/// key, the key is removed from that incident.
 fn assign_group_key(state: &mut State, service: ServiceId, key: &Arc<str>, number: IncidentNumber) {
     let before = state.groups.insert((service, key.clone()), number);
     let Some(before) = before.filter(|before| *before != number) else { return };
     change_group_keys(state, before, |keys| keys.retain(|known| known != key));
 }
 
-/// Changes an incident's group keys. The keys are not part of the incident's content, so its revision is not
-/// incremented.
+/// Changes an incident's group keys. This does not increment the incident's revision, because the keys are not part
+/// of its content.
 fn change_group_keys(state: &mut State, number: IncidentNumber, f: impl FnOnce(&mut Vec<Arc<str>>)) {
     let Some(incident) = state.incidents.get_mut(&number) else { return };
     let incident = Arc::make_mut(incident);
@@ -78,8 +78,8 @@ pub(super) fn merge_groups(state: &mut State, from: IncidentNumber, to: Incident
     }
 }
 
-/// Restores a reopened incident's group keys. A key is restored only if it is unused or is held by the incident
-/// that the reopened one was merged into.
+/// Restores a reopened incident's group keys. A key is restored only if no other incident has it, or if it moved to
+/// the target of the merge that closed this incident.
 pub(super) fn restore_group(state: &mut State, number: IncidentNumber, closed: &Incident) {
     let into = match closed.status {
         Status::Resolved { reason: ResolveReason::Merged { into }, .. } => Some(into),

@@ -33,8 +33,8 @@ pub(super) fn open(state: &mut State, opened: &IncidentOpened) {
     index_keys::insert_incident(state, Arc::new(incident));
 }
 
-/// Resolves one alert. If `event` is set, the resolve event is also remembered, in case an earlier trigger has not
-/// been processed yet.
+/// Resolves one alert. If `event` is set, the resolve event is also remembered, because an earlier trigger may
+/// still be waiting to be processed.
 pub(super) fn resolve_alert(
     state: &mut State,
     number: IncidentNumber,
@@ -186,7 +186,8 @@ pub(super) fn set_status(incident: &mut Incident, status: Status, by: Agent, at:
     incident.status_changed_by = by;
 }
 
-/// Removes the incident's keys from the open indexes, so that later triggers open a new incident.
+/// Removes the incident's keys from the indexes of open alerts and incidents, so that later triggers open a new
+/// incident.
 fn remove_open_keys(state: &mut State, number: IncidentNumber) {
     let Some(incident) = state.incidents.get(&number).filter(|incident| incident.is_open()) else { return };
     for alert in incident.alerts.iter().filter(|alert| alert.is_open()) {
@@ -203,7 +204,8 @@ fn remove_open_keys(state: &mut State, number: IncidentNumber) {
     }
 }
 
-/// Assigns the incident to `users`. If `users` is empty, as it is for an empty level, the assignment is unchanged.
+/// Assigns the incident to `users`. If `users` is empty, for example because no one is on call at a level, the
+/// assignment is unchanged.
 pub(super) fn assign(incident: &mut Incident, users: &[UserId], at: Timestamp) {
     if !users.is_empty() {
         incident.assignments = users.iter().map(|user| Assignment { user: *user, at }).collect();

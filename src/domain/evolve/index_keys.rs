@@ -101,7 +101,7 @@ pub(crate) fn insert_incident(state: &mut State, incident: Arc<Incident>) {
     state.incidents.insert(number, incident);
 }
 
-/// Changes an incident and updates its timers and counts; `at` is the time of the change.
+/// Changes an incident and updates the timer and count indexes. `at` is the time of the change.
 pub(super) fn change(
     state: &mut State,
     number: IncidentNumber,

@@ -1,8 +1,8 @@
 //! Replays journals that were written in formats 1 to 5, and migrates the resulting state.
 //!
 //! Some facts had a different effect in those formats. Replay must reproduce the old effect exactly, because
-//! servers compare their state digests with snapshots written by older releases. This release only reads these
-//! formats, and never decides new facts in them.
+//! servers compare their state digests with snapshots written by older releases. This release can read these
+//! formats, but it never writes new facts in them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ pub(crate) fn before_incidents_fact(state: &mut State, fact: &Fact) {
     }
 }
 
-/// Rebuilds the sent messages from incident timelines, the only place where older formats recorded them.
+/// Rebuilds the sent messages from incident timelines. Older formats did not record the messages anywhere else.
 fn conversations_from_timelines(state: &State) -> Conversations {
     let mut found: BTreeMap<_, Vec<IncidentNumber>> = BTreeMap::new();
     for incident in state.incidents.values() {

@@ -76,7 +76,8 @@ pub(super) fn return_alerts(
         record_actor(incident, by, at);
         if let Some(index) = incident.merged.iter().rposition(|source| source.from == to) {
             let source = incident.merged.remove(index);
-            // Responders who have replied since the merge chose to work on this incident, so they stay.
+            // Remove the responders that the merge added. Keep those who have replied since the merge, because they
+            // chose to work on this incident.
             incident.responders.retain(|responder| !source.responders.contains(responder));
         }
         write(incident, at, by, LogEntryKind::MergeTakenBack { number: to });

@@ -15,7 +15,7 @@ use crate::state::State;
 /// Maximum number of past maintenance windows that are kept.
 pub const PAST_WINDOWS_KEPT: usize = 500;
 
-/// Replaces a list of rules and drops the counts of removed rules.
+/// Replaces a list of rules and discards the counters of the rules that were removed.
 pub(super) fn set_rules(state: &mut State, scope: RuleScope, rules: &[Rule]) {
     if rules.is_empty() {
         state.rules.remove(&scope);

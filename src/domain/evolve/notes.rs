@@ -1,4 +1,4 @@
-//! Notes, links and ratings, which exist only in the timeline.
+//! Applies facts about notes, links and ratings. These are stored only in the incident's timeline.
 
 use std::sync::Arc;
 

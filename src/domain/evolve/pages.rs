@@ -1,4 +1,4 @@
-//! Records pages, their outcomes and user replies on an incident.
+//! Updates an incident with its pages, their outcomes, and the replies from users.
 
 use std::sync::Arc;
 

@@ -24,13 +24,13 @@ pub const COMMAND_RESULTS_MAX: usize = 20_000;
 /// period is long because a server may replay a trigger from its outage buffer hours after another server stored
 /// the resolve.
 pub const CLOSES_KEPT_FOR: Duration = Duration::from_secs(24 * 60 * 60);
-/// A close that is older than this only applies to triggers replayed from an outage buffer. This limits the number
-/// of triggers that can be wrongly closed when a server's clock is behind. Format 6 does not keep closes beyond
-/// this age.
+/// How long a close applies to any trigger. An older close applies only to triggers that are replayed from an
+/// outage buffer. This limits how many triggers can be closed by mistake when a server's clock is behind. Format 6
+/// does not keep closes beyond this age.
 pub const CLOSES_RECENT_FOR: Duration = Duration::from_secs(5 * 60);
 /// Maximum number of closes that are kept.
 pub const CLOSES_MAX: usize = 10_000;
-/// Maximum number of quarantined inputs that are listed. The inputs themselves remain in their journals.
+/// Maximum length of the list of quarantined inputs. The inputs themselves remain in their journals.
 pub const QUARANTINE_MAX: usize = 1_000;
 
 /// How long a source-supplied event ID is kept for deduplication. Sources retry for up to a day, and the extra time
@@ -43,8 +43,8 @@ pub const SEEN_EVENTS_MAX: usize = 100_000;
 /// so results are not needed for long.
 const REQUEST_RESULTS_MAX: usize = 20_000;
 
-/// Removes and returns the entries older than `since`, as well as the oldest entries if the list is longer than
-/// `max`.
+/// Removes and returns the entries that are older than `since`. If the list is still longer than `max`, also
+/// removes and returns its oldest entries.
 fn expire<T: Clone>(list: &mut Vector<T>, max: usize, since: Timestamp, at: fn(&T) -> Timestamp) -> Vec<T> {
     let mut expired = Vec::new();
     while list.len() > max || list.front().is_some_and(|oldest| at(oldest) < since) {

@@ -83,22 +83,22 @@ pub enum Record {
     Token(Arc<Token>),
     /// An incident that is not archived.
     Incident(Arc<Incident>),
-    /// A user's last action, kept so that it can be undone.
+    /// A user's last action. It is kept so that the user can undo it.
     Action(Arc<LastAction>),
     /// A recent acknowledge or resolve.
     Close(RememberedClose),
-    /// An accepted event that has a source-supplied ID. Written oldest first.
+    /// An accepted event that has a source-supplied ID. These records are written oldest first.
     Taken {
         /// The ID that the alert source gave the event. It is the same for every retry.
         sent_as: Uuid,
         at: Timestamp,
     },
-    /// The result of a command. Written oldest first.
+    /// The result of a command. These records are written oldest first.
     Judged {
         judged: CommandRecord,
         verdict: CommandResult,
     },
-    /// A quarantined input. Written oldest first.
+    /// A quarantined input. These records are written oldest first.
     Quarantined(Quarantined),
     /// A list of event rules.
     Rules {
@@ -116,29 +116,29 @@ pub enum Record {
     /// An object of a kind that has no dedicated record type.
     Object(Box<StoredObject>),
     ShiftWatch(ScheduleId, Arc<ShiftWatch>),
-    /// A configuration change in the audit log. Written oldest first.
+    /// A configuration change in the audit log. These records are written oldest first.
     Audited(Arc<Change>),
     ChangeEvent(Arc<ChangeEvent>),
     RequestResult(Arc<RequestResult>),
     ForwardQueue(ObjectId, QueueStatus),
     /// An event in a forwarding queue, with its sequence number.
     ForwardEvent(ObjectId, u64, Arc<QueuedEvent>),
-    /// A message that was sent to a user. Written oldest first.
+    /// A message that was sent to a user. These records are written oldest first.
     Message(UserId, Arc<SentMessage>),
-    /// A decided reply. Written oldest first.
+    /// A reply that has been decided. These records are written oldest first.
     Answer(Arc<DecidedReply>),
     /// The sequence number of the latest message note.
     MessageNotes(u64),
     /// A provider's name and its polling state.
     Poll(Arc<str>, Poll),
     OrderMark(Arc<Mark>),
-    /// An event that was not applied. Written oldest first.
+    /// An event that was not applied. These records are written oldest first.
     Unapplied(Arc<Unapplied>),
     /// The time span that the ledger covers.
     Ledger(Span),
     /// The number of events accepted in one hour.
     Accepted(Timestamp, u64),
-    /// A disruption. Written oldest first.
+    /// A disruption. These records are written oldest first.
     #[serde(rename = "Lapse")]
     Disruption(Disruption),
     TokenUsed(TokenId, Timestamp),
@@ -150,7 +150,7 @@ pub enum Record {
     LateUpdate(u64, Arc<LateUpdate>),
     /// An entry in the history of past object versions. Since format 7.
     History(HistoryRecord),
-    /// The pacing of retries for a policy's unreached incidents. Since format 8.
+    /// The retry pacing for a policy's unreached incidents. Since format 8.
     RetryPace(PolicyId, RetryPace),
     /// The timer corrections that are still pending after the clock was set back. Since format 8.
     ClockCorrection(ClockCorrection),
@@ -159,18 +159,19 @@ pub enum Record {
 /// Totals since the installation was set up.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Counters {
-    /// Configuration objects.
+    /// Number of configuration objects created.
     pub objects: u64,
-    /// Incidents.
+    /// Number of incidents opened.
     pub opened: u64,
-    /// Pages in the current epoch.
+    /// Number of pages in the current epoch.
     pub pages: u64,
-    /// Quarantined inputs.
+    /// Number of inputs quarantined.
     pub quarantined: u64,
-    /// Dropped events.
+    /// Number of events dropped.
     #[serde(default, skip_serializing_if = "is_default")]
     pub dropped: u64,
-    /// The start of the period during which `pd` is known to have been able to receive heartbeat pings.
+    /// When `pd` last became able to receive heartbeat pings. This is the last process start or the end of the last
+    /// detected outage.
     #[serde(default, skip_serializing_if = "is_epoch")]
     pub up_since: Timestamp,
 }

@@ -9,9 +9,9 @@ use crate::incident::{EscalateReason, Incident, LogEntry, LogEntryKind};
 pub const TIMELINE_MAX: usize = 1_000;
 /// Number of earliest entries that are always kept.
 const EARLIEST_KEPT: usize = 100;
-/// Number of most recent entries that are kept when the timeline is truncated. The value leaves enough headroom
-/// that the timeline is not truncated again on every new entry, even if it holds the maximum number of notes, links
-/// and status updates.
+/// Number of most recent entries that are kept when the timeline is truncated. The value leaves enough headroom to
+/// avoid another truncation on every new entry, even if the timeline holds the maximum number of notes, links and
+/// status updates.
 const LATEST_KEPT: usize = 450;
 
 /// Appends an entry, and truncates the timeline if it has become too long.
@@ -50,8 +50,8 @@ pub(super) fn record_repeats(
 ) {
     let Some(events) = incident.alerts.get(alert as usize) else { return };
     let integration = events.integration;
-    // An alert has no `Repeated` entry until its second event. That is the most common case, so skip the search for
-    // it.
+    // An alert has no `Repeated` entry until its second event. A first repeat is the most common case, so avoid
+    // searching the timeline for an entry that cannot exist.
     let has_repeated_before = events.events > 1 + repeats;
     let entry = has_repeated_before
         .then(|| incident.timeline.iter_mut().rev().find_map(|entry| repeat_entry(entry, alert)))
@@ -102,7 +102,8 @@ pub(super) fn omit_last_retry(incident: &mut Incident) {
     }
 }
 
-/// Counts an entry in an `Omitted` placeholder instead of keeping it, so that later entries keep their indexes.
+/// Appends an `Omitted` placeholder in place of `entry`, or extends the previous placeholder. Placeholders count
+/// the entries they replace, so later entries keep their indexes.
 fn push_omitted(timeline: &mut Vec<LogEntry>, entry: LogEntry) {
     let omitted = entry.what.index_count();
     match timeline.last_mut().map(|last| &mut last.what) {

@@ -103,7 +103,7 @@ pub enum Fact {
         /// The time of the revocation, in whole seconds. It is always later than the previous revocation.
         at: Timestamp,
     },
-    /// A process opened an intake, and the stage starts reading it.
+    /// A process opened an intake. The stage reads that intake from now on.
     DoorOpened {
         #[serde(rename = "door")]
         intake: Uuid,
@@ -183,8 +183,8 @@ pub enum Fact {
     PolicyDeleted {
         id: PolicyId,
     },
-    /// The current versions of some objects were saved to the history. Precedes the facts that change those
-    /// objects. Since format 7.
+    /// The current versions of some objects were saved to the history. This fact precedes the facts that change
+    /// those objects. Since format 7.
     VersionsKept(Box<NewVersions>),
     /// A schedule was created. Overrides follow in separate facts.
     ScheduleCreated(Box<Schedule>),
@@ -209,8 +209,8 @@ pub enum Fact {
         entry: Override,
         /// Index among the schedule's overrides. Where two overrides overlap, the later one wins.
         place: u32,
-        /// Whether the override was given a new ID. This happens when the portion that has already elapsed keeps
-        /// the old ID.
+        /// Whether the restored override was given a new ID. It gets a new ID if the part of the override that has
+        /// already elapsed is kept under the old ID.
         fresh: bool,
     },
     /// A round-robin level moved on to its next target.
@@ -275,8 +275,8 @@ pub enum Fact {
         count: u64,
         /// When the first of these triggers was accepted.
         first_at: Timestamp,
-        /// When the alert's latest trigger was accepted. This may refer to a trigger that was recorded earlier, if
-        /// all of the new triggers were read out of order.
+        /// When the alert's latest trigger was accepted. If all of the new triggers were read out of order, the
+        /// latest trigger is one that an earlier fact recorded.
         last_at: Timestamp,
         /// Where the alert's latest trigger is stored.
         latest: EventAddress,
@@ -303,7 +303,8 @@ pub enum Fact {
         alert: u32,
         by: Agent,
         at: Timestamp,
-        /// The resolve event, if it must be remembered in case an earlier trigger is read later.
+        /// The resolve event. It is set only if the event must be remembered in case an earlier trigger is read
+        /// later.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         event: Option<Close>,
     },
@@ -388,8 +389,8 @@ pub enum Fact {
         by: Agent,
         at: Timestamp,
     },
-    /// Undoing a merge moved the alerts back to their original incident, in their current state. `IncidentRestored`
-    /// follows.
+    /// A merge was undone, and the alerts moved back to their original incident. The alerts keep their current
+    /// state. `IncidentRestored` follows.
     AlertsReturned {
         from: IncidentNumber,
         to: IncidentNumber,
@@ -461,7 +462,7 @@ pub enum Fact {
         /// Number of additional users who receive the update through a standing subscription.
         #[serde(default, skip_serializing_if = "is_default")]
         standing: u32,
-        /// Since format 7.
+        /// The recipients of the update. Since format 7.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         recipients: Option<Arc<UpdateRecipients>>,
         at: Timestamp,
@@ -478,14 +479,14 @@ pub enum Fact {
         lead: Option<UserId>,
         at: Timestamp,
     },
-    /// A merge carried over the source incident's responders. Its subscribers, priority, lead and bridge follow in
-    /// separate facts. Since format 7.
+    /// A merge carried over the source incident's responders. The source's subscribers, priority, lead and
+    /// conference bridge follow in separate facts. Since format 7.
     MergeCarriedOver {
         number: IncidentNumber,
         source: Arc<MergedSource>,
         at: Timestamp,
     },
-    /// The incident was opened in order to page someone. Since format 7.
+    /// The incident was opened by a manual page. Since format 7.
     ManualPageOpened {
         number: IncidentNumber,
         at: Timestamp,
@@ -537,7 +538,7 @@ pub enum Fact {
     RetriesAdvanced {
         at: Timestamp,
     },
-    /// A retry started, extended or ended its wait for delivery reports. Since format 8.
+    /// An unreached incident's wait for delivery reports was started, extended or ended. Since format 8.
     ReportWaitSet {
         number: IncidentNumber,
         wait: Option<Box<ReportWait>>,
@@ -578,7 +579,7 @@ pub enum Fact {
     EventsPublished {
         to: Vec<ObjectId>,
         events: Vec<PublishedEvent>,
-        /// The ID of the first message. The others are numbered consecutively.
+        /// The ID of the first message. The remaining messages are numbered consecutively.
         first: PageId,
         at: Timestamp,
     },
@@ -626,7 +627,8 @@ pub enum Fact {
         /// Where the message was sent. Since format 8.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         contact: Option<Box<PageContact>>,
-        /// Whether to retry that contact method once, because a different provider may succeed. Since format 8.
+        /// Whether to retry the same contact method once. A retry may succeed through a different provider. Since
+        /// format 8.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         resend: bool,
     },
@@ -773,7 +775,7 @@ pub enum Fact {
         alert: Box<Alert>,
         at: Timestamp,
     },
-    /// An incident started accepting additional alerts through grouping.
+    /// An incident was given group keys, so that more alerts can join it.
     IncidentGrouped {
         number: IncidentNumber,
         /// Alerts with any of these keys join the incident.
@@ -840,7 +842,7 @@ pub enum Fact {
     },
     /// A command changed the configuration.
     Audited(Box<Change>),
-    /// `pd` detected that it had not been processing timers during a period that ended at `until`.
+    /// `pd` detected a period during which it did not process timers. The period ended at `until`.
     OutageNoticed {
         until: Timestamp,
     },
@@ -899,7 +901,7 @@ pub enum Fact {
         user: UserId,
     },
     ActivityRecorded(Box<Activity>),
-    /// The decision rules detected a disruption that no server reported, such as a stall.
+    /// The stage itself detected a disruption, such as a stall, that no server had reported.
     LapseDetected(Box<Disruption>),
     /// A departing user was unassigned from an incident that has other assignees.
     AssigneeRemoved {

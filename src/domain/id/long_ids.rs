@@ -1,4 +1,4 @@
-//! An installation's `Q` IDs, which are never reused, even after a restore.
+//! Encodes an installation's `Q` IDs so that they are never reused, even after a restore.
 //!
 //! A backup has no record of the incidents that were opened after it was taken, so their numbers are assigned again
 //! after a restore. Skipping a large range of numbers is not an option, because people type them and they must stay
@@ -11,15 +11,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::{IdKey, IncidentNumber, LongId, NUMBER_BITS};
 
-/// The time from which ticks are counted: 2020-01-01.
+/// The time from which ticks are counted (2020-01-01), in milliseconds since the Unix epoch.
 const ORIGIN_MILLIS: i64 = 1_577_836_800_000;
 
 /// The length of a tick. Each tick reserves one incident number, so IDs stay unique as long as fewer than 100
 /// incidents per second are opened on average between restores.
 const TICK_MILLIS: u64 = 10;
 
-/// The highest tick, which is only reached in 2105 or if the clock is wrong. The range above it is left free for
-/// the incidents that are opened afterward.
+/// The highest tick. It is not reached before 2105 unless the clock is wrong. The numbers above it are reserved for
+/// incidents that are opened after a restore at that tick.
 const LAST_TICK: u64 = (1 << NUMBER_BITS) - (1 << 32);
 
 /// Minimum number of IDs that a restore skips, in case the clock is behind.

@@ -14,7 +14,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 const ALPHABET: &[u8; 36] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ";
-/// 36^6: the maximum number of configuration objects over the lifetime of an account.
+/// Maximum number of configuration objects over the lifetime of an account (36^6).
 const OBJECTS_MAX: u64 = 2_176_782_336;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -132,8 +132,8 @@ object_ids! {
     TeamId,
     /// A user, a team channel or a subscription, as stored in journals. See [`crate::notification::recipient`].
     RecipientId,
-    /// The source that a page is attributed to, which is used to track whether it is that source's first page to a
-    /// recipient in a while. The source is the incident's service, or the recipient if there is no incident.
+    /// The source of a page: the incident's service, or the recipient if there is no incident. This ID is used to
+    /// detect whether a page is the first that a recipient has received from that source in a while.
     PageSourceId,
 }
 
@@ -209,8 +209,8 @@ impl IdKey {
         Self(random)
     }
 
-    /// Returns the ID of a built-in object that every account has. These IDs count down from the end of the range,
-    /// which created objects never reach.
+    /// Returns the ID of a built-in object that every account has. Built-in objects are numbered downward from the
+    /// end of the range. The counter for created objects never gets that high.
     pub fn built_in(self, n: u64) -> ObjectId {
         self.object_id(OBJECTS_MAX - 1 - n)
     }

@@ -1,4 +1,4 @@
-//! A user's last action on incidents or overrides, kept so that it can be undone.
+//! A user's last action on incidents or overrides. The action is kept so that it can be undone.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::id::{IncidentNumber, OverrideId, PolicyId, ScheduleId, UserId};
 use crate::on_call::schedule::Override;
 use crate::service::support_hours::UrgencyChange;
 
-/// How long an action can be undone.
+/// How long after an action the user can still undo it.
 pub const UNDO_WITHIN: Duration = Duration::from_secs(10 * 60);
 
 /// The kind of action taken on incidents or on an override.
@@ -81,19 +81,19 @@ pub struct LastAction {
     pub at: Timestamp,
     /// The state of the incidents before the action. Empty if the action cannot be undone.
     pub before: Vec<UndoState>,
-    /// Set if the action was on an override.
+    /// The override change, or `None` if the action was not on an override.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cover: Option<Box<OverrideChange>>,
 }
 
-/// An override that was created or deleted, with the data that an undo needs to detect later changes by other
-/// users.
+/// An override that was created or deleted. An undo uses this record to detect whether other users have made
+/// changes since.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct OverrideChange {
     pub schedule: ScheduleId,
     /// The override as it was created, or as it was before it was deleted.
     pub entry: Override,
-    /// The portion of the override that had already elapsed, which is kept when the override is deleted.
+    /// The part of the override that had already elapsed. Deleting the override keeps that part.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left: Option<Override>,
     /// The overlapping overrides that had lower precedence than the deleted override.
@@ -102,7 +102,7 @@ pub struct OverrideChange {
     /// The overlapping overrides that had higher precedence than the deleted override.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub over: Vec<OverrideId>,
-    /// The other overrides of a swap.
+    /// If the action was a swap, the other overrides that belong to it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub others: Vec<Override>,
 }
@@ -196,8 +196,8 @@ impl UndoState {
         }
     }
 
-    /// Restores the incident to the saved state. Of the responder replies, only the reply from `by` is restored,
-    /// because acknowledging the incident implicitly marked that user as joined.
+    /// Restores the incident to the saved state. The only responder reply that is restored is the one from `by`.
+    /// That reply may have changed because acknowledging an incident implicitly marks a responder as joined.
     pub fn restore(&self, incident: &mut Incident, by: UserId) {
         let Self {
             number: _,
@@ -246,7 +246,8 @@ impl UndoState {
     }
 }
 
-/// Who last acted on an incident, and when. Used to keep an undo from reverting later actions by others.
+/// Who last acted on an incident, and when. An undo checks this so that it does not revert someone else's later
+/// action.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct LastActor {
     pub by: Agent,

@@ -1,4 +1,4 @@
-//! Alerts, which group the events that share a dedup key.
+//! Alerts. Each alert groups the events that share a dedup key.
 
 use std::sync::Arc;
 
@@ -35,7 +35,7 @@ pub struct Alert {
     pub other_intake_at: Option<Timestamp>,
     /// Number of triggers.
     pub events: u64,
-    /// Where a merge moved the alert. If set, this copy is stale.
+    /// Where a merge moved the alert. If this is set, the alert at that position is current and this copy is stale.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moved: Option<AlertPosition>,
     /// The fields that event rules and repeated triggers changed. `digest` keeps the values as received.
@@ -90,6 +90,6 @@ pub struct StoredEvent {
     /// Where the intake stored the event.
     pub address: EventAddress,
     pub accepted_at: Timestamp,
-    /// JSON text.
+    /// The event's body, as JSON text.
     pub body: Arc<str>,
 }

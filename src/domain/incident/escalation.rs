@@ -41,7 +41,8 @@ pub struct Escalation {
     /// Whether a provider accepted a message since the escalation began.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reached: bool,
-    /// Whether the assignees were chosen manually. If so, the policy is paused unless none of them can be reached.
+    /// Whether the assignees were chosen manually. If so, the policy stops escalating, unless none of the assignees
+    /// can be reached.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub by_hand: bool,
     /// Number of times that the assignees of a manual page have been paged.
@@ -76,7 +77,7 @@ impl Escalation {
     }
 }
 
-/// A snoozed incident's assignees and escalation progress, saved when it is resolved. See
+/// The assignees and escalation progress of a snoozed incident, saved when the incident is resolved. See
 /// [`Escalation::before_resolve`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SnoozedResponse {
@@ -100,7 +101,7 @@ pub struct DeferredPaging {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct UnconfirmedDelivery {
     pub user: UserId,
-    /// Whether the user has since been paged again, with a page marked as a possible duplicate.
+    /// Whether the user has since been sent another page that was marked as a possible duplicate.
     pub again: bool,
 }
 
@@ -156,7 +157,7 @@ pub enum PageState {
 pub enum EscalateReason {
     /// The incident was opened (or triggered again).
     Opened,
-    /// The previous level did not acknowledge in time.
+    /// No one on the previous level acknowledged in time.
     Timeout,
     /// The previous level reached nobody.
     NobodyReached,

@@ -140,8 +140,8 @@ impl IncidentEvent {
     /// Returns the events that happened between `old` and `new`, or since the incident was opened if `old` is
     /// `None`.
     ///
-    /// A held incident counts as triggered only once it pages or someone acts on it. If it is resolved while still
-    /// held, it produces no events.
+    /// A held incident does not count as triggered until it pages or someone acts on it. An incident that is
+    /// resolved while still held produces no events.
     pub fn since(old: Option<&Incident>, new: &Incident) -> Vec<Self> {
         if !is_announced(new) {
             return Vec::new();

@@ -1,4 +1,4 @@
-//! Holds, which keep an open incident from paging anyone.
+//! Holds. A hold keeps an open incident from paging anyone.
 
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,7 @@ pub struct Hold {
     pub until: Option<Timestamp>,
 }
 
-/// Why an incident is not paging anyone for now.
+/// Why an incident is on hold.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HoldReason {
@@ -26,7 +26,7 @@ pub enum HoldReason {
     Maintenance(MaintenanceWindowId),
 }
 
-/// Why a held incident was released and starts paging.
+/// Why a held incident was released and started paging.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ReleaseReason {
@@ -36,7 +36,8 @@ pub enum ReleaseReason {
     MaintenanceEnded,
     /// An event arrived that no rule suppresses.
     NotSuppressed,
-    /// An alert that would have paged joined the incident, or an incident without a hold was merged into it.
+    /// The incident gained an alert that would have paged on its own, or an incident that was not on hold was
+    /// merged into it.
     Joined,
     /// The alert fired again with an event that does not match the maintenance window's condition. Since format 8.
     NotCovered,

@@ -10,13 +10,13 @@ use crate::incident::Incident;
 use crate::incident::conference_bridge::ConferenceBridge;
 use crate::incident::responder::Responder;
 
-/// The data that an incident gained from another incident that was merged into it. It is used to keep the merged
-/// incident's subscribers informed, and to revert exactly these changes if the merge is undone.
+/// The data that a merge added to the target incident. It is used to keep the source incident's subscribers
+/// informed, and to revert exactly these additions if the merge is undone.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct MergedSource {
     pub from: IncidentNumber,
-    /// The services and policies of the merged incident. Subscribers of these services, and of the teams that own
-    /// these policies, also get the status updates.
+    /// The services and policies of the source incident. Status updates also go to the subscribers of these
+    /// services and to the subscribers of the teams that own these policies.
     pub scopes: Vec<(ServiceId, PolicyId)>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub team_channels: Vec<ObjectId>,

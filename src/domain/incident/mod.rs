@@ -95,8 +95,8 @@ pub struct Incident {
     /// When to remind the users who acknowledged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remind_at: Option<Timestamp>,
-    /// The next time that the on-call user for the current level may change, at which point an acknowledged
-    /// incident is handed over.
+    /// The next time that the on-call user for the current level may change. If the user does change, an
+    /// acknowledged incident is handed over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hand_over_at: Option<Timestamp>,
     /// The time at which the incident will be resolved automatically if it is still open.
@@ -116,7 +116,7 @@ pub struct Incident {
     /// The hold that currently keeps the incident from paging, or `None` if it pages normally.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
-    /// Determines which new alerts join the incident. `None` if no alerts can join.
+    /// The criteria that a new alert must match to join the incident, or `None` if no alerts can join.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<Box<Group>>,
     /// The incident's alerts, in order of arrival.
@@ -228,8 +228,8 @@ impl Incident {
         self.alerts.iter().flat_map(|alert| [alert.first, alert.latest])
     }
 
-    /// Iterates over the timeline with each entry's index, which never changes. An `Omitted` entry has the index of
-    /// the first entry that it replaces.
+    /// Iterates over the timeline entries and their indexes. An entry's index never changes. An `Omitted` entry has
+    /// the index of the first entry that it replaces.
     pub fn log_entries(&self) -> impl DoubleEndedIterator<Item = (u32, &LogEntry)> {
         let mut next = 0u32;
         let indices: Vec<u32> = self
@@ -287,11 +287,11 @@ pub enum ResolveReason {
     Requested,
     /// The alert source resolved the last open alert.
     AlertsResolved,
-    /// The matching resolve event had been accepted shortly before the trigger was read.
+    /// The matching resolve event was accepted shortly before the trigger was read.
     ResolvedEarlier,
     /// The service's auto-resolve timeout expired.
     AutoResolveTimeout,
-    /// Merged into another incident, which now has its alerts.
+    /// The incident was merged into another incident, and its alerts moved there.
     Merged { into: IncidentNumber },
     /// The missed heartbeat recovered.
     HeartbeatReturned,
@@ -311,7 +311,7 @@ pub struct Acknowledgement {
     pub at: Timestamp,
 }
 
-/// An archived incident, which can be read without the rest of the state.
+/// An archived incident. It is self-contained, so it can be read without the rest of the state.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct ClosedIncident {
     pub incident: Incident,

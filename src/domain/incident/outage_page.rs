@@ -47,7 +47,7 @@ pub struct PageItem {
     /// The escalation level, starting at 1, or 0 for the last resort.
     pub level: u8,
     pub round: u8,
-    /// The user's notification rule, if there is one.
+    /// The user's notification rule that caused this notification, if any.
     pub rule: Option<NotificationRuleId>,
 }
 

@@ -13,8 +13,8 @@ use crate::on_call::policy::{EscalationRule, Target};
 pub struct PagedLevels(Vec<Target>);
 
 impl PagedLevels {
-    /// Marks all levels up to `level` as paged. An escalation that starts at `level` deliberately skips the earlier
-    /// ones.
+    /// Marks all levels up to `level` as paged. This includes the earlier levels because an escalation that starts
+    /// at `level` skips them deliberately.
     pub(crate) fn up_to(rules: &[EscalationRule], level: u8) -> Self {
         Self(rules.iter().take(usize::from(level)).flat_map(|rule| &rule.targets).copied().collect())
     }

@@ -1,4 +1,4 @@
-//! Responders: users who were asked to help with an incident in addition to its assignees.
+//! Responders are users, other than the assignees, who were asked to help with an incident.
 
 use std::sync::Arc;
 

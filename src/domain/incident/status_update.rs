@@ -13,14 +13,15 @@ pub(crate) const LATE_UPDATES_MAX: usize = 100;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct UpdateRecipients {
-    /// The subscribers and the contact methods used. A subscriber with no contact methods could not be notified.
+    /// Each subscriber, with the contact methods that the update was sent to. An empty list means that the
+    /// subscriber could not be notified.
     pub users: Vec<(UserId, Vec<ContactMethodId>)>,
     /// The team channels, with their names at the time of the update.
     pub team_channels: Vec<(ObjectId, Arc<str>)>,
 }
 
-/// A status update for an archived incident. It is stored separately because messages are rendered from the state,
-/// which no longer contains the incident.
+/// A status update for an archived incident. Messages are rendered from the state, and the state no longer contains
+/// the incident, so the update is stored separately.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct LateUpdate {
     pub number: IncidentNumber,

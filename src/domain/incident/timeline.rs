@@ -28,7 +28,7 @@ pub struct LogEntry {
 
 impl LogEntry {
     /// Returns the users that the entry refers to, including its agent. Each user is paired with a flag that is
-    /// `true` if the entry shows that they were responsible for the incident.
+    /// `true` if the entry shows that the user was responsible for the incident.
     pub fn users(&self) -> impl Iterator<Item = (UserId, bool)> {
         let (named, assigned, acted) = match &self.what {
             LogEntryKind::Escalated { users, .. } | LogEntryKind::Assigned { users } => {
@@ -251,8 +251,8 @@ pub enum LogEntryKind {
     /// The incident was snoozed, which acknowledges it for a limited time.
     Snoozed {
         until: Timestamp,
-        /// If this entry records that a snooze resumed after the incident was reopened, the agent who originally
-        /// set the snooze. Since format 8.
+        /// The agent who originally set the snooze. This is set only if the snooze was resumed because the incident
+        /// was reopened. Since format 8.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         resumed_for: Option<Agent>,
     },
@@ -274,7 +274,7 @@ pub enum LogEntryKind {
     /// Another incident was merged into this one.
     MergedFrom {
         number: IncidentNumber,
-        /// Number of alerts.
+        /// Number of alerts that the merge moved.
         alerts: u32,
     },
     /// A merge was undone, and the alerts were moved back to the given incident.
@@ -360,7 +360,7 @@ pub enum NotifyOutcome {
         /// The provider's message ID.
         receipt: Arc<str>,
     },
-    /// The provider did not accept the message, and it will not be retried.
+    /// The provider did not accept the message, and the message will not be retried.
     Failed {
         /// The provider's response.
         reason: Arc<str>,
@@ -388,7 +388,7 @@ pub enum CancelReason {
     ContactRemoved,
     /// The incident triggered again, so the reminder is no longer needed.
     Unacknowledged,
-    /// The user replied, or the request was withdrawn.
+    /// The responder replied to the request for help, or the request was withdrawn.
     Answered,
     /// The urgency was raised, so different notification rules apply to the user.
     UrgencyRaised,

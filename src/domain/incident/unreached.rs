@@ -1,9 +1,11 @@
 //! Tracks incidents that have reached no one, and schedules their retries.
 //!
-//! The unreached status is derived from the incident rather than stored. No rule can forget to record it, and it
-//! also applies to incidents created by earlier releases. Retries are paced per escalation policy, because a
-//! policy's incidents share the same responders. A few incidents are retried first as probes, to find out whether
-//! anyone can be reached. The rest are retried once a page gets through.
+//! The unreached status is derived from the incident rather than stored. As a result, no rule can forget to record
+//! the status, and incidents created by earlier releases have it too.
+//!
+//! Retries are paced per escalation policy, because a policy's incidents share the same responders. A few incidents
+//! are retried first as probes, to find out whether anyone can be reached. The rest are retried once a page gets
+//! through.
 
 use std::time::Duration;
 
@@ -40,9 +42,10 @@ pub struct RetryPace {
     pub reached_at: Timestamp,
 }
 
-/// Tracks the contact methods whose provider accepted a page for an incident and later reported it as undelivered.
-/// Until the wait ends, the incident is still shown as unreached even if the provider accepts another page to one
-/// of these methods. The wait neither delays nor causes a retry.
+/// A wait for delivery reports. It lists the contact methods for which a provider accepted one of the incident's
+/// pages and later reported that page as undelivered. Until the wait ends, the incident is still shown as
+/// unreached, even if the provider accepts another page to one of these methods. The wait neither delays nor causes
+/// a retry.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ReportWait {
     pub contact_methods: Vec<ContactMethodId>,
@@ -86,8 +89,8 @@ impl Unreached {
 }
 
 impl Incident {
-    /// Whether the incident needs a responder, its escalation has run out of levels, and no page has arrived or is
-    /// in progress.
+    /// Whether the incident has reached no one: it needs a responder, its escalation has run out of levels, and no
+    /// page has been delivered or is in progress.
     pub fn is_unreached(&self) -> bool {
         let escalation = &self.escalation;
         escalation.is_out_of_levels()

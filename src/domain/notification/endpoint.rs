@@ -1,4 +1,5 @@
-//! Where a webhook subscription, forward or team channel receives its messages, and whether that endpoint is failing.
+//! The endpoint that receives the messages of a webhook subscription, event forward or team channel, and its
+//! failure status.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,8 +65,8 @@ impl Endpoint {
         let failures = match outcome {
             NotifyOutcome::Sent { .. } => 0,
             NotifyOutcome::Failed { .. } if self.is_on(now) => self.failures + 1,
-            // Do not count the outcome if the endpoint was already turned off, or if the outcome was caused by a
-            // restore.
+            // Do not count the outcome if the endpoint was already turned off, or if a restore from a backup caused
+            // the outcome.
             NotifyOutcome::Failed { .. }
             | NotifyOutcome::Unknown { .. }
             | NotifyOutcome::Undelivered { .. } => {

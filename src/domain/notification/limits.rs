@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-/// Time after a claim within which sending must begin.
+/// How long a process has to start sending a notification after claiming it.
 pub const CLAIM_DEADLINE: Duration = Duration::from_secs(10);
 
 /// Maximum time to wait for any provider's response. This also applies if the transport has a longer timeout.
 pub const PROVIDER_TIMEOUT_MAX: Duration = Duration::from_secs(40);
 
 /// How long after a claim's deadline another process may resend the message, if the receiver deduplicates. The
-/// timeout is short so that users are not kept waiting when a process fails. The trade-off is that a slower
-/// provider may get the message twice.
+/// timeout is short so that users are not kept waiting when a process fails. The trade-off is that a provider that
+/// takes longer to respond may get the message twice.
 pub(crate) const DEDUPLICATED_RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum difference between the clocks of two processes.
@@ -38,11 +38,11 @@ pub const HOUR: Duration = Duration::from_secs(3600);
 /// waiting notifications.
 pub(crate) const LIMITED_URGENT_WINDOW: Duration = Duration::from_secs(300);
 
-/// A page counts as a service's first page to a user if the service has not paged that user for this long.
+/// How long a service must go without paging a user before its next page counts as a first page again.
 pub(crate) const FIRST_PAGE_QUIET: Duration = Duration::from_secs(300);
 
-/// On a webhook with a backlog, a service counts as quiet if it has not paged the user for this long. A quiet
-/// service did not cause the backlog, so its notifications go first.
+/// How long a service must go without paging a user to count as quiet. When a webhook has a backlog, notifications
+/// from quiet services are sent first, because those services did not cause the backlog.
 pub(crate) const QUIET_SOURCE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Maximum number of claimed notifications per contact method, on channels that do not bundle.
@@ -51,8 +51,8 @@ pub(crate) const CONTACT_CLAIMS_MAX: u32 = 128;
 /// Maximum number of attempts for messages that are useless if they arrive late.
 pub const ATTEMPTS_MAX: u32 = 8;
 
-/// Maximum number of attempts for an urgent notification. It is high enough that [`RETRY_AGE_MAX`] normally ends the
-/// retries, so that a page survives a receiver outage of several minutes.
+/// Maximum number of attempts for an urgent notification. The limit is high so that a page survives a receiver
+/// outage of several minutes. Retries normally reach [`RETRY_AGE_MAX`] first.
 pub const URGENT_ATTEMPTS_MAX: u32 = 40;
 
 /// Maximum time from the first to the last attempt.
@@ -74,7 +74,8 @@ pub(crate) const EMAIL_RETRY_AGE_MAX: Duration = Duration::from_secs(12 * 3600);
 /// Maximum delay between attempts to send an email.
 pub(crate) const EMAIL_RETRY_CAP: Duration = Duration::from_secs(600);
 
-/// If the next retry is further away than this, the page moves on to the next contact method in the meantime.
+/// The longest retry delay that a page waits for. If the delay is longer, the page tries the next contact method in
+/// the meantime.
 pub(crate) const BLOCKING_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// How long an urgent page waits for a provider before the next contact method is also tried.

@@ -23,7 +23,7 @@ pub enum Notice {
         nonce: u64,
         by: Option<UserId>,
     },
-    /// Someone used up all attempts at entering the user's sign-in code.
+    /// Someone used up all the allowed attempts to enter the user's sign-in code.
     CodeGuessed,
     /// The user replaced a departed colleague on a level of this policy.
     TookOverLevel(PolicyId),
@@ -35,7 +35,7 @@ pub enum Notice {
     SignInAddressChanged {
         by: Option<UserId>,
     },
-    /// An SSO account was linked and can sign in as the user. Since format 7.
+    /// An SSO account was linked to the user and can now be used to sign in. Since format 7.
     SsoLinked,
     /// A session expired or was evicted, so its push subscription was removed. Since format 7.
     PushRemoved,
@@ -69,7 +69,7 @@ pub enum Notice {
 pub struct MovedShift {
     pub schedule: ScheduleId,
     pub span: Span,
-    /// Number of later affected shifts that were found.
+    /// Number of later shifts that were also found to be affected.
     pub more: u8,
     /// The user who made the change, or `None` if an API client or a calendar made it.
     pub by: Option<UserId>,

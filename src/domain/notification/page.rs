@@ -1,4 +1,4 @@
-//! A page to one user, and the sequence of steps that notify their contact methods.
+//! A page to one user, and the steps in which that user's contact methods are notified.
 
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -58,8 +58,8 @@ pub struct PageContact {
     /// A webhook's secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<Sealed>,
-    /// The country code of a phone number that was changed or removed, which can no longer be looked up on the
-    /// contact method. `None` for all other contacts. Since format 7.
+    /// The phone number's country code. It is set only if the number was changed or removed, because the code can
+    /// then no longer be looked up on the contact method. Since format 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub country_code: Option<u16>,
 }

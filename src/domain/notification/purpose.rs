@@ -1,4 +1,4 @@
-//! Why messages are sent.
+//! The reasons why a message can be sent.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ pub enum Purpose {
     /// The incident was opened.
     #[default]
     Triggered,
-    /// The incident escalated to another level or to the last resort, or the same level is paged again with a
+    /// The incident escalated to another level or to the last resort, or the same level was paged again with a
     /// higher urgency.
     Escalated,
     /// The acknowledgment ended.

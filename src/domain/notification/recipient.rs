@@ -1,8 +1,8 @@
 //! Message recipients.
 //!
 //! Journals store a [`RecipientId`], which does not record what kind of object it identifies. The kind is inferred
-//! from the contact method that is stored with the ID: a team channel or subscription has a single contact method,
-//! whose ID is the same as the recipient's.
+//! from the contact method that is stored with the ID. A team channel or subscription has a single contact method,
+//! and that method has the same ID as the recipient.
 
 use std::fmt;
 

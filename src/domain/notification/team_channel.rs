@@ -1,5 +1,5 @@
-//! Team channels: chat rooms and mailing lists that escalation policy levels post to. There is no guarantee that
-//! anyone reads them, so a post never counts as reaching someone.
+//! Team channels are the chat rooms and mailing lists that a level of an escalation policy can post to. There is no
+//! guarantee that anyone reads them, so a post never counts as reaching someone.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ pub struct TeamChannel {
     /// The schedules whose handoffs are announced in this channel. Since format 7.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub handoffs: Vec<ScheduleId>,
-    /// The delivery health of the team channel. A value supplied in a request is ignored.
+    /// The delivery health of the team channel. If an API request sets this field, the value is ignored.
     #[serde(default, skip_serializing_if = "is_default")]
     pub health: ContactHealth,
     pub created_at: Timestamp,

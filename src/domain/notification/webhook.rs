@@ -46,8 +46,8 @@ pub(crate) const OTHER_EVENTS: [&str; 9] = [
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct WebhookSubscription {
     pub id: ObjectId,
-    /// A description, which identifies the subscription in configuration files. It may be empty and does not have
-    /// to be unique.
+    /// A description of the subscription. Configuration files identify the subscription by its description,
+    /// although it may be empty and does not have to be unique.
     pub description: Arc<str>,
     /// Event type names, such as `incident.triggered`.
     pub events: Vec<Arc<str>>,

@@ -175,8 +175,8 @@ fn skips_queue(state: &State, paged: &UserPaged, step: &PageStep) -> bool {
         && queue.is_some_and(|queue| !queue.urgent.waiting.is_empty())
 }
 
-/// Whether a notification is being sent early as a substitute for a service's first page that is stuck. Like the
-/// first page, such a notification bypasses bundling.
+/// Whether a notification is being sent early because a service's first page is stuck. Like the first page that it
+/// substitutes for, such a notification bypasses bundling.
 fn stands_in_for_first(state: &State, id: NotificationId, message: &Notification, due: Timestamp) -> bool {
     let spec = message.contact.channel.spec();
     let is_free = spec.bundles && !spec.rings && !state.is_limited(message.queue_id(), due);
@@ -269,8 +269,8 @@ fn end_notification(state: &mut State, id: NotificationId, outcome: &NotifyOutco
 fn await_report(state: &mut State, id: PageId, message: &Notification, receipt: &Arc<str>, until: Timestamp) {
     let reports = message.contact.channel.spec().reports;
     change_awaited(state, id, |page| {
-        // Do not wait for a delivery report on a test or an informational message, because the report would have no
-        // effect.
+        // Do not wait for a delivery report on a test message or an informational message, because the report would
+        // have no effect.
         if reports && page.purpose.is_about_incident() && !page.purpose.informs() {
             page.awaiting.push(AwaitedReport { receipt: Arc::clone(receipt), until });
         } else {
@@ -313,7 +313,7 @@ fn change_awaited(state: &mut State, id: PageId, change: impl FnOnce(&mut Page))
     state.awaited_reports.extend(page.awaiting.iter().map(|report| (report.until, id)));
 }
 
-/// Removes an ended notification from its page.
+/// Removes a notification from its page once the notification has ended.
 fn close(state: &mut State, id: NotificationId, message: &Notification) {
     if let Some(page) = state.pages.get_mut(&id.page()).map(Arc::make_mut) {
         page.open.retain(|n| *n != id.n());

@@ -58,8 +58,9 @@ pub enum Fact {
         reason: Arc<str>,
         at: Timestamp,
     },
-    /// A notification that asks a user to respond failed for the first time and is being retried. The incidents
-    /// stage records this in the timeline. Since format 8.
+    /// The first attempt to send a notification failed, and the notification is being retried. This fact is emitted
+    /// only for notifications that ask a user to respond. The incidents stage records it in the timeline. Since
+    /// format 8.
     AttemptFailed { number: IncidentNumber, user: UserId, channel: Channel, reason: Arc<str>, at: Timestamp },
     /// A notification has a final outcome. The incidents stage records it in the timeline.
     NotificationEnded {
@@ -108,8 +109,8 @@ pub enum Fact {
         /// The provider's message ID.
         receipt: Arc<str>,
     },
-    /// A check was scheduled for whether a slow provider is delaying the page. The check is skipped if the page has
-    /// reached its user by then.
+    /// A check was scheduled to find out whether a slow provider is delaying the page. The check is skipped if the
+    /// page has reached its user by then.
     PageCheckPlanned {
         page: PageId,
         /// When the check is due, or `None` if there is no other contact method left to try.
@@ -138,7 +139,8 @@ pub enum Fact {
 }
 
 impl FactName {
-    /// Whether the incidents stage records this kind of fact. The other kinds only concern providers.
+    /// Whether the incidents stage records this kind of fact. The other kinds matter only for sending messages to
+    /// providers.
     pub fn concerns_incidents(self) -> bool {
         match self {
             Self::NotificationEnded

@@ -18,8 +18,8 @@ use crate::user::Channel;
 pub enum Input {
     /// A fact from the incidents stage.
     Incidents(IncidentsFact),
-    /// A process has capacity to send, so due notifications are claimed for it. Unused capacity does not carry over
-    /// to the next batch.
+    /// A process has capacity to send messages, so the stage claims due notifications for that process. Unused
+    /// capacity does not carry over to the next batch.
     Capacity {
         process: Uuid,
         /// Number of messages that the process can send now, per channel. A bundle counts as one message.
@@ -27,8 +27,8 @@ pub enum Input {
         /// Notifications that this process must not claim, because it is leaving them to other processes for now.
         excluded: Arc<BTreeSet<NotificationId>>,
     },
-    /// Like `Capacity`, but only for specific contact methods whose provider has capacity. Each occurrence in
-    /// `contacts` allows one message.
+    /// Like `Capacity`, but limited to specific contact methods whose provider has capacity. Each entry in
+    /// `contacts` allows one message to that contact method.
     CapacityFor {
         process: Uuid,
         channel: Channel,
@@ -75,7 +75,8 @@ pub enum AttemptOutcome {
         /// The provider's response.
         reason: Arc<str>,
     },
-    /// Like `Retry`, but the cause lies with the recipient, so it does not count against the provider's health.
+    /// Like `Retry`, but the problem is on the recipient's side, so the failure does not count against the
+    /// provider's health.
     Deferred { after: Duration, reason: Arc<str> },
     /// The provider rejected the message permanently.
     Permanent {

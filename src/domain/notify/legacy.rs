@@ -1,4 +1,5 @@
-//! Replays notify journals that were written in older formats, whose facts had a different effect on the queues.
+//! Replays notify journals that were written in older formats. In those formats, facts had a different effect on
+//! the queues.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +9,7 @@ use crate::notify;
 
 /// The first format with notification ranks, hourly limits and delivery reports.
 const RANKS: u16 = 4;
-/// The first format in which the webhooks of a quiet service skip the queue.
+/// The first format in which a quiet service's webhook notifications skip the queue.
 const QUIET_SOURCES: u16 = 7;
 
 /// Migrates the state of the notify stage. Call it before the state's format is changed to `format`.
@@ -28,7 +29,7 @@ pub(crate) fn migrate_notify(state: &mut notify::state::State, format: u16) {
 /// How facts of the notify stage affect its queues.
 #[derive(Clone, Copy)]
 pub(crate) struct QueueRules {
-    /// Whether urgent notifications have their own bundling window, which they can bypass.
+    /// Whether urgent notifications have their own bundling window and are able to bypass it.
     pub(crate) has_ranks: bool,
     pub(crate) has_hourly_limits: bool,
     pub(crate) awaits_delivery_reports: bool,

@@ -23,7 +23,8 @@ use crate::user::{Channel, Urgency};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Rank {
-    /// Asks a user to respond to a high-urgency incident, or posts about one in a team channel.
+    /// Notifications that ask a user to respond to a high-urgency incident, and team channel posts about such an
+    /// incident.
     Urgent,
     /// Low-urgency pages, reminders, status updates, tests and events.
     Ordinary,
@@ -100,14 +101,14 @@ impl ContactQueue {
         hour.zip(channel.spec().hourly_max).is_some_and(|(hour, max)| hour.has_reached(max))
     }
 
-    /// Whether the urgent bundling window ends further in the future than any window can last. This means that the
-    /// clock was set back after the window began.
+    /// Whether the urgent bundling window ends further in the future than any window can last. If so, the clock was
+    /// set back after the window began.
     pub(super) fn has_window_from_future(&self, channel: Channel, now: Timestamp) -> bool {
         let longest = if self.is_limited(channel, now) { LIMITED_URGENT_WINDOW } else { CALL_WINDOW };
         self.urgent.window_end > Some(now.plus(longest + CLOCK_SKEW_MAX))
     }
 
-    /// Whether the contact method has reached its claim limit, so that nothing more can be claimed until the
+    /// Whether the contact method has reached its claim limit. If so, nothing more can be claimed until the
     /// receiver responds.
     pub(super) fn is_full(&self, channel: Channel) -> bool {
         !channel.spec().bundles && self.claimed >= CONTACT_CLAIMS_MAX
@@ -208,8 +209,8 @@ fn held_back(state: &State, rank: Rank) -> &'static [Rank] {
     }
 }
 
-/// Counts a claimed message toward the hourly limit. If this reaches the limit, returns the end of the hour, and
-/// moves the urgent notifications that would have been sent unbundled into the bundled queue.
+/// Counts a claimed message toward the hourly limit. If the message reaches the limit, returns the end of the hour.
+/// In that case, urgent notifications that would have been sent unbundled are also moved to the bundled queue.
 fn count_message(
     state: &mut State,
     id: ContactQueueId,
@@ -262,8 +263,8 @@ pub(super) fn set_hour(state: &mut State, id: ContactQueueId, hour: Hour) {
     update(state, id, |queue| queue.hour = Some(hour));
 }
 
-/// Ends the bundling windows that a message of this rank started, because the message was not sent. This releases
-/// the notifications that it was delaying.
+/// Handles a message that was not sent by ending the bundling windows that a message of this rank starts. This
+/// releases the notifications that those windows were delaying.
 pub(super) fn message_failed(state: &mut State, id: ContactQueueId, rank: Rank) {
     for held in held_back(state, rank) {
         end_window(state, id, *held);
@@ -290,7 +291,7 @@ pub(super) fn start_window(state: &mut State, id: ContactQueueId, rank: Rank, en
     }
 }
 
-/// Ends the bundling windows and hourly counts that have expired at `at`.
+/// Ends the bundling windows and hourly counts that have expired by `at`.
 pub(super) fn end_expired(state: &mut State, at: Timestamp) {
     while let Some((_, id, rank)) = state.bundle_windows.get_min().filter(|(end, ..)| *end <= at).copied() {
         end_window(state, id, rank);

@@ -1,4 +1,4 @@
-//! Finds receivers that are slow or failing, for the server's status and self-monitoring.
+//! Finds receivers that are slow or failing. The server's status and self-monitoring both use the results.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,8 +22,8 @@ pub struct ReceiverBacklog {
     pub oldest_due: Timestamp,
 }
 
-/// A URL receiver whose urgent notifications are being retried, where the corresponding pages have not reached the
-/// user through any other contact method.
+/// A URL receiver whose urgent notifications are being retried. A notification counts only if its page has not
+/// reached the user through another contact method.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FailingReceiver {
     pub recipient: Recipient,
@@ -36,8 +36,8 @@ pub struct FailingReceiver {
 }
 
 impl State {
-    /// Returns the backlogs of slow receivers, which [`State::ready`] omits. The cost is proportional to the size
-    /// of the backlogs.
+    /// Returns the backlogs of slow receivers. These backlogs do not appear in [`State::ready`]. The cost is
+    /// proportional to their size.
     pub fn receiver_backlogs(&self, now: Timestamp) -> impl Iterator<Item = ReceiverBacklog> {
         let full_queues = self.queues.iter().filter(|((channel, _), queue)| queue.is_full(*channel));
         full_queues.filter_map(move |((channel, contact), queue)| {
@@ -74,13 +74,13 @@ impl State {
     }
 }
 
-/// Maximum number of unreached incidents to search, oldest first. The search is limited because the status is
-/// computed every second.
+/// Maximum number of unreached incidents to search, oldest first. The search is limited because the server's status
+/// is computed every second.
 const UNREACHED_SEARCHED: usize = 200;
 
 impl IncidentsState {
-    /// Returns the URL receivers that failed for unreached incidents. These failures are read from the timelines,
-    /// because the notify stage discards the notifications after each attempt.
+    /// Returns the URL receivers that failed to accept the pages of unreached incidents. These failures are read
+    /// from the timelines, because the notify stage discards the notifications after each attempt.
     pub fn failing_receivers(&self) -> Vec<FailingReceiver> {
         let oldest = self.reached_nobody.iter().take(UNREACHED_SEARCHED);
         let incidents = oldest.filter_map(|number| self.incidents.get(number));

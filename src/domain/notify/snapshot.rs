@@ -26,13 +26,14 @@ pub enum Record {
     Page(PageId, Arc<Page>),
     /// A notification. It must come after its page.
     Message(NotificationId, Arc<Notification>),
-    /// The end of a queue's bundling window, which applies to all ranks. Only used before format 4.
+    /// The end of a queue's bundling window. This record is only used before format 4, where all ranks share one
+    /// window.
     Window(ContactQueueId, Timestamp),
     /// The end of a queue's bundling window for one rank.
     RankWindow(ContactQueueId, Rank, Timestamp),
     /// A contact method's hourly message count.
     Hour(ContactQueueId, Hour),
-    /// When a recipient was last paged for a source.
+    /// When a source last paged a recipient.
     Paged(PageSourceId, RecipientId, Timestamp),
     /// The sequence number of the latest message note.
     MessageNotes(u64),
@@ -60,8 +61,8 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> {
     waiting.chain(windows).chain(hours).chain(paged).chain(notes)
 }
 
-/// Returns the state without its pages and notifications. What remains is the data through which earlier messages
-/// affect later ones, such as bundling windows and hourly counts.
+/// Returns the state without its pages and notifications. Only the data that affects later messages remains, such
+/// as bundling windows and hourly counts.
 pub(crate) fn without_pages(state: &State) -> State {
     restore(records(state).filter(|record| !matches!(record, Record::Page(..) | Record::Message(..))))
 }

@@ -42,7 +42,7 @@ pub struct State {
     pub bundle_windows: OrdSet<(Timestamp, ContactQueueId, Rank)>,
     /// Queues with an hourly message count, ordered by the end of their hour.
     pub hours: OrdSet<(Timestamp, ContactQueueId)>,
-    /// When a recipient was last paged for a source.
+    /// When each source last paged each recipient.
     pub last_paged: OrdMap<(PageSourceId, RecipientId), Timestamp>,
     /// The entries of `last_paged` ordered by time, so that old ones can be removed.
     pub last_paged_order: OrdSet<(Timestamp, PageSourceId, RecipientId)>,
@@ -124,7 +124,8 @@ pub struct Notification {
     /// When the notification was first claimed.
     pub first_tried: Option<Timestamp>,
     /// Why the latest attempt failed or, if there has been no attempt, why the notification was postponed. Older
-    /// releases drop this field from snapshots. At worst, that causes one extra retry of a superseded page.
+    /// releases drop this field from snapshots. At worst, losing the field causes one extra retry of a superseded
+    /// page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_error: Option<Arc<str>>,
     pub progress: Progress,
@@ -204,8 +205,8 @@ impl State {
         self.notifications.keys().copied().take_while(|id| id.page().epoch() < self.epoch)
     }
 
-    /// Returns the claims of a failed process that other processes may take over. Only claims on idempotent
-    /// channels qualify, because the process may merely be suspended and could still send its messages.
+    /// Returns the claims that other processes may take over from a failed process. Only claims on idempotent
+    /// channels qualify, because the failed process may merely be suspended and could still send its messages.
     pub fn releasable_claims(&self, failed_process: Uuid) -> impl Iterator<Item = NotificationId> {
         let releasable =
             move |claim: &OpenClaim| claim.process == failed_process && claim.channel.is_idempotent();
@@ -221,8 +222,8 @@ impl State {
         })
     }
 
-    /// Returns the next time at which a process with this per-channel capacity can send a notification. The time is
-    /// in the past if a notification is already due.
+    /// Returns the next time at which a process can send a notification, given its capacity on each channel. The
+    /// time is in the past if a notification is already due.
     pub(crate) fn next_send(&self, channels: &[(Channel, usize)]) -> Option<Timestamp> {
         let with_room = channels.iter().filter(|(_, room)| *room > 0);
         let none = BTreeSet::new();

@@ -1,5 +1,5 @@
-//! Encrypted text for the contact details and secrets that facts contain. Decrypting it requires the installation's
-//! key file.
+//! Encrypted text. Facts store contact details and secrets in this form, and decrypting them requires the
+//! installation's key file.
 //!
 //! Sealed text is opaque to this crate. `pd_pipeline::keyring` encrypts (seals) and decrypts (opens) it.
 
@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-/// Encrypted text, with a fingerprint that allows testing two values for equality without decrypting them.
+/// Encrypted text and its fingerprint. The fingerprint makes it possible to compare two values without decrypting
+/// them.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sealed {
     /// `<key id>.<base64 of nonce and ciphertext>`.
@@ -23,7 +24,8 @@ impl fmt::Debug for Sealed {
     }
 }
 
-/// A per-user key, sealed with the installation's key. Without it, none of the user's data can be decrypted.
+/// A per-user key that is sealed with the installation's key. None of the user's data can be decrypted without the
+/// per-user key.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct SealedKey(Arc<str>);

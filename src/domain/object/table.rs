@@ -20,7 +20,8 @@ pub struct Table<T: Object> {
     indices: Indices,
 }
 
-/// Secondary indexes. They hold untyped IDs, so that the sets are compiled once instead of once per kind of object.
+/// Secondary indexes. They hold untyped IDs, so that the code for the sets is compiled once instead of once per
+/// kind of object.
 #[derive(Clone, Default, PartialEq, Debug)]
 struct Indices {
     /// Keyed by name, ignoring case and surrounding whitespace.

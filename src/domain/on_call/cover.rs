@@ -1,4 +1,4 @@
-//! Cover requests: a user offers shifts to colleagues, and the first one to accept takes them over.
+//! Cover requests. A user offers shifts to colleagues, and the first colleague to accept takes over those shifts.
 
 use std::sync::Arc;
 

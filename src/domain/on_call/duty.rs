@@ -1,11 +1,11 @@
-//! A user's responsibilities, which someone else must take over when the user leaves.
+//! The responsibilities that someone else must take over when a user leaves.
 
 use serde::{Deserialize, Serialize};
 
 use crate::id::{EscalationRuleId, IncidentNumber, LayerId, OverrideId, PolicyId, ScheduleId};
 
-/// A responsibility of a user. The variants are listed in the order in which they are handed over. Incidents come
-/// last, so that they go to whoever is on call after the other changes.
+/// One of a user's responsibilities. The variants are listed in the order in which they are handed over. Incidents
+/// come last, so that they go to whoever is on call once the other responsibilities have been handed over.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Duty {

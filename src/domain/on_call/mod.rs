@@ -1,4 +1,4 @@
-//! On-call: schedules, time off, escalation policies, and their history.
+//! Schedules, time off and escalation policies, along with their history.
 
 pub mod calendar_filter;
 pub mod cover;

@@ -23,7 +23,7 @@ pub struct EscalationPolicy {
     /// Whether to announce handoffs even if no service uses the policy. This corresponds to PagerDuty's `always`
     /// setting.
     pub hand_off_always: bool,
-    /// The policy's levels, of which there are 1 to 20.
+    /// The policy's levels. A policy has 1 to 20 levels.
     pub rules: Vec<EscalationRule>,
     pub created_at: Timestamp,
 }
@@ -48,7 +48,7 @@ pub struct EscalationRule {
     pub id: EscalationRuleId,
     /// Time to wait for an acknowledgment before the next level is paged.
     pub delay: Duration,
-    /// The level's targets, of which there are 1 to 10.
+    /// The level's targets. A level has 1 to 10 targets.
     pub targets: Vec<Target>,
     /// Which of the targets are paged.
     #[serde(default, skip_serializing_if = "Strategy::is_default")]

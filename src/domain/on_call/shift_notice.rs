@@ -29,7 +29,8 @@ pub enum ShiftNoticeKind {
 }
 
 /// Tracks which of a schedule's handoffs have been announced to users. Each check compares this record with the
-/// current schedule, so that a last-minute override is announced and an edit never causes a duplicate announcement.
+/// current schedule. As a result, a last-minute override is still announced, and an edit never causes a duplicate
+/// announcement.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ShiftWatch {
     pub checked_at: Timestamp,
@@ -41,7 +42,7 @@ pub struct ShiftWatch {
     /// Test pages that have not been confirmed yet, at most one per user.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<ShiftTest>,
-    /// The time of the latest handoff that was checked for whether it needs a handoff summary.
+    /// The time of the latest handoff for which a handoff summary was considered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub handed_over_at: Option<Timestamp>,
 }

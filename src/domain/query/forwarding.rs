@@ -1,8 +1,7 @@
 //! Determines which events are forwarded.
 //!
-//! Format 5 journals do not record the queuing of these events as facts, yet their other facts refer to queued
-//! events by number. Changing this logic would renumber the events on replay, so changes must not apply to a state
-//! in format 5.
+//! A format 5 journal has no fact for queuing an event, but its other facts refer to queued events by number. Any
+//! change to this logic would renumber those events on replay, so the change must not apply to a state in format 5.
 
 use std::sync::Arc;
 
@@ -62,8 +61,8 @@ fn events(state: &State, fact: &Fact) -> Option<Events> {
         Fact::AlertResolved { number, alert, at, .. } => {
             single_event(find_alert(number, alert)?, Resolve, at)
         }
-        // A resumed snooze counts as an acknowledgment. The reopening was forwarded as a trigger, which would
-        // otherwise cause a page during the snooze.
+        // A resumed snooze is forwarded as an acknowledgment. The incident's reopening was forwarded as a trigger,
+        // so without the acknowledgment the receiver would page someone during the snooze.
         Fact::IncidentAcknowledged { number, at, .. } | Fact::SnoozeResumed { number, at, .. } => {
             let incident =
                 state.incidents.get(number).filter(|incident| incident.status == Status::Triggered)?;
@@ -76,8 +75,8 @@ fn events(state: &State, fact: &Fact) -> Option<Events> {
     }
 }
 
-/// Builds the event for an alert. An alert belongs to the service that received it, even if rules or merges have
-/// moved it.
+/// Builds the event for an alert. The event is attributed to the service that received the alert, even if a rule or
+/// a merge has since moved the alert.
 fn alert_event(
     state: &State,
     alert: &Alert,

@@ -88,8 +88,8 @@ impl Duty {
     }
 }
 
-/// Proposes a successor for `user` from among the users who can be paged. In order of priority, it prefers someone
-/// who is reachable, a teammate, someone who is not on time off, and the requester.
+/// Proposes a successor for `user` from among the users who can be paged. The criteria, in order of priority, are
+/// being reachable, being a teammate, not being on time off, and being the requester.
 pub fn propose(
     state: &State,
     user: UserId,

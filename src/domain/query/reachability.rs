@@ -17,8 +17,8 @@ pub enum Reachability {
         /// The delay between the page and the message. Earlier notifications that cannot be sent fail immediately,
         /// so they add no delay.
         after: Duration,
-        /// `false` if the user has no rule for this urgency, in which case the first contact method is used
-        /// immediately.
+        /// Whether a notification rule sends the message. If the user has no rule for this urgency, their first
+        /// contact method is used immediately.
         by_rule: bool,
     },
     /// The user has no contact method.
@@ -33,7 +33,8 @@ impl Reachability {
     }
 }
 
-/// Returns the expected result of paging `user` at this urgency, given the `channels` that can send messages.
+/// Returns the expected result of paging `user` at this urgency. `channels` lists the channels that have a
+/// provider.
 pub fn reachability(user: &User, urgency: Urgency, channels: &BTreeSet<Channel>) -> Reachability {
     let steps = page_steps(user, urgency, Timestamp::EPOCH);
     if steps.is_empty() {

@@ -1,4 +1,4 @@
-//! Matches users' subscriptions against incidents and report weeks.
+//! Matches users' subscriptions against incidents, and determines when a weekly report is due.
 
 use jiff::ToSpan as _;
 use pd_base::time::Timestamp;

@@ -23,8 +23,8 @@ pub struct BusinessService {
     pub point_of_contact: Option<Arc<str>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub team: Option<TeamId>,
-    /// The services and business services that this business service depends on, sorted. Ignored in requests,
-    /// because dependencies are changed through a separate operation.
+    /// The services and business services that this business service depends on, sorted by ID. This field is
+    /// ignored in requests, because a separate operation changes dependencies.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub depends_on: Vec<ObjectId>,
     pub created_at: Timestamp,

@@ -1,6 +1,6 @@
 //! Cron expressions, which describe when a job runs in a given time zone.
 //!
-//! Expressions are interpreted as in Vixie cron, where it matters whether a field begins with `*`.
+//! Expressions are interpreted as in Vixie cron, which gives special treatment to fields that begin with `*`.
 
 use std::sync::Arc;
 
@@ -10,10 +10,11 @@ use pd_base::zone::Zone;
 use serde::{Deserialize, Serialize};
 
 const EXPRESSION_BYTES_MAX: usize = 255;
-/// Maximum number of runs that are skipped when the clocks go back: one per minute, for up to three hours.
+/// The maximum number of occurrences to step over when the clocks go back. It allows for one per minute over three
+/// repeated hours.
 const REPEATED_RUNS_MAX: usize = 181;
-/// Maximum number of DST transitions to step through when searching for the next run. The limit is high because a
-/// February 29 on a given weekday may be 40 years away.
+/// The maximum number of DST transitions to step through when searching for the next run. The limit is high because
+/// the next February 29 that falls on a given weekday may be 40 years away.
 const CHANGES_MAX: usize = 100;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

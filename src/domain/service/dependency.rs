@@ -1,7 +1,8 @@
 //! Dependencies between services and business services. They are informational, and never affect paging.
 //!
-//! The dependent service stores the IDs that it depends on, and the table indexes provide the reverse direction.
-//! Cycles are allowed, because real systems have them and nothing follows dependencies transitively.
+//! The dependent service stores the IDs of the services that it depends on, and table indexes provide the reverse
+//! lookup. Cycles are allowed because real systems have them. They are harmless, since no code follows dependencies
+//! transitively.
 
 use serde::{Deserialize, Serialize};
 

@@ -16,7 +16,7 @@ use crate::id::{HeartbeatId, ObjectId, ServiceId};
 use crate::object::{Object, object_fields};
 use crate::span::Span;
 
-/// Maximum length of a ping's detail text. Longer text is truncated.
+/// The maximum length of a ping's detail text, in characters. Longer text is truncated.
 pub const DETAIL_CHARS_MAX: usize = 1_024;
 /// Lower bound for the default grace period.
 const DEFAULT_GRACE_MIN: Duration = Duration::from_secs(60);
@@ -211,7 +211,8 @@ impl PingKind {
 pub struct Ping {
     /// Where the ping is stored.
     pub address: EventAddress,
-    /// When the intake accepted the ping. For a ping that was delayed on the way, this is an earlier time.
+    /// When the intake accepted the ping. If the client reported an earlier creation time, that time is used
+    /// instead.
     pub at: Timestamp,
     /// The heartbeat's key.
     pub key: RoutingKey,
@@ -225,7 +226,7 @@ pub struct NewHeartbeat {
     /// A newly generated key for the heartbeat.
     pub key: RoutingKey,
     pub service: ServiceId,
-    /// Must include `name`, and either `period` or `cron`.
+    /// The heartbeat's settings. They must include `name`, and either `period` or `cron`.
     pub fields: HeartbeatChange,
 }
 
@@ -235,11 +236,12 @@ pub struct NewHeartbeat {
 pub struct HeartbeatChange {
     /// Unique, 1 to 255 characters.
     pub name: Option<Arc<str>>,
-    /// Ten seconds to a year.
+    /// The expected time between pings, from ten seconds to a year.
     pub period: Option<Duration>,
-    /// One second to a year. For a new heartbeat, the default is a tenth of the period, but at least a minute.
+    /// How late a ping may be, from one second to a year. For a new heartbeat, the default is a tenth of the
+    /// period, but at least a minute.
     pub grace: Option<Duration>,
-    /// `Some(None)` removes the limit.
+    /// The maximum duration of a run. `Some(None)` removes the limit.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub max_runtime: Option<Option<Duration>>,
     pub paused: Option<bool>,

@@ -15,7 +15,7 @@ use crate::event::expression::Condition;
 use crate::id::{MaintenanceWindowId, ObjectId, ServiceId};
 use crate::object::{Object, object_fields};
 
-/// Maximum duration of a weekly window, so that two occurrences never overlap.
+/// The maximum duration of a weekly window. The limit ensures that two occurrences never overlap.
 pub(crate) const WEEKLY_DURATION_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A maintenance window. Incidents that open during it are held until it ends, and then page if they are still
@@ -29,11 +29,11 @@ pub struct MaintenanceWindow {
     /// Limits the window to matching alerts. If `None`, it applies to all alerts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub condition: Option<Condition>,
-    /// For a weekly window, the start of the current or next occurrence.
+    /// The start of the window. For a weekly window, this is the start of the current or next occurrence.
     pub start: Timestamp,
     /// The end of the window, exclusive.
     pub end: Timestamp,
-    /// `None` if the window does not repeat.
+    /// The weekly recurrence, or `None` if the window does not repeat.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub weekly: Option<Weekly>,
     pub created_by: Agent,
@@ -73,9 +73,9 @@ impl MaintenanceWindow {
 pub struct Weekly {
     /// An IANA time zone.
     pub time_zone: Arc<str>,
-    /// 1 is Monday, 7 is Sunday.
+    /// The weekdays on which an occurrence starts, from 1 (Monday) to 7 (Sunday).
     pub days: Vec<u8>,
-    /// Minutes since midnight.
+    /// The start time, in minutes after local midnight.
     pub minute: u16,
     /// The length of each occurrence, at most a day.
     pub duration: Duration,
@@ -119,9 +119,9 @@ pub struct WindowChange {
     pub services: Option<Vec<ServiceId>>,
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub condition: Option<Option<Condition>>,
-    /// For a new window, defaults to the current time.
+    /// When the window starts. For a new window, the default is the current time.
     pub start: Option<Timestamp>,
-    /// Required unless the window is weekly.
+    /// When the window ends. It is required unless the window is weekly.
     pub end: Option<Timestamp>,
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub weekly: Option<Option<Weekly>>,

@@ -42,11 +42,11 @@ pub struct Service {
     pub disabled: bool,
     pub escalation_policy: PolicyId,
     pub urgency_rule: UrgencyRule,
-    /// Time after which an acknowledged incident is triggered again, or `None` for never.
+    /// How long after an acknowledgment the incident is triggered again, or `None` to disable the timeout.
     pub acknowledgement_timeout: Option<Duration>,
-    /// Time after which an open incident is resolved automatically, or `None` for never.
+    /// How long an incident stays open before it is resolved automatically, or `None` to disable the timeout.
     pub auto_resolve_timeout: Option<Duration>,
-    /// How often users are reminded of an incident that they acknowledged, or `None` for never.
+    /// How often users are reminded of an incident that they acknowledged, or `None` to disable reminders.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reminder_interval: Option<Duration>,
     /// Whether acknowledged incidents are handed over when the acknowledging users' shift ends.
@@ -56,7 +56,7 @@ pub struct Service {
     /// `None`, a new incident is always opened.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reopen_within: Option<Duration>,
-    /// Set if `urgency_rule` depends on support hours.
+    /// The service's support hours. They are set if `urgency_rule` depends on them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub support_hours: Option<SupportHours>,
     /// Urgency changes that are applied to open incidents when support hours begin or end.
@@ -69,7 +69,7 @@ pub struct Service {
     /// How long an alert must fire before it pages, unless a rule overrides this. If `None`, it pages immediately.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auto_pause: Option<Duration>,
-    /// `None` if the service has no rules and no catch-all actions.
+    /// The service's event rules and catch-all actions, or `None` if it has neither.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub orchestration: Option<Arc<Orchestration>>,
     /// If true, the orchestration stays configured but is not evaluated.
@@ -85,8 +85,8 @@ pub struct Service {
 impl Object for Service {
     object_fields!(Kind::Service, id: ServiceId, name: name);
 
-    /// Returns the IDs that the service refers to. These include its own integrations, because an alert records
-    /// only its integration and the service must be found from that.
+    /// Returns the IDs that the service refers to, including those of its own integrations. An alert records only
+    /// its integration, so it must be possible to look up the service by integration ID.
     fn references(&self) -> Vec<ObjectId> {
         let integrations = self.integrations.iter().map(|integration| integration.id.object_id());
         integrations
@@ -178,7 +178,7 @@ pub enum Grouping {
         fields: Vec<Arc<str>>,
         /// If true, all of the fields must be equal. If false, one equal field is enough.
         all: bool,
-        /// Maximum time between an alert and the one before it.
+        /// The maximum time between two consecutive alerts in a group.
         within: Duration,
     },
 }
@@ -204,8 +204,8 @@ pub struct Integration {
     pub former_keys: Vec<FormerKey>,
 }
 
-/// A routing key that has been rotated out. It is kept even after it expires, so that events that were accepted
-/// before then can still be routed.
+/// A routing key that has been replaced by a new one. It is kept after it expires, because events that were
+/// accepted before the expiry may still need to be routed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct FormerKey {
     pub routing_key: RoutingKey,

@@ -46,8 +46,8 @@ pub struct UrgencyChange {
     pub to: Urgency,
 }
 
-/// Number of days to search for the next start or end. This is a week plus a margin for the adjacent days, and for
-/// a period that a DST change skips.
+/// The number of days to search for the next start or end. It is a week plus a margin, which covers the adjacent
+/// days and any period that a DST change skips.
 const DAYS: i64 = 9;
 
 impl SupportHours {
@@ -139,7 +139,7 @@ mod tests {
     #[test]
     fn weekday_hours_follow_local_time() {
         let office = hours("Europe/Berlin", &[1, 2, 3, 4, 5], 9, 17);
-        // Thursday, winter: UTC+1.
+        // This is a Thursday in winter, when Berlin is at UTC+1.
         check(&office, "2026-01-01T07:59:59Z", false, "2026-01-01T08:00:00Z", "2026-01-01T16:00:00Z");
         check(&office, "2026-01-01T08:00:00Z", true, "2026-01-02T08:00:00Z", "2026-01-01T16:00:00Z");
         check(&office, "2026-01-01T16:00:00Z", false, "2026-01-02T08:00:00Z", "2026-01-02T16:00:00Z");
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn support_hours_handle_dst_transitions() {
-        // 02:00 to 03:00 is skipped on 2026-03-29: hours that begin at 02:30 begin at 03:30.
+        // The clocks skip from 02:00 to 03:00 on 2026-03-29, so support hours start at 03:30 instead of 02:30.
         let early =
             SupportHours { start: 2 * 3600 + 1800, ..hours("Europe/Berlin", &[1, 2, 3, 4, 5, 6, 7], 2, 5) };
         check(&early, "2026-03-28T12:00:00Z", false, "2026-03-29T01:30:00Z", "2026-03-29T03:00:00Z");

@@ -17,7 +17,7 @@ pub struct Vendor {
     pub website: Option<&'static str>,
 }
 
-/// The source of a vendor's ID. Integrations store these IDs, so they must never change.
+/// How a vendor's ID is determined. Integrations store vendor IDs, so the IDs must never change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum VendorId {
     /// The same ID as in PagerDuty, because other programs hard-code it.

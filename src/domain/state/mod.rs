@@ -118,8 +118,8 @@ pub struct State {
     /// Reply polling state, by provider.
     pub polls: OrdMap<Arc<str>, Poll>,
     pub open_counts: OrdMap<ServiceId, OpenCount>,
-    /// Recent acknowledge and resolve events, by dedup key. They are remembered so that they can be applied to a
-    /// trigger that was accepted earlier but is read later.
+    /// Recent acknowledge and resolve events, by dedup key. A trigger can be accepted before such an event but read
+    /// after it. In that case, the remembered event is applied to the trigger.
     pub recent_closes: OrdMap<(IntegrationId, DedupKey), RememberedClose>,
     /// The keys of `recent_closes`, ordered by acceptance time for expiry.
     pub recent_close_order: OrdSet<(Timestamp, IntegrationId, DedupKey)>,
@@ -146,8 +146,8 @@ pub struct State {
     pub pages_total: u64,
     /// Compiled event rules. A scope without rules has no entry.
     pub rules: OrdMap<RuleScope, Arc<Vec<Rule>>>,
-    /// How often each event rule has dropped an event or failed. These are counted here because they do not appear
-    /// on any incident.
+    /// How often each event rule has dropped an event or failed. Neither outcome appears on any incident, so the
+    /// counts are kept here.
     pub rule_counts: OrdMap<RuleRef, RuleCount>,
     /// Total number of events ever dropped by rules.
     pub dropped_total: u64,
@@ -169,8 +169,8 @@ pub struct State {
     pub heartbeat_keys: OrdMap<RoutingKey, HeartbeatId>,
     /// When each heartbeat is due.
     pub heartbeat_timers: OrdSet<(Timestamp, HeartbeatId)>,
-    /// The time since which `pd` is known to have been able to receive pings. This is the last process start, or
-    /// the end of the last detected outage.
+    /// The start of the current period in which `pd` is known to have been able to receive pings. This is the last
+    /// process start, or the end of the last detected outage.
     pub up_since: Timestamp,
     pub teams: Table<Team>,
     pub team_channels: Table<TeamChannel>,
@@ -251,7 +251,7 @@ pub struct OpenCount {
     pub held: u64,
 }
 
-/// An input that the rules could not process. It stays in its journal.
+/// An input that the rules could not process. The input itself stays in its journal.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Quarantined {
     pub address: EventAddress,

@@ -45,7 +45,8 @@ impl Subscriber for Forward {
         &self.endpoint
     }
 
-    /// Always false. A forward gets its events from a separate queue, so that they do not compete with pages.
+    /// Always returns false. A forward gets its events from a separate queue, so that forwarding does not compete
+    /// with pages.
     fn wants(&self, _: EventType, _: &Incident, _: &[TeamId]) -> bool {
         false
     }

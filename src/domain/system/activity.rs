@@ -1,4 +1,4 @@
-//! Activity records that each process writes about once a minute, outside the event path. They cover how many
+//! Activity records, which each process writes about once a minute, outside the event path. They show how many
 //! events were accepted and rejected, when the process was down, and which tokens were used.
 
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::id::{HeartbeatId, TokenId};
 use crate::incident::outage_page::OutagePageReport;
 use crate::span::Span;
 
-/// Maximum number of hourly event counts that are kept, which covers more than three years.
+/// The maximum number of hourly event counts to keep. This is enough for more than three years.
 const HOURS_MAX: usize = 30_000;
 const DISRUPTIONS_MAX: usize = 5_000;
 /// Rejections with the same cause are merged into one disruption if the gap between them is at most this long.
@@ -59,7 +59,7 @@ impl Activity {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Disruption {
     pub span: Span,
-    /// The server that detected the disruption. Empty if the disruption was detected by the state machine instead.
+    /// The server that detected the disruption, or an empty string if the state machine detected it.
     pub node: Arc<str>,
     pub kind: DisruptionKind,
 }
@@ -85,7 +85,7 @@ pub enum DisruptionKind {
     Buffered { events: u64, outage_pages: u64 },
     /// No server processed timers, for example because the machine was suspended.
     Stalled,
-    /// Work was delayed until one server took it over from another.
+    /// Work stalled on one server until another server took it over.
     Failover,
     /// The store was restored or recovered. Anything accepted during this period may have been lost.
     DataLoss,

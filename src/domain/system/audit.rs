@@ -14,10 +14,10 @@ use strum::IntoStaticStr;
 use crate::access::actor::Actor;
 use crate::id::ObjectId;
 
-/// Maximum number of changes kept per manager, admin or account token. Before format 8, this quota was shared by
-/// everyone.
+/// The maximum number of changes kept for each manager, admin or account token. Before format 8, all authors share
+/// a single quota of this size.
 pub const CHANGES_MAX: usize = 5_000;
-/// Maximum number of changes kept for any other user.
+/// The maximum number of changes kept for a user who is not a manager, admin or owner.
 pub const RESPONDER_CHANGES_MAX: usize = 500;
 const RETENTION: Duration = Duration::from_secs(400 * 24 * 60 * 60);
 /// Maximum length of a recorded value. Longer values are truncated.
@@ -91,7 +91,7 @@ pub struct Change {
     pub action: AuditAction,
     /// The object's type, such as `user` or `schedule`.
     pub kind: Arc<str>,
-    /// `None` for changes to the global event rules.
+    /// The ID of the changed object, or `None` for a change to the global event rules.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object: Option<ObjectId>,
     pub name: Arc<str>,

@@ -10,8 +10,8 @@ use crate::notification::limits::BUNDLE_MAX;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Budget {
-    /// The fact limit for each kind of work. Work stops after the step that reaches the limit. If it is 0, only the
-    /// inputs are processed.
+    /// The maximum number of facts for each kind of work. Work stops after the step that reaches this limit. If the
+    /// limit is 0, a decision processes only its inputs.
     pub facts: usize,
     /// Maximum number of notifications in one message.
     pub bundle_max: usize,

@@ -71,8 +71,9 @@ pub struct ChannelSpec {
     /// Whether a second message fails while the first is being received, as with a phone call. If so, the initial
     /// pages for different services are not sent simultaneously.
     pub rings: bool,
-    /// Maximum number of messages per hour to one contact method, for channels that cost money or ring. Beyond this
-    /// limit, pages are held and bundled: urgent pages for a few minutes, and other pages for the rest of the hour.
+    /// The maximum number of messages per hour to one contact method. It is set for channels that cost money or
+    /// make a phone ring. Beyond this limit, pages are held and bundled. Urgent pages are held for a few minutes,
+    /// and other pages for the rest of the hour.
     pub hourly_max: Option<u32>,
     /// Whether messages are retried for hours, because a late message is still useful.
     pub retries_for_hours: bool,
@@ -123,9 +124,9 @@ pub enum ExtraField {
 pub struct SendLimits {
     /// Maximum number of claimed messages, both in flight and queued, when the provider is slow.
     pub claimed: usize,
-    /// Maximum number of claimed messages when the provider is fast. On channels that cannot deduplicate, this
-    /// equals `claimed`, because any messages that a process has claimed when it crashes are abandoned instead of
-    /// retried.
+    /// The maximum number of claimed messages when the provider is fast. On channels that cannot deduplicate, this
+    /// equals `claimed`. If a process crashes, its claimed messages on those channels are abandoned instead of
+    /// retried, so it should hold few claims.
     pub claimed_max: usize,
     /// Maximum number of messages in flight.
     pub sending: usize,
@@ -137,8 +138,8 @@ pub struct SendLimits {
     /// Maximum number of claimed messages for one destination, or `None` if one destination may use all of the
     /// channel's claims.
     pub claimed_per_destination: Option<usize>,
-    /// Extra capacity for claims and sends that is reserved for destinations with few messages in progress, so that
-    /// unresponsive destinations cannot starve the others.
+    /// Extra claim and send capacity for destinations that have few messages in progress. Reserving it prevents
+    /// unresponsive destinations from starving healthy ones.
     pub reserved: usize,
 }
 
@@ -379,8 +380,8 @@ impl Channel {
         self.spec().provider != Provider::Missing
     }
 
-    /// Whether the state keeps the latest messages sent to each user on this channel. It does not for channels that
-    /// deliver to programs and terminals, which do not bundle messages.
+    /// Whether the state keeps the latest messages sent to each user on this channel. This is true only for
+    /// channels that bundle messages, which excludes those that deliver to programs and terminals.
     pub fn has_conversations(self) -> bool {
         self.spec().bundles
     }

@@ -1,7 +1,7 @@
 //! SMS opt-outs: after a user replies STOP, the provider rejects further messages to that phone number.
 //!
-//! Pages to an opted-out number are still attempted. `pd` may have missed a START, and otherwise the provider
-//! rejects the page immediately, so no time is lost.
+//! Pages to an opted-out number are still attempted, because `pd` may have missed a START. If the number is still
+//! opted out, the provider rejects the page immediately, so no time is lost.
 
 use std::sync::Arc;
 

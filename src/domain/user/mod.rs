@@ -127,15 +127,16 @@ pub struct ContactMethod {
 }
 
 impl ContactMethod {
-    /// Whether the encrypted address and secret are too large for a journal entry, in which case pages skip this
-    /// contact method. Releases before 0.4.0 did not limit the size of addresses.
+    /// Whether the encrypted address and secret are too large for a journal entry. Pages skip such a contact
+    /// method. It can exist because releases before 0.4.0 did not limit the size of addresses.
     pub fn is_oversized(&self) -> bool {
         self.address.text.len() + self.secret.as_ref().map_or(0, |secret| secret.text.len())
             > SEALED_BYTES_MAX
     }
 }
 
-/// The delivery status of a contact method. Timestamps are accurate only to the hour, except for those of tests.
+/// The delivery status of a contact method. Timestamps that relate to test messages are exact, and the others are
+/// accurate only to the hour.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ContactHealth {
     /// When a provider last accepted a message.
@@ -182,8 +183,8 @@ impl ContactHealth {
     }
 }
 
-/// A rule such as "when an incident of this urgency is assigned to me, use this contact method after this delay."
-/// Rules for occasions other than pages are informational only.
+/// A rule such as "when an incident of this urgency is assigned to me, use this contact method after this delay." A
+/// rule for any occasion other than a page sends a purely informational message.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct NotificationRule {
     pub id: NotificationRuleId,
@@ -191,7 +192,8 @@ pub struct NotificationRule {
     pub on: Occasion,
     /// The urgency of the incidents that the rule applies to. Always high for shift rules.
     pub urgency: Urgency,
-    /// How long after the page the notification is sent or, for a shift rule, how long before the shift change.
+    /// The delay between the page and the notification. For a shift rule, this is instead how long before the shift
+    /// change the notification is sent.
     pub delay: Duration,
     /// One of the same user's contact methods.
     pub contact_method: ContactMethodId,
@@ -219,8 +221,8 @@ impl Occasion {
     }
 }
 
-/// Maximum combined size of an encrypted address and secret. It fits the longest address plus a secret, including
-/// encryption overhead.
+/// The maximum combined size of an encrypted address and secret, in bytes. It is large enough for the longest
+/// address, a secret and the encryption overhead.
 const SEALED_BYTES_MAX: usize = 16 << 10;
 
 /// The label of the contact method that is created automatically for a new user's email address.

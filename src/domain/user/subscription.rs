@@ -9,7 +9,7 @@ use super::User;
 use crate::id::{ServiceId, TeamId, UserId};
 use crate::span::Span;
 
-/// The weekly report is due this long after the start of Monday.
+/// How long after 00:00 on Monday the weekly report is due.
 pub(crate) const DUE_AFTER: Duration = Duration::from_hours(8);
 /// Two report weeks whose ends are at most this far apart are treated as the same week, seen from different time
 /// zones.

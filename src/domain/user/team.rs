@@ -1,5 +1,5 @@
 //! Teams, their members, and the policies and schedules they own. A service belongs to the teams that own its
-//! escalation policy. An incident belongs to the teams that own the policy it is escalated with.
+//! escalation policy. Likewise, an incident belongs to the teams that own the incident's escalation policy.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -17,8 +17,8 @@ const REPEATS: u8 = 5;
 const DEFAULT_WAIT: u64 = 5 * 60;
 const HIDDEN_STEPS: &str = "important round-robin steps (importing them requires --database)";
 
-/// Maps each chain ID to an unnamed service that pages the way the chain does, or to `None` if the chain pages
-/// nobody.
+/// Maps each chain ID to an unnamed service with the same paging behavior as the chain. The value is `None` if the
+/// chain pages nobody.
 pub(super) type Chains = BTreeMap<String, Option<Service>>;
 
 #[derive(PartialEq)]
@@ -73,7 +73,8 @@ fn actions(out: &mut Builder, account: &Account, database: Option<&Database>, ch
         all.insert((*position, 1), Action::Page { targets, round_robin: true, important: true });
     }
     if database.is_none() {
-        // A gap in the positions suggests a hidden step, although a deleted step leaves the same gap.
+        // A gap in the step positions suggests a step that the API does not return, although a deleted step leaves
+        // the same gap.
         let gap = (0..).find(|position| !all.contains_key(&(*position, 1))).unwrap_or_default();
         if all.last_key_value().is_none_or(|((last, _), step)| gap < *last || matches!(step, Action::Wait(_)))
         {

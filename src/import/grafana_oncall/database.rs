@@ -6,7 +6,7 @@ use std::path::Path;
 
 use rusqlite::{Connection, OpenFlags, Result};
 
-/// The code for the "round robin, important" step, which the API omits.
+/// The database's code for the "round robin, important" step type. The API omits steps of this type.
 const IMPORTANT_ROUND_ROBIN: u8 = 20;
 
 #[derive(Default)]

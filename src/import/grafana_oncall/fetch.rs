@@ -1,5 +1,5 @@
-//! Fetches everything that can be imported. It reads whole lists instead of individual objects, because the API
-//! allows only 300 requests per minute.
+//! Fetches everything that can be imported. The API allows only 300 requests per minute, so this module reads whole
+//! lists instead of individual objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -167,8 +167,8 @@ async fn swaps(client: &Client, now: Timestamp, shifts_until: Timestamp) -> Resu
     Ok(swaps)
 }
 
-/// Fetches recent alert groups with their first alert's payload. The API includes only a group's last alert, but
-/// the first one determined its route.
+/// Fetches recent alert groups, each with the payload of its first alert. The list endpoint includes only a group's
+/// last alert, but it was the first alert that determined the group's route.
 async fn alert_groups(
     client: &Client,
     now: Timestamp,
@@ -190,10 +190,10 @@ async fn alert_groups(
     Ok(groups)
 }
 
-/// Fetches a paginated list, dropping duplicates, and stops after the page that brings the total to `min_items`.
+/// Fetches a paginated list and drops duplicates. Stops requesting pages once there are at least `min_items` items.
 ///
-/// Pages are requested by number instead of by following `next`. That URL is built from the address that the
-/// Grafana OnCall engine believes it has, which may be wrong.
+/// Pages are requested by number instead of by following the `next` URL. Grafana OnCall builds that URL from what
+/// it believes its own address to be, so the URL may be wrong.
 async fn list(
     client: &Client,
     request: Request,

@@ -6,8 +6,8 @@ use pd_domain::event::expression::CHARS_MAX;
 use super::patterns;
 use crate::json::literal;
 
-/// In Jinja, `payload.items` resolves to the dict method, not the `items` key. The same applies to all of these
-/// names.
+/// The names of Python's dict methods. In Jinja, `payload.items` resolves to the method rather than to the `items`
+/// key, and the same is true of the other names.
 const METHODS: [&str; 7] = ["items", "keys", "values", "get", "pop", "copy", "update"];
 
 /// Translates a template that evaluates to true or false. `root` is the `pd` name for the template's `payload`.
@@ -34,8 +34,8 @@ pub(super) fn condition(template: &str, root: &str) -> Option<String> {
     parser.rest.trim().is_empty().then(|| expression.guarded(&[]))
 }
 
-/// Translates a grouping key template. For a payload on which the template would fail in Grafana OnCall, the
-/// translation falls back to the whole body.
+/// Translates a grouping key template. If the original template would fail on a payload in Grafana OnCall, the
+/// translated template uses the whole body as the key.
 pub(super) fn key(template: &str, root: &str) -> Option<String> {
     let mut parser = Parser::new(template, root)?;
     let mut key = String::new();
@@ -58,8 +58,8 @@ struct Expression {
     text: String,
     /// Conditions that must hold for the expression to avoid a missing-field error.
     preconditions: Vec<String>,
-    /// Whether a missing-field error can also occur partway through the expression. `text` is false in that case,
-    /// so it must not be negated.
+    /// Whether a missing-field error can also occur partway through the expression. `text` evaluates to false on
+    /// such an error. It must not be negated, because that would turn the error into true.
     may_fail: bool,
 }
 

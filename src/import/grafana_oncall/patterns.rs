@@ -12,9 +12,9 @@ pub(super) fn in_text(regex: &str, subject: &str) -> Option<String> {
 
 /// Builds a condition that searches for `regex` in the JSON of the object that `subject` evaluates to.
 ///
-/// A condition cannot search the JSON itself, only the object's Python-style string form, so the pattern is
-/// converted. That form has sorted keys, single quotes, `True` and `None`, and does not escape non-ASCII
-/// characters.
+/// A condition can search only the object's Python-style string form, not the JSON itself, so the pattern is
+/// converted to match that form. The Python form has sorted keys, uses single quotes, `True` and `None`, and does
+/// not escape non-ASCII characters.
 pub(super) fn in_json(regex: &str, subject: &str) -> Option<String> {
     let spaces = [r"\s*", r"\s+", r"\s?", r"\s", " ?", " *"];
     let regex =
@@ -34,8 +34,8 @@ pub(super) fn in_json(regex: &str, subject: &str) -> Option<String> {
         {
             return None;
         }
-        // The pattern covers only the start of a string value. Whether that value gets single or double quotes
-        // depends on the rest of it, so match either.
+        // The pattern covers only the start of a string value. Python chooses single or double quotes based on the
+        // whole value, so match either kind of quote.
         let open = if word.ends_with('"') { "': '" } else { "': ?" };
         let notation = [
             ("\": \"", open),

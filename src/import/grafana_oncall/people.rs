@@ -33,8 +33,8 @@ pub(super) fn members<'a>(account: &'a Account, team: &'a Field) -> impl Iterato
     account.users.iter().filter(is_member).map(|user| text(&user["id"]))
 }
 
-/// Returns the viewers. Grafana OnCall does not notify them, unless they have a permission that its API does not
-/// expose.
+/// Returns the users with the viewer role. Grafana OnCall notifies a viewer only if they have an extra permission,
+/// and the API does not show who has that permission.
 pub(super) fn viewers(account: &Account) -> impl Iterator<Item = &Field> {
     account.users.iter().filter(|user| user["role"].one_of(&ROLES) == Some("observer"))
 }

@@ -39,7 +39,7 @@ pub(super) fn schedule(out: &mut Builder, account: &Account, schedule: &Field) {
         teams: out.team_names(text(&schedule["team_id"])),
         ..Schedule::default()
     };
-    // These fields can be ignored, because the fetched shifts reflect anything that the layers miss.
+    // These fields can be ignored. If they affect who is on call, the effect shows up in the fetched shifts.
     schedule.ignore(&[
         "slack",
         "on_call_now",
@@ -81,7 +81,7 @@ fn parts(
     let web_overrides = account.shifts.all().filter(|shift| {
         has_web_overrides && shift["schedule"] == text(&schedule["id"]) && shift["type"] == "override"
     });
-    // Nobody is on call during a viewer's shift, so the levels below it apply.
+    // Viewers are not put on call, so the lower levels apply during a viewer's shift.
     let absent: BTreeSet<_> = people::viewers(account)
         .filter(|viewer| {
             !rendered.iter().any(|shift| shift.user.eq_ignore_ascii_case(text(&viewer["email"])))
@@ -155,8 +155,8 @@ fn groups(out: &Builder, shift: &Field, absent: &BTreeSet<String>) -> Vec<Vec<St
     if groups.is_empty() { vec![all] } else { groups }
 }
 
-/// Stacks the levels on top of each other. A higher level must hide the lower levels in every part. Each part
-/// therefore gets all of the level's layers, with the layers assigned to that part placed on top.
+/// Stacks the levels on top of each other. A higher level must hide the lower levels in every part. A part that has
+/// lower layers therefore gets all of the higher level's layers, and the ones assigned to that part go on top.
 fn stack(levels: Vec<Vec<Part>>) -> Vec<Part> {
     let mut parts = vec![Part::default(); levels.iter().map(Vec::len).max().unwrap_or_default()];
     for (index, part) in parts.iter_mut().enumerate() {
@@ -208,9 +208,9 @@ fn add_swaps(out: &mut Builder, swaps: &[Field], schedule: &str, rendered: &[Shi
             end: shift.end.min(span.end),
             user: shift.user.clone(),
         });
-        // If the taker also has shifts in another part, those would be mistaken for swapped shifts and override
-        // someone in the giver's part. Skip the swap, and let the later comparison with the fetched shifts add the
-        // correct overrides.
+        // If the user who took the swap also has regular shifts in another part, those shifts would be mistaken for
+        // swapped ones. They would then override someone in the part of the user who gave the shifts away. Skip
+        // such a swap, and let the later comparison with the fetched shifts add the correct overrides.
         if own.is_empty() && users.iter().any(|users| users.contains(&span.user) && !users.contains(&giver)) {
             continue;
         }

@@ -17,12 +17,12 @@ const WEEKDAYS: [(&str, u64); 7] =
 const OCCURRENCES_MAX: usize = 100_000;
 /// Maximum number of occurrences compared with the fetched shifts to find the current position in the rotation.
 const COMPARED_MAX: usize = 60;
-/// The minimum shift length at which each occurrence within a day gets a separate layer. Shorter shifts would need
-/// too many layers.
+/// The minimum shift length, in seconds, at which each of a day's occurrences gets its own layer. Shorter shifts
+/// would need too many layers.
 const SLOT_MIN: u64 = 4 * HOUR;
 
-/// Where a shift was created. The API does not expose this, but it is almost always the same as for the shift's
-/// schedule.
+/// Where a shift was created. The API does not expose a shift's origin, but it almost always matches the origin of
+/// the shift's schedule.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Origin {
     /// Created in the web UI. An occurrence that overlaps the rotation's start is truncated.
@@ -34,7 +34,7 @@ pub(super) enum Origin {
 #[derive(Clone, Copy, PartialEq)]
 enum Frequency {
     Once,
-    /// Repeats with this unit, in seconds.
+    /// Repeats at a multiple of this unit, which is given in seconds.
     Every(u64),
     /// Repeats monthly, or only in certain months or on certain days of the month.
     Other,
@@ -160,9 +160,9 @@ impl Series {
         if self.frequency == Frequency::Every(DAY) && !self.days.is_empty() { self.interval } else { 1 }
     }
 
-    /// Returns how far the rotation is offset from a rotation that begins with the first occurrence. If only some
-    /// weekdays are selected, the offset depends on data that the API does not expose, so it is inferred from the
-    /// fetched shifts.
+    /// Returns the rotation's offset, relative to a rotation whose first group takes the first occurrence. If only
+    /// some weekdays are selected, the offset depends on data that the API does not expose. In that case, it is
+    /// inferred from the fetched shifts.
     fn rotation_offset(&self, groups: &[Vec<String>], rendered: &[Shift]) -> u64 {
         let Some(first) = self.occurrences().next().filter(|_| !self.days.is_empty()) else { return 0 };
         let from = rendered.iter().map(|shift| shift.start).min().unwrap_or(Timestamp::MAX).max(self.begin());

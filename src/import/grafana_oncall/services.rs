@@ -19,15 +19,17 @@ use crate::json;
 use crate::routes::{Preprocessing, Route};
 use crate::routing::{PastAlert, Reached};
 
-/// The heartbeat interval, in seconds, to use when the real interval is unknown. This is the longest that Grafana
-/// OnCall allows, because a guess that is too short would cause false pages.
+/// The heartbeat interval, in seconds, to use when the real interval is unknown. A guess that is too short would
+/// cause false pages, so this is the longest interval that Grafana OnCall allows.
 const UNKNOWN_PERIOD: u64 = 24 * 60 * 60;
-/// An alert group that resolved within this time was never escalated.
+/// The time before Grafana OnCall starts escalating an alert group. A group that resolved sooner was never
+/// escalated.
 const ESCALATES_AFTER: Duration = Duration::from_secs(10);
-/// A dedup key that groups only identical bodies.
+/// A dedup key template that groups alerts only if their bodies are identical.
 const WHOLE_BODY: &str = "{{ event }}";
 
-/// The kind of payload that an integration receives, which is what its routes and templates see.
+/// The kind of payload that an integration receives. The integration's routes and templates are evaluated against
+/// this payload.
 #[derive(Clone, Copy, PartialEq)]
 enum SourceKind {
     /// A webhook body, with the default dedup key template and resolve condition.
@@ -43,7 +45,7 @@ enum SourceKind {
     OldGrafana,
     Email,
     Sns,
-    /// No alert source, because people page manually.
+    /// The integration has no alert source, and is used only for manual paging.
     Manual,
 }
 
@@ -164,9 +166,9 @@ fn kind(integration: &Field, source: SourceKind) -> IntegrationKind {
     }
 }
 
-/// Translates an integration's templates. Returns `None` if no templates are needed, because the integration type
-/// in the alert source's URL path is enough. If a template cannot be translated, its fallback never merges
-/// different alerts and never resolves an alert.
+/// Translates an integration's templates. Returns `None` if none are needed, which is the case when the integration
+/// type in the URL path is enough to parse the payload. A template that cannot be translated is replaced by a safe
+/// fallback, which never merges different alerts and never resolves an alert.
 fn templates(
     out: &mut Builder,
     integration: &Field,
@@ -262,8 +264,8 @@ fn condition(route: &Field, source: SourceKind) -> Result<String, &'static str> 
         }
         (_, SourceKind::Email) => None,
         ("regex" | "", _) => patterns::in_json(term, "custom_details"),
-        // Alertmanager groups have no top-level labels or annotations, so a route that uses them may belong to a
-        // legacy integration that went undetected because it has no recent alerts.
+        // Alertmanager groups have no top-level labels or annotations. A route that uses them may therefore belong
+        // to a legacy integration. Such an integration goes undetected if it has no recent alerts.
         ("jinja2", SourceKind::Group)
             if ["payload.labels", "payload.annotations"].iter().any(|path| term.contains(path)) =>
         {
@@ -287,7 +289,8 @@ fn route_service(
     for (chat, settings) in
         route.entries().filter(|(_, settings)| settings.entries().any(|(field, _)| field == "enabled"))
     {
-        // Slack is enabled by default, in which case it uses the default channel.
+        // Slack is enabled on routes by default, and then posts to the default channel. Report that default only if
+        // some user has a Slack account.
         if settings["enabled"] == true
             && (chat != "slack" || !settings["channel_id"].is_default() || has_slack())
         {
@@ -300,8 +303,8 @@ fn route_service(
     Some(chains.get(chain).cloned().flatten().unwrap_or_else(|| out.fallback_service()))
 }
 
-/// Adds the integration's heartbeat. In Grafana OnCall, every integration has one. As in `pd`, it becomes active
-/// after its first ping.
+/// Adds the integration's heartbeat. Every Grafana OnCall integration has a heartbeat, which becomes active only
+/// after its first ping, just as in `pd`.
 fn heartbeat(out: &mut Builder, name: &str, key: Option<String>, period: Option<&String>) {
     let period = period.and_then(|period| period.parse().ok()).unwrap_or_else(|| {
         out.skip(name, "heartbeat intervals (importing them requires --database; set to one day)");

@@ -1,5 +1,5 @@
-//! Tests importing a fictional account. The API responses and all expected Grafana OnCall behavior were recorded
-//! from the real engine.
+//! Tests that import a fictional account. The API responses and the expected behavior were recorded from a real
+//! Grafana OnCall instance.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeMap;
@@ -155,7 +155,7 @@ fn imported_chain_escalates_with_same_timing_as_grafana_oncall() {
 }
 
 #[test]
-fn partially_understood_chain_never_delays_first_page_or_auto_resolves() {
+fn partly_translated_chain_has_no_initial_delay_or_auto_resolve() {
     for (steps, has_database, expected, why) in [
         ("bob!, wait 5, turns di cy!", false, "bob@0", "appear to have important round-robin steps"),
         ("turns di cy!, wait 10, bob!", false, "bob@0", "delays and auto-close"),
@@ -174,7 +174,8 @@ fn partially_understood_chain_never_delays_first_page_or_auto_resolves() {
     assert_eq!((warns(false), warns(true)), (true, false));
 }
 
-/// Route conditions, each with one digit per test body: `1` if the route matched that body in Grafana OnCall.
+/// Pairs of a route condition and its expected results. The results have one digit per test payload, which is `1`
+/// if Grafana OnCall matched that payload.
 const ROUTES: [(&str, &str); 38] = [
     ("db", "10101"),
     (".*critical.*", "10001"),
@@ -340,7 +341,7 @@ fn custom_templates_are_translated_or_fall_back_safely() {
 }
 
 #[test]
-fn unknown_field_is_reported_and_disables_suppression() {
+fn unknown_field_is_reported_instead_of_ignored() {
     let unknown = |account: &TranslatedAccount| {
         account.skipped.iter().filter(|line| line.contains("unsupported field `")).count()
     };

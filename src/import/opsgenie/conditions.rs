@@ -20,7 +20,7 @@ pub(super) const TEXT_FIELDS: [(&str, &str); 5] = [
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Filter {
-    /// Whether the filter matches if any check passes, rather than all of them.
+    /// If true, the filter matches when any check passes. If false, all checks must pass.
     pub(super) is_any: bool,
     /// Each check with its required result, which is `false` for a negated check.
     pub(super) checks: Vec<(Check, bool)>,
@@ -30,7 +30,7 @@ pub(super) struct Filter {
 pub(super) enum Check {
     /// The alert's priority is one of these.
     Priority(Vec<&'static str>),
-    /// The alert has this tag, which is lowercase.
+    /// The alert has this tag. The tag is stored in lowercase.
     Tag(String),
     NoTags,
     HasDetail(String),
@@ -125,8 +125,8 @@ impl Check {
             |values: Vec<&str>| Vec::from_iter(values.iter().map(|value| format!("'{value}'"))).join(", ");
         Test::of(match self {
             Self::Priority(priorities) if priorities.is_empty() => return Test::NEVER,
-            // An alert without a valid priority gets the default priority, so test that it has none of the other
-            // priorities.
+            // An alert without a valid priority gets the default priority. To match such alerts too, test that the
+            // alert has none of the other priorities.
             Self::Priority(priorities) if priorities.contains(&DEFAULT_PRIORITY) => {
                 let others = PRIORITIES.into_iter().filter(|priority| !priorities.contains(priority));
                 format!("custom_details.priority not in [{}]", list(others.collect()))

@@ -113,7 +113,7 @@ impl<'a> Escalations<'a> {
     }
 
     /// Returns an escalation's steps. Delays are measured from the start of the escalation, not from the previous
-    /// rule.
+    /// step.
     fn steps(&mut self, out: &mut Builder, name: &str, escalation: &Field, depth: usize) -> Vec<Step> {
         let account = self.account;
         let mut steps = Vec::new();
@@ -170,8 +170,8 @@ pub(super) fn members<'a>(team: &'a Field, notify_type: &Field) -> Vec<&'a Field
     items(&team["members"]).filter(is_selected).map(|member| &member["user"]).collect()
 }
 
-/// Converts forwarding rules to shifts, keyed by the forwarding user's ID. For schedules, forwarding is read from
-/// the schedule's timeline instead, as far ahead as the timeline extends.
+/// Converts forwarding rules to shifts, keyed by the forwarding user's ID. Schedules do not use these shifts,
+/// because a schedule's timeline already includes any forwarding in the period that it covers.
 fn forwardings(out: &mut Builder, account: &Field) -> BTreeMap<String, Vec<Shift>> {
     let mut shifts_by_user = BTreeMap::<_, Vec<_>>::new();
     let span = |rule: &Field| Some((time(&rule["startDate"])?, time(&rule["endDate"])?));

@@ -157,7 +157,7 @@ impl Api<'_> {
         Ok(details)
     }
 
-    /// Fetches the enabled policies in order. Only the list response includes the order.
+    /// Fetches the enabled policies, sorted by their `order` field. That field appears only in the list response.
     async fn policies(&self, kind: &str, query: &str) -> Result<Value, Error> {
         let mut all = self.list(&format!("/v2/policies/{kind}{query}")).await?;
         all.retain(|policy| policy["enabled"] != false);

@@ -16,8 +16,8 @@ use crate::field::{Field, id, items, non_blank, text};
 pub(super) const API_TYPES: [&str; 5] = ["API", "Prometheus", "Grafana", "GrafanaV2", "Zabbix"];
 /// Outgoing-only integration types.
 const OUTGOING_TYPES: [&str; 5] = ["Webhook", "Slack", "SlackApp", "MSTeams", "MSTeamsV2"];
-/// Fields that are not reported as unread. Some duplicate fields of the list response. The rest are API key
-/// permissions, which are irrelevant because an integration key in `pd` can only access alerts.
+/// Fields that the importer ignores without reporting them. Some duplicate fields in the list response. The rest
+/// are API key permissions, which are irrelevant because an integration key in `pd` can only access alerts.
 const IGNORED_FIELDS: [&str; 14] = [
     "type",
     "enabled",
@@ -38,7 +38,7 @@ const IGNORED_FIELDS: [&str; 14] = [
 pub(super) struct Source<'a> {
     pub(super) id: String,
     pub(super) integration: Integration,
-    /// The ID of the integration's team, or else of its first responder. Empty if it has neither.
+    /// The ID of the integration's team, or of its first responder if it has no team. Empty if it has neither.
     pub(super) owner: String,
     /// The first responder, or `None` if the integration belongs to a team.
     pub(super) responder: Option<&'a Field>,
@@ -46,7 +46,7 @@ pub(super) struct Source<'a> {
     pub(super) is_open: bool,
     /// The symbolic alert that results from applying the integration's actions.
     pub(super) alert: Alert,
-    /// A condition that matches the integration's alerts for which no one is paged.
+    /// A condition that matches the alerts from this integration that should page no one.
     pub(super) silenced: Test,
 }
 
@@ -131,13 +131,13 @@ pub(super) fn source<'a>(
     })
 }
 
-/// Returns a tuple of:
+/// Returns three values:
 ///
-/// - the responders of the last create action and of the integration itself, excluding its team;
+/// - the responders set on the integration and on its last create action, excluding the integration's team;
 ///
 /// - whether the responders named in an alert are ignored;
 ///
-/// - whether the create actions differ in either respect.
+/// - whether the create actions disagree about either of the above.
 fn responders<'a>(
     details: &'a Field,
     creates: &[&'a Field],
@@ -171,8 +171,8 @@ fn responders<'a>(
     (all, ignores, kinds.len() > 1)
 }
 
-/// Parses an action's filter. Conditions are supported only for Alert API integrations. For other types, they refer
-/// to payload fields that `pd` parses differently.
+/// Parses an action's filter. Conditions are supported only for Alert API integrations, because the conditions of
+/// other integration types refer to payload fields that `pd` parses differently.
 fn action_filter(action: &Field, is_api: bool) -> Result<Filter, &'static str> {
     action.ignore(&["type"]);
     filter(action, "filter")
@@ -229,8 +229,8 @@ fn rewrites(
         out.skip(name, "integrations whose settings or actions the API did not return");
         base = Change { sets: base.sets, ..Change::unknown() };
     }
-    // An unread setting might only control what Opsgenie sends back to the tool. It could also modify alerts,
-    // however, so assume that it does.
+    // An unrecognized setting might be harmless, such as one that controls what Opsgenie sends back to the alert
+    // source. To be safe, assume that it modifies alerts.
     base.is_opaque |= !details.is_understood();
     let mut rewrites = Vec::new();
     for (number, action) in (1..).zip(creates) {

@@ -11,7 +11,8 @@ use crate::json::{items, text};
 pub struct Keys(pub(super) BTreeMap<String, String>);
 
 impl Keys {
-    /// Parses `NAME = KEY` lines, the same pairs exported from a spreadsheet, or a Terraform state file.
+    /// Parses a key file, which can be a list of `NAME = KEY` lines, a spreadsheet export of names and keys, or a
+    /// Terraform state file.
     ///
     /// # Errors
     /// Returns an error with the number of the invalid line. The line's text is omitted because it may contain a

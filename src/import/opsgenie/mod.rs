@@ -46,7 +46,8 @@ const LISTS: [(&str, &str, &str); 9] = [
     ("heartbeats", "heartbeats", "name"),
     ("maintenance", "maintenance", "description"),
 ];
-/// Fields that are not reported as unread: links, and the IDs and names that objects use to refer to each other.
+/// Fields that the importer ignores without reporting them: links, and the IDs and names that objects use to refer
+/// to each other.
 const IGNORED_FIELDS: [&str; 8] =
     ["*.id", "*.name", "*.username", "*._parent", "*._readOnly", "*.links", "*.order", "*.teamId"];
 

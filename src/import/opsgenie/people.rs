@@ -9,7 +9,8 @@ use super::{delay, description, enabled};
 use crate::builder::{Builder, Notification};
 use crate::field::{Field, id, items, non_blank, text, time};
 
-/// User fields that are not reported as unread, because they are display-only or derived from other fields.
+/// User fields that the importer ignores without reporting them. They are display-only or derived from other
+/// fields.
 const IGNORED_FIELDS: [&str; 11] = [
     "verified",
     "createdAt",

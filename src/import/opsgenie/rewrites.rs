@@ -28,8 +28,8 @@ pub(super) struct Change {
     pub(super) tags: Vec<String>,
     pub(super) clears_tags: bool,
     pub(super) clears_details: bool,
-    /// Whether the change may have other, unknown effects, so that nothing can be assumed about the parts it does
-    /// not set.
+    /// Whether the change may have other, unknown effects. If so, nothing can be assumed about the parts that are
+    /// not in `sets`.
     pub(super) is_opaque: bool,
     /// Whether the change may alter the alert's responders.
     pub(super) redirects: bool,
@@ -41,8 +41,8 @@ impl Change {
         Self { is_opaque: true, redirects: true, ..Self::default() }
     }
 
-    /// Adds the changes made by an action, a policy or an integration's own settings, except for changes to
-    /// responders.
+    /// Adds the changes made by an action, a policy or an integration's own settings. Changes to responders are not
+    /// included.
     pub(super) fn read(&mut self, out: &mut Builder, name: &str, rule: &Field) {
         let before = self.clone();
         let value = |text: String| Some(text).filter(|text| !text.contains("{{"));
@@ -198,7 +198,7 @@ impl Alert {
     }
 }
 
-/// Translates the alert policies in `list`, which is null if the API denied access to it.
+/// Translates the alert policies in `list`. The list is null if the API denied access to the policies.
 pub(super) fn policies(out: &mut Builder, account: &Field, list: &Field) -> Vec<Rewrite> {
     let policy = |policy: &Field| {
         let name = text(&policy["name"]).to_owned();

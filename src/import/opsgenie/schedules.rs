@@ -14,8 +14,8 @@ use crate::builder::Builder;
 use crate::field::{Field, id, items, non_blank, number, text, time};
 use crate::layers::{Part, add_layer, add_shifts, is_within_limits};
 
-/// The indexes of the parts that hold each rotation's layers, keyed by rotation ID. A rotation has one seat for
-/// each user who is on call at the same time.
+/// Maps each rotation's ID to its seats. A rotation has one seat for each user who is on call at the same time. A
+/// seat is the index of the schedule part that holds that user's layer.
 type Seats = BTreeMap<String, Vec<usize>>;
 
 pub(super) fn schedules(out: &mut Builder, account: &Field) {
@@ -102,9 +102,9 @@ fn assign_seats(parts: &mut [Part], seats: &[usize], shifts: &[Shift]) -> Vec<Sh
     shifts.iter().skip(seats.len()).cloned().collect()
 }
 
-/// Adds the overrides that extend beyond the timeline. Returns the shifts that could not be added without
-/// displacing the wrong user, because their rotation has time restrictions or shares its part with another
-/// rotation.
+/// Adds the overrides that extend beyond the timeline, and returns the shifts that could not be assigned to a seat.
+/// For example, if a rotation has time restrictions or shares its part with another rotation, assigning a seat
+/// could displace the wrong user.
 fn later_overrides(
     out: &mut Builder,
     account: &Field,

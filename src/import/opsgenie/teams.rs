@@ -91,9 +91,10 @@ impl Flow {
         flow
     }
 
-    /// Adds the flow's services, and returns the index of the service that receives alerts first. `alert` has
-    /// already passed through the global policies. A team's policies apply only to alerts that have no other team,
-    /// and `scope` matches those alerts.
+    /// Adds the flow's services, and returns the index of the service that receives alerts first.
+    ///
+    /// `alert` has already passed through the global policies. `scope` matches the alerts that the team's policies
+    /// apply to, which are those that have no other team.
     pub(super) fn services(&self, out: &mut Builder, mut alert: Alert, scope: &Test) -> usize {
         alert.apply(scope, &self.rewrites);
         let (rules, mut auto_closes) = self.policy_rules(out, &alert, scope);
@@ -113,8 +114,8 @@ impl Flow {
             );
         }
         let is_certain = guessed.is_empty() && !self.is_uncertain && !alert.may_be_redirected();
-        // The number of event rules is limited, so routes that only auto-close must leave room for routes that
-        // page.
+        // The number of event rules is limited. Add routes that exist only for auto-close while there is still
+        // plenty of room for the routes that page.
         let has_room = out.file.event_rules.as_ref().map_or(0, Vec::len) < RULES_MAX / 2;
         let is_complete = is_certain && routes.iter().all(|(_, test)| test.is_ok());
         for auto_close in auto_closes
@@ -197,8 +198,8 @@ impl Flow {
         (rules, auto_closes)
     }
 
-    /// Returns the service that a heartbeat's alert pages, and whether the behavior is the same as in Opsgenie.
-    /// Heartbeats bypass event rules.
+    /// Returns the service that a heartbeat's alert is routed to, and whether the result matches Opsgenie's
+    /// behavior exactly. The route is chosen during the import, because heartbeats bypass event rules.
     pub(super) fn route_heartbeat(&self, mut alert: Alert) -> (Option<Service>, bool) {
         alert.apply(&Test::ALWAYS, &self.rewrites);
         let never = |filter: &Filter| alert.test(filter) == Test::NEVER;
@@ -231,9 +232,11 @@ struct AutoClose<'a> {
     after: u64,
 }
 
-/// Returns the extra routes that implement auto-close policies. Auto-close is a service setting in `pd`, so the
-/// alerts that a policy closes need a separate route, placed before the route that they would normally take. If a
-/// policy closes every alert, its timeout is set on `to` instead.
+/// Returns the extra routes that implement auto-close policies.
+///
+/// In `pd`, auto-close is a service setting, so the alerts that a policy closes need their own route. That route is
+/// placed before the one that they would normally take. If a policy closes every alert, its timeout is set on `to`
+/// instead.
 fn auto_close_routes(
     name: &str,
     matches: &Test,

@@ -34,7 +34,7 @@ pub struct Account {
     pub overrides: Vec<Vec<Value>>,
     /// Escalation policies, with their levels.
     pub policies: Vec<Value>,
-    /// Schedules made of shifts instead of layers, with their `overrides` and the shifts of the next year.
+    /// Shift-based schedules, with their `overrides` and their shifts for the next year.
     pub shift_based: Vec<Value>,
     /// Alert grouping settings, each with its services.
     pub grouping: Vec<Value>,
@@ -52,12 +52,12 @@ pub struct Account {
     pub relationships: Vec<Value>,
     /// Tags, with their `users`, `teams` and `escalation_policies`.
     pub tags: Vec<Value>,
-    /// The most recent incidents, each with its first `alert`. An incident also has its `log` if someone may have
-    /// changed its policy or urgency.
+    /// The most recent incidents, each with its first `alert`. If an incident's policy or urgency differs from its
+    /// service's default, its `log` is included to show whether someone changed it.
     pub incidents: Vec<Value>,
     /// The exported configuration, if the source is another `pd` server.
     pub export: Option<Value>,
-    /// The list name and object name of each object that is only reported, not imported.
+    /// The objects that are reported but not imported, as pairs of list name and object name.
     pub others: Vec<(&'static str, String)>,
     /// The names of lists that exceeded the API's maximum length.
     pub truncated: Vec<&'static str>,

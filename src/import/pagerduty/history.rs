@@ -50,8 +50,9 @@ fn reached(incident: &Value, catalog: &Catalog) -> Option<Reached> {
     Some(Reached::Policy { name, urgency })
 }
 
-/// Returns the service and integration that received an alert, if there is only one candidate. An alert without an
-/// integration arrived through an orchestration or a ruleset, but PagerDuty does not record which one.
+/// Returns the service and integration that received an alert that was routed to `service`, or `None` unless there
+/// is exactly one candidate. This is needed for alerts that arrived through an orchestration or a ruleset, because
+/// PagerDuty does not record which one received them.
 fn find_entry_point(
     out: &mut Builder,
     service: &str,

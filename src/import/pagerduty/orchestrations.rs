@@ -62,8 +62,8 @@ pub(super) fn translate(out: &mut Builder, account: &Account, names: &Names) -> 
     entry_points
 }
 
-/// Removes suppression, delays and auto-resolve from a service. This is needed if `pd` may route alerts to the
-/// service that the source never sent there.
+/// Removes suppression, delays and auto-resolve from a service. Use this when `pd` might route alerts to the
+/// service that the source account would have routed elsewhere.
 pub(super) fn unsilence(out: &mut Builder, service: &mut Service) {
     let mut had_any = service.auto_resolve_timeout.take().is_some() | service.auto_pause.take().is_some();
     for rule in service.event_rules.iter_mut().flatten() {
@@ -116,8 +116,8 @@ fn condition(rule: &Field) -> Result<String, &'static str> {
     pcl::any_of(items(&rule["conditions"]).map(|condition| text(&condition["expression"])))
 }
 
-/// Imports a service's orchestration as is if it is fully supported. Otherwise, its first set is converted to event
-/// rules, and the first matching rule wins.
+/// Imports a service's orchestration unchanged if it is fully supported. Otherwise, converts the orchestration's
+/// first rule set to event rules, of which the first match wins.
 fn service_rules(out: &mut Builder, raw: &Value, service: &mut Service, priorities: &Names) {
     let path = Field::from(raw["orchestration"].clone());
     if json::items(&raw["rules"]).next().is_some() {
@@ -312,7 +312,8 @@ impl Router<'_> {
         Some(EntryPoint { routes_anywhere: true, ..entry_point })
     }
 
-    /// Creates a service for these labeled keys, or returns `None` if none of the keys can be used.
+    /// Creates a service that holds `keys`, which are pairs of label and key. Returns `None` if none of the keys
+    /// can be used.
     fn entry_point<'k>(
         &mut self,
         out: &mut Builder,

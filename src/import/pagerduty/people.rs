@@ -157,8 +157,9 @@ pub(super) fn team(out: &mut Builder, team: &Field, names: &Names) {
     out.team(id(team), Team { name, description, parent, members: Some(members), test_before_shift });
 }
 
-/// Adjusts user roles. In PagerDuty, team membership grants permissions, but in `pd` only the user's role does.
-/// Must be called after teams and policies have been translated.
+/// Gives observers the `limited_user` role if they are responders in a team. In PagerDuty, team membership grants
+/// permissions, but in `pd` only the user's role does. Must be called after teams and policies have been
+/// translated.
 pub(super) fn adjust_roles(out: &mut Builder) {
     let mut users = out.file.users.take().unwrap_or_default();
     let members = out.file.teams.iter().flatten().flat_map(|team| team.members.iter().flatten());

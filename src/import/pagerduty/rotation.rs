@@ -67,7 +67,7 @@ pub(super) fn layers(event: &Value, users: &[String], zone: &Zone) -> Result<Vec
 
 /// The subset of a recurrence rule that layers support.
 struct Recurrence {
-    /// An hour, a day or a week, in seconds.
+    /// The length of the frequency's unit (an hour, a day or a week), in seconds.
     unit: u64,
     /// The interval, in units.
     interval: u64,
@@ -99,7 +99,7 @@ fn parse_recurrence(recurrence: &Value) -> Result<Recurrence, &'static str> {
                     days.push(day.ok_or("a day-of-month recurrence")? as u64);
                 }
             }
-            // The first day of a week matters only if weeks are skipped, which layers do not support.
+            // The first day of the week matters only for rules that skip weeks, and layers do not support those.
             ("WKST", _) => {}
             _ => return Err("a recurrence rule other than plain daily or weekly"),
         }
@@ -259,7 +259,7 @@ mod tests {
 
     #[test]
     fn recurrence_rules_translate_to_layers() {
-        // Starts on a Monday. DST begins on the following Sunday.
+        // This week starts on a Monday, and DST begins on its Sunday.
         let week = ("2026-03-23T09:00:00+01:00", "2026-03-30T09:00:00+02:00");
         let office = ("2026-01-05T08:00:00Z", "2026-01-05T16:00:00Z");
         let day = ("2026-01-05T08:00:00Z", "2026-01-06T08:00:00Z");

@@ -43,8 +43,9 @@ pub(super) fn services(out: &mut Builder, account: &Account, catalog: &mut Catal
     let mut services = Vec::new();
     for raw in &account.services {
         let found = read(out, "services", raw, |out, field| {
-            // Report auto-pause as skipped unless the source is `pd`. Unlike PagerDuty, a `pd` source pauses every
-            // alert rather than just transient ones, so the setting is imported from its export.
+            // PagerDuty's auto-pause applies only to transient alerts and cannot be imported, so report it as
+            // skipped. If the source is `pd`, auto-pause applies to every alert and is imported from the source's
+            // export.
             let pause = &field["auto_pause_notifications_parameters"];
             if pause["enabled"] == true && account.export.is_none() {
                 let reason = "auto-pause for transient alerts (pd pages immediately for all alerts)";
@@ -157,8 +158,8 @@ fn scheduled_urgency(service: &Field, edge: &str) -> Option<String> {
 /// Translates alert grouping. An alert that joins an existing incident pages no one, so `pd` must never group
 /// alerts that PagerDuty might have kept apart.
 ///
-/// `timeout` parses the timeout for time-based grouping. It is a parameter because a service's grouping parameters
-/// and a standalone grouping setting use different units, and are otherwise identical.
+/// `parameters` is either a service's grouping parameters or a standalone grouping setting. The two differ only in
+/// the unit of the timeout for time-based grouping, so the caller passes `timeout` to parse it.
 fn grouping(
     out: &mut Builder,
     what: &str,
@@ -212,7 +213,7 @@ fn grouping_setting(out: &mut Builder, setting: &Field) -> Vec<(String, Option<G
 fn integration(out: &mut Builder, service: &str, raw: &Value, catalog: &mut Catalog) -> Option<Integration> {
     let what = format!("service `{service}`");
     let name = raw["name"].as_str().or(raw["summary"].as_str()).unwrap_or("Events").to_owned();
-    // A `pd` source uses different IDs for some vendors, but the same names.
+    // If the source is `pd`, some vendors have different IDs than in PagerDuty, so also look them up by name.
     let vendor = ["id", "summary"].iter().find_map(|field| Vendor::named(raw["vendor"][field].as_str()?));
     if let Some(unknown) =
         raw["vendor"]["summary"].as_str().or(raw["vendor"]["id"].as_str()).filter(|_| vendor.is_none())

@@ -44,7 +44,8 @@ const OVERRIDE_FIELDS: [&str; 7] = [
 const STRATEGIES: [(&str, ()); 2] =
     [("rotating_member_assignment_strategy", ()), ("every_member_assignment_strategy", ())];
 
-/// Where a part's layers came from. Parts without layers have no origin and are listed after all parts that do.
+/// The time zone and rotations that a part's layers came from. Parts without layers have no `Origin`, and come
+/// after all other parts.
 struct Origin {
     zone: String,
     /// The ID of each rotation in the part, with the rotation's users who are in this part.
@@ -105,7 +106,7 @@ fn head(out: &mut Builder, schedule: &Field) -> Schedule {
 /// Returns a rotation's layers and their time zones, with one group for each user who is on call at the same time.
 ///
 /// # Errors
-/// Returns an error that describes the feature if layers cannot express the rotation.
+/// If layers cannot express the rotation, returns a description of the unsupported feature.
 fn layer_groups(
     out: &mut Builder,
     rotation: &Value,
@@ -168,8 +169,9 @@ fn add_layers(
     parts[index].layers.extend(layers);
 }
 
-/// Returns the shifts that have no rotation or belong to a rotation that layers cannot express, including
-/// overrides. The year is requested in spans, so a shift that crosses a span boundary appears twice.
+/// Returns the shifts that have no rotation or whose rotation cannot be expressed as layers, including their
+/// overrides. A shift can appear twice, because the year is fetched in several requests and the shift may overlap
+/// two of them.
 fn shifts(out: &mut Builder, schedule: &Value, unlayered: &BTreeSet<String>, what: &str) -> Vec<Shift> {
     let mut found: Vec<Shift> = Vec::new();
     let mut has_missing_user = false;

@@ -78,14 +78,16 @@ fn translate_with(change: impl FnOnce(&mut Account)) -> TranslatedAccount {
     translate(&account, NOW)
 }
 
-/// Asserts that the list of skipped items has as many lines as `lines`, and contains each of them.
+/// Asserts that the list of skipped items has the same length as `lines`, and that each of `lines` appears in some
+/// item.
 #[track_caller]
 fn assert_skipped(found: &TranslatedAccount, lines: &[&str]) {
     let has = |words: &&str| found.skipped.iter().any(|line| line.contains(words));
     assert!(found.skipped.len() == lines.len() && lines.iter().all(has), "{lines:?}: {:#?}", found.skipped);
 }
 
-/// Runs a critical event through the real rules, and returns the incident's policy and urgency, or its hold.
+/// Runs a critical event through the imported rules. Returns the incident's policy and urgency, or the reason that
+/// the incident is held.
 fn outcome(found: &TranslatedAccount, service: &str, summary: &str) -> String {
     let mut found = found.clone();
     let rehearsal = Rehearsal::settle(&mut found, NOW).unwrap_or_else(|| panic!("{:?}", found.skipped));

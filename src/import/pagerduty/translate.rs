@@ -66,8 +66,9 @@ pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
     super::catalog::translate(out, account, &catalog, &teams);
     history::alerts(out, &account.incidents, &catalog, &entry_points);
 
-    // Skip the shift comparison if the source has calendars. Calendars are not imported, so their time off would
-    // make the layers look wrong, and the layers would be replaced with overrides.
+    // Skip the shift comparison if the source has time-off calendars. Calendars are not imported, so the imported
+    // layers would differ from the source's shifts wherever someone has time off. The comparison would then replace
+    // the layers with overrides.
     let has_absences = account.others.iter().any(|(kind, _)| *kind == "calendars");
     if has_absences {
         out.shifts_until = now;

@@ -61,8 +61,7 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
     if tentative > 0 {
         builder.notes.insert(format!("tentative events that count as shifts: {tentative}"));
     }
-    // Confluence gives every shift the same title, which is the name of the duty, and lists the person only as an
-    // attendee.
+    // Confluence uses the name of the duty as the title of every shift, and lists the person only as an attendee.
     let has_one_title = events.iter().all(|event| fold(&event.title) == fold(&events[0].title));
     let is_duty_calendar = has_one_title || options.title_filter.is_some();
     for event in events {

@@ -6,12 +6,12 @@ use jiff::civil::Weekday;
 use super::dates::{WrittenDate, from_serial, parse_date};
 use super::times::{Clocks, Hours, Notation, TimeOfDay, split_offset};
 
-/// Maximum length of a cell that is parsed. The limit is needed because parsing time is quadratic in the length,
-/// and no real range is this long.
+/// Maximum length of a cell to parse, in bytes. Parsing time is quadratic in the length, and no real date range is
+/// this long.
 const TEXT_BYTES_MAX: usize = 120;
 const RANGE_SEPARATORS: [&str; 12] =
     ["-", "–", "—", "~", "→", "->", " to ", " until ", " till ", " through ", " thru ", " bis "];
-/// Prefixes before a date that only indicate that the column holds weeks.
+/// Prefixes, such as `week of`, that may precede a date and are ignored.
 const WEEK_PREFIXES: [&str; 5] = ["w/c ", "wc ", "week of ", "week commencing ", "week starting "];
 
 /// The parts of a point in time that appear in a cell's text.
@@ -97,8 +97,8 @@ pub(super) fn readings(text: &str) -> Vec<Reading> {
     found
 }
 
-/// Whether the text is a timestamp in which a minus sign after the time starts a UTC offset rather than a range.
-/// This recognizes only forms that are specific to machine-generated timestamps and offsets.
+/// Whether the text is a timestamp with a negative UTC offset, so that its last hyphen is not a range separator.
+/// Only formats that are clearly machine-generated are recognized.
 fn is_timestamp(text: &str) -> bool {
     let Some((time, offset)) = text.rsplit_once('-') else { return false };
     let has_iso_separator =

@@ -29,10 +29,10 @@ const TIME_FIELDS: [Field; 9] = [
     Field::EndTime,
 ];
 
-/// A column, or group of columns, that names a person in each row.
+/// A column, or group of columns, that holds one person per row.
 pub(super) struct PersonColumn {
     cells: PersonCells,
-    /// The days and hours that the column's header restricts its shifts to.
+    /// The days and hours that the column's shifts are restricted to, according to its header.
     pub(super) slot: Slot,
     /// The schedule that the header names, or `None` if the schedule is named elsewhere.
     pub(super) schedule: Option<String>,
@@ -89,7 +89,7 @@ pub(super) struct Columns<'t> {
     pub(super) unused: Vec<Column>,
 }
 
-/// Settings for the whole file that are specified in the time columns' headers.
+/// Settings that apply to the whole file, read from the headers of the time columns.
 #[derive(Default)]
 pub(super) struct HeaderOptions {
     pub(super) start_zone: Option<Zone>,
@@ -332,7 +332,7 @@ fn schedule_columns(
             !has_word(&column.name, &["month", "monat"])
                 && table.values(column.index).any(|value| builder.directory.knows(value))
         };
-        // If each row names its schedule, a header can only name a day.
+        // If the table has a schedule column, a header cannot be a schedule name, but it can still be a weekday.
         let holds_people = if header.has(Field::Schedule) {
             weekday.is_some() && !header.has(Field::Name)
         } else {

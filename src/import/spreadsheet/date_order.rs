@@ -9,8 +9,8 @@ use super::dates::{DateOrder, PartialDate, WrittenDate};
 use super::problems::{Problems, quote};
 use super::row_period::{Boundary, WrittenPeriod};
 
-/// Returns the date order that is valid for the most dates. If the best orders disagree about a date, reports a
-/// problem and returns `None`.
+/// Returns the date order that is valid for the most dates. If several orders are tied and they read some date
+/// differently, reports a problem and returns `None`.
 pub(super) fn detect(
     periods: &[WrittenPeriod<'_>],
     this_year: i16,
@@ -46,8 +46,8 @@ pub(super) fn detect(
     orders.first().copied()
 }
 
-/// Reads a date in the given order, and returns it along with whether its year was written. Returns `None` if the
-/// date does not exist or does not fall on the written weekday.
+/// Reads a date in the given order. Also returns whether the text included a year. Returns `None` if the date does
+/// not exist or does not fall on the weekday given in the text.
 fn read(written: WrittenTime, order: DateOrder, this_year: i16) -> Option<(Date, bool)> {
     let date = written.date?.in_order(order)?;
     // A four-year range always includes a leap year.

@@ -45,7 +45,7 @@ impl<'a> Directory<'a> {
         self.users.get(*found.first()?)
     }
 
-    /// Returns the user whose name is most similar to the text, which may be misspelled. This is slow.
+    /// Returns the user whose name is closest to the text, for use as a spelling suggestion. This lookup is slow.
     pub(super) fn similar(&self, text: &str) -> Option<&'a KnownUser> {
         let typed: String = key(text).chars().take(100).collect();
         self.find(nearest(&typed, self.spellings.keys().map(String::as_str))?)

@@ -6,7 +6,7 @@ use super::remarks::is_zone_name;
 use super::table::Row;
 use super::unused::how_to_ignore;
 
-/// Maximum number of non-empty rows that are searched for the header.
+/// Maximum number of non-empty rows to search for the header.
 pub(super) const TITLE_ROWS_MAX: usize = 30;
 
 /// The kind of data in a column.

@@ -120,7 +120,8 @@ fn stated(periods: &[WrittenPeriod<'_>], columns: &Columns<'_>, builder: &Builde
     }
 }
 
-/// Checks that the names in the rows match users. Used when the dates cannot be read, so no shifts can be built.
+/// Checks that the names in the rows match users. This is called instead of building shifts when the dates cannot
+/// be read.
 fn check_people(periods: &[WrittenPeriod<'_>], columns: &Columns<'_>, builder: &mut Builder<'_>) {
     for period in periods {
         for people in &columns.people {
@@ -261,8 +262,8 @@ fn instant(time: LocalTime, zone: &Zone) -> Timestamp {
     time.offset.and_then(Zone::fixed).as_ref().unwrap_or(zone).instant(time.civil)
 }
 
-/// Rejects a row whose name and email address belong to different users. Otherwise, the address alone would
-/// silently determine who is on call.
+/// Rejects a row whose name and email address belong to different users. Without this check, the address would
+/// silently take precedence over the name.
 fn check_agreement(people: &PersonColumn, row: &Row, builder: &Builder<'_>) -> Result<(), (usize, String)> {
     let (person, person_column) = people.read(row);
     let display_name = person.split_once('<').map(|(name, _)| (name.trim().to_owned(), person_column));

@@ -1,7 +1,7 @@
 //! Reads people and rotas from CSV, xlsx and iCalendar files.
 //!
 //! Every part of a file is either used or reported. Anything ambiguous is added to [`Problems`], along with the
-//! option that would resolve the ambiguity.
+//! command-line option that would resolve the ambiguity.
 //!
 //! `delimited` and `workbook` turn a file into a `table` of text cells, in which `header` finds the columns. `people`
 //! reads a row at a time. A rota takes several steps, which `layout` runs in this order:

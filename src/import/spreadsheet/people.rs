@@ -29,8 +29,8 @@ const ROLES: [(&str, &[&str]); 8] = [
 ];
 
 const TEAM_ROLES: [&str; 3] = ["manager", "responder", "observer"];
-/// Header remarks that are safe to ignore, because they do not suggest that the column holds someone else's contact
-/// details.
+/// Header remarks that are safe to ignore, such as `(work)`. Any other remark might mean that the column holds
+/// someone else's contact details.
 const HARMLESS_REMARKS: [&str; 14] = [
     "required",
     "optional",
@@ -47,7 +47,7 @@ const HARMLESS_REMARKS: [&str; 14] = [
     "international",
     "iana",
 ];
-/// A column whose header has one of these words does not hold the person's own contact details.
+/// Header words that indicate that a column does not hold the person's own contact details.
 const OTHER_CONTACTS: [&str; 6] = ["manager", "supervisor", "emergency", "assistant", "fax", "office"];
 const STATUS_HEADERS: [&str; 6] = ["active", "enabled", "disabled", "suspended", "deleted", "deactivated"];
 const INACTIVE: [&str; 10] = [
@@ -194,7 +194,8 @@ fn with_fields_from_values(table: &Table) -> Header {
             {
                 Some(Field::Notes)
             }
-            // A column of handles, such as `@ann`, cannot be used to send messages.
+            // Ignore a column that has only Slack handles, such as `@ann`, because sending a message requires a
+            // member ID.
             Some(Field::Slack) if !values.any(|value| slack_id(value).is_ok()) => Some(Field::Notes),
             Some(Field::CountryCode) if !table.header.has(Field::Phone) => Some(Field::Notes),
             field => field,
@@ -203,8 +204,8 @@ fn with_fields_from_values(table: &Table) -> Header {
     header
 }
 
-/// Checks whether an unused column appears to affect who can be paged or how. If so, returns a description of its
-/// contents and, where possible, the column name that it could be mapped to.
+/// Checks whether an unused column seems relevant to paging, such as a column of phone numbers. If so, returns a
+/// description of the column's contents and, where possible, a column name to map it to.
 fn influence(
     column: &Column,
     values: &[&str],

@@ -13,7 +13,7 @@ use super::table::Row;
 use super::times::{Clocks, DAY_SECONDS, Hours, Notation, explain_ambiguous};
 use super::years::Dated;
 
-/// The duration of a row that does not specify an end.
+/// The length of the period that a row covers if the row does not specify an end.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RowLength {
     Day,
@@ -134,8 +134,8 @@ enum Spacing {
     /// The rows fall on consecutive or scattered days.
     Daily,
     Weekly,
-    /// A pattern such as every Saturday, every other week or every month, where a row could cover one day or last
-    /// until the next row.
+    /// The rows follow a pattern such as every Saturday, every other week or every month. Each row could cover
+    /// either one day or the whole time until the next row.
     Unclear,
 }
 
@@ -247,7 +247,8 @@ impl Resolver {
     fn end_on(&mut self, row: &Dated<'_>, date: Date) -> Result<DateTime, Error> {
         let handoff_date = self.day_after_last(row, date)?;
         let at_start_time = at(handoff_date, self.time_of(&row.period.start).unwrap_or(self.handoff()));
-        // `Fri 18:00` to `Sun` ends at the end of Sunday, unless the next shift starts on Monday at 18:00.
+        // The range `Fri 18:00` to `Sun` lasts through the end of Sunday. If the next shift starts on Monday at
+        // 18:00, the range is extended to that time.
         let is_handoff = handoff_date == date || self.starts.contains_key(&at_start_time);
         Ok(if is_handoff { at_start_time } else { at(handoff_date, self.handoff()) })
     }

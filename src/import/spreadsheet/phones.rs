@@ -4,7 +4,7 @@ use pd_base::address;
 
 use super::problems::quote;
 
-/// The source of a national number's country code.
+/// The country code for a national number, and where the code came from.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum CountryCode {
     /// The code comes from a cell or header, so it is specific to this number.

@@ -9,9 +9,10 @@ use pd_base::zone::Zone;
 use super::problems::{Place, Problems};
 use super::rota::Shift;
 
-/// A gap between two shifts that is longer than this produces a note.
+/// The longest gap between two shifts, in days, that is accepted without a note.
 const USUAL_DAYS: u64 = 90;
-/// A gap or shift longer than this suggests a mistyped year, which moves a date by about 365 days.
+/// The longest plausible gap or shift, in days. Anything longer suggests a mistyped year, which moves a date by
+/// about 365 days.
 const FAR_DAYS: u64 = 300;
 const YEAR: Duration = Duration::from_hours(365 * 24);
 
@@ -61,8 +62,8 @@ pub(super) fn without_overlaps(mut shifts: Vec<Shift>, zone: &Zone, problems: &m
     kept
 }
 
-/// Checks for unusually long gaps and shifts. A long gap is risky because the import replaces every override
-/// between two shifts, however far apart they are.
+/// Checks for unusually long gaps and shifts. A long gap is risky because the import replaces all existing
+/// overrides within the gap.
 pub(super) fn check_distances(shifts: &[Shift], problems: &mut Problems, notes: &mut BTreeSet<String>) {
     for (earlier, later) in shifts.iter().zip(shifts.iter().skip(1)) {
         let days = days(earlier.end, later.start);
@@ -138,8 +139,8 @@ pub(super) fn range(rows: &[Covered]) -> (Timestamp, Timestamp) {
     (start, end)
 }
 
-/// Reports an outlier in an otherwise sorted file. A row with a mistyped month would extend the imported range, and
-/// the import would then remove shifts that came from another file.
+/// Reports a row whose date is far out of order in an otherwise sorted file. Such a row probably has a mistyped
+/// month. It would extend the imported range, so the import would remove shifts that came from another file.
 pub(super) fn check_stray_row(cells: &[Covered], now: Timestamp, problems: &mut Problems) {
     let rows: Vec<Covered> = cells
         .chunk_by(|cell, next| cell.row() == next.row())
@@ -172,8 +173,8 @@ pub(super) fn check_stray_row(cells: &[Covered], now: Timestamp, problems: &mut 
     }
 }
 
-/// Reports a row that was mistakenly dated last year, which would otherwise be skipped as ended and leave a gap.
-/// `rows` must be in file order.
+/// Reports a row that was mistakenly dated last year. Without this check, the row would be skipped as a past shift
+/// and leave a gap. `rows` must be in file order.
 pub(super) fn check_ended_rows(rows: &[Covered], now: Timestamp, problems: &mut Problems) {
     let starts: BTreeSet<Timestamp> = rows.iter().map(|row| row.start).collect();
     let pairs = rows.iter().zip(rows.iter().skip(1));

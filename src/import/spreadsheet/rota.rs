@@ -128,8 +128,8 @@ pub struct Shift {
 /// Reads a CSV, xlsx or iCalendar file.
 ///
 /// # Errors
-/// Returns a list of everything in the file that is invalid or ambiguous. People in shifts that have ended are not
-/// checked, because they may have left.
+/// Returns a list of everything in the file that is invalid or ambiguous. Names in past shifts are not checked,
+/// because those people may have left the organization.
 pub fn read(bytes: &[u8], account: &Account, options: &Options, now: Timestamp) -> Result<Rota, Problems> {
     check_size(bytes)?;
     let mut builder = Builder {
@@ -286,8 +286,7 @@ impl<'a> Builder<'a> {
     pub(super) fn add(&mut self, schedule: usize, entry: Entry<'_>) {
         let Entry { start, end, person, place, .. } = entry;
         let covered = self.covered.entry(schedule).or_default();
-        // Limit the number of shifts as well as the number of rows, because one row can expand to a shift on each
-        // of many days.
+        // Limiting the number of rows is not enough, because a single row can expand to many daily shifts.
         if covered.len() == ROWS_MAX {
             return self
                 .problems

@@ -118,7 +118,7 @@ impl TimeColumn<'_> {
         let mut found = readings(text);
         found.retain(|reading| match self.field {
             Field::End | Field::EndTime => reading.end.is_none(),
-            // A single value could be a start or a duration.
+            // Require a range, because a single value could be either a start time or a duration.
             Field::Hours => reading.end.is_some(),
             Field::Start | Field::StartTime => true,
             _ => !is_number,
@@ -162,7 +162,7 @@ pub(super) fn has_ranges(rows: &[Row], column: usize) -> Option<bool> {
     kinds.all(|kind| kind == first).then_some(first)
 }
 
-/// Merges the information from another cell into the same boundary.
+/// Merges `other`, which was read from another cell, into `boundary`.
 fn combine<'a>(boundary: &mut Option<Boundary<'a>>, other: Boundary<'a>) -> Result<(), Error> {
     let Some(known) = boundary else {
         *boundary = Some(other);

@@ -60,7 +60,8 @@ const NEGATIONS: [&str; 11] =
 /// Minimum number of consecutive weekday headers that are needed before abbreviations as short as `M`, `T` and `W`
 /// are read as days.
 const WEEKDAY_RUN_MIN: usize = 5;
-/// A shift that starts before this time of day belongs to the previous night.
+/// The time at which the night ends, in seconds after midnight. A shift that starts earlier belongs to the previous
+/// night.
 const NIGHT_END: u32 = 4 * 3600;
 /// Maximum number of days in one row, which bounds the work per row.
 const DAYS_MAX: usize = 800;
@@ -164,9 +165,9 @@ impl Slot {
         Ok(slot)
     }
 
-    /// Moves this slot's hours to the next date if they continue the previous slot past midnight, and returns
-    /// whether they were moved. For example, after `Evening (16:00-00:00)`, `Night (00:00-08:00)` falls on the next
-    /// date.
+    /// If this slot continues the previous slot past midnight, moves its hours to the next date. Returns whether
+    /// they were moved. For example, when `Night (00:00-08:00)` follows `Evening (16:00-00:00)`, it falls on the
+    /// next date.
     pub(super) fn continue_after_midnight(&mut self, previous: &Self) -> bool {
         let (SlotHours::Known(hours), SlotHours::Known(before)) = (&mut self.hours, &previous.hours) else {
             return false;

@@ -9,7 +9,7 @@ use super::fold;
 use super::people::Options;
 use super::problems::{Place, Problems, quote};
 
-/// The teams in a file, by folded name.
+/// The teams in a file, keyed by normalized name.
 #[derive(Default)]
 pub(super) struct TeamNames(BTreeMap<String, Team>);
 

@@ -4,8 +4,8 @@ use super::problems::quote;
 
 pub(super) const DAY_SECONDS: u32 = 86_400;
 const HALF_DAY_SECONDS: u32 = DAY_SECONDS / 2;
-/// A time before this one that is written without a leading zero, such as `5:00`, is more likely to be p.m. than
-/// a.m.
+/// The earliest plausible morning time, in seconds after midnight. An earlier time without a leading zero, such as
+/// `5:00`, is more likely to mean p.m.
 const MORNING_SECONDS: u32 = 7 * 3600;
 
 /// How a time was written. Some notations do not distinguish a.m. from p.m.
@@ -46,7 +46,7 @@ impl TimeOfDay {
             "midnight" => return Some(Self { seconds: 0, notation: Notation::Word }),
             _ => {}
         }
-        // Read `0.25` as a fraction of a day. It could also be 25 minutes past midnight, but no one hands off then.
+        // Read `0.25` as a fraction of a day. It could also mean 00:25, but that is an unlikely handoff time.
         if (text.starts_with("0.") || text.starts_with("0,")) && !text.ends_with('0') {
             let fraction = text.replace(',', ".").parse::<f64>().ok().filter(|fraction| *fraction < 1.0)?;
             return Some(Self {
@@ -91,8 +91,8 @@ impl TimeOfDay {
         matches!(self.notation, Notation::Unmarked | Notation::Bare)
     }
 
-    /// Resolves the start of a range whose end has a.m. or p.m., by choosing the latest time before the end.
-    /// `6-10pm` starts at 18:00, and `9-5pm` starts at 09:00.
+    /// Resolves the start of a range in which only the end is marked a.m. or p.m. Chooses the latest matching time
+    /// before the end, so `6-10pm` starts at 18:00 and `9-5pm` starts at 09:00.
     pub(super) fn before(self, end: Self) -> Self {
         if !self.lacks_am_pm() || end.notation != Notation::AmPm {
             return self;
@@ -172,8 +172,8 @@ impl Clocks {
         clocks
     }
 
-    /// Whether a time could have been intended as a 12-hour time. `other` is the end time, if that was written
-    /// without a date.
+    /// Whether a time could be either a.m. or p.m., given the clock formats that the file uses. `other` is the end
+    /// of the range, if the end was written without a date.
     pub(super) fn is_ambiguous(self, time: TimeOfDay, other: Option<TimeOfDay>) -> bool {
         if self.has_am_pm {
             return time.lacks_am_pm() || other.is_some_and(TimeOfDay::lacks_am_pm);

@@ -107,8 +107,8 @@ pub(super) struct Stated {
     pub(super) zone: bool,
 }
 
-/// Returns an error message if the column's header suggests that its people are substitutes or absent, so that it
-/// cannot be treated as a schedule.
+/// Returns an error message if the column's header suggests that the people in it are substitutes or absent. Such a
+/// column cannot be treated as a schedule.
 pub(super) fn explain_not_on_call(column: &Column) -> Option<String> {
     let is_suspect = has_word(&column.name, &NOT_ON_CALL)
         || ["out", "out of office", "cover", "cover for", "covering"].contains(&fold(&column.name).as_str());
@@ -165,8 +165,8 @@ fn check_notes(table: &Table, column: &Column, builder: &mut Builder<'_>) {
     builder.problems.add(row.place(column.index), message);
 }
 
-/// Checks whether an unused column appears to affect who is on call when. If so, returns a description of its
-/// contents and, where possible, the column name that it could be mapped to.
+/// Checks whether an unused column seems to affect the shifts, such as a column of times. If so, returns a
+/// description of the column's contents and, where possible, a column name to map it to.
 fn influence(
     header: &str,
     values: &[&str],
@@ -270,8 +270,8 @@ pub(super) fn most(values: &[&str], predicate: impl Fn(&str) -> bool) -> bool {
     values.iter().filter(|value| predicate(value)).count() * 2 >= values.len()
 }
 
-/// Reports headings that may start another team's table. A heading above a repeated header row introduces either
-/// another team or another month, and only a month is accepted.
+/// Reports headings that may start another team's table. A heading above a repeated header row usually names either
+/// a team or a month. Headings that look like a month are accepted.
 pub(super) fn check_headings(table: &Table, captions: &[&Row], builder: &mut Builder<'_>) {
     for row in captions.iter().filter(|row| table.before_headers.contains(&row.number)) {
         let text = row.text();

@@ -10,7 +10,7 @@ use super::fold;
 use super::problems::quote;
 use super::table::{CELLS_MAX, COLUMNS_MAX, ROWS_MAX, Row, clean, too_many_cells};
 
-/// Maximum size of a workbook after decompression, and of the text of its cells.
+/// Maximum size of a decompressed workbook, in bytes. The same limit applies to the total text of its cells.
 const UNPACKED_BYTES_MAX: usize = 64 << 20;
 const SHEETS_MAX: usize = 100;
 /// Days from Excel's usual epoch to the one that older Macs use.
@@ -164,8 +164,8 @@ fn read_sheet(workbook: &mut Workbook<'_>, name: &str, budget: &mut Budget) -> R
         if text.is_empty() {
             continue;
         }
-        // Mark crossed-out names, so that those people are not put on call. Dates are left unmarked, because people
-        // also cross out weeks that are over.
+        // Mark crossed-out names so that the import does not put those people on call. Do not mark crossed-out
+        // dates, because authors often cross out weeks that are over.
         if formatting.is_struck_through && (text.contains('@') || !text.contains(char::is_numeric)) {
             text = format!("{STRUCK_THROUGH}{text}");
         }

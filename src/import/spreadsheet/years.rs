@@ -8,7 +8,7 @@ use super::dates::{DateOrder, PartialDate, on_or_after};
 use super::problems::{Place, Problems, quote};
 use super::row_period::{Boundary, WrittenPeriod};
 
-/// A date without a year is assumed to follow the previous row only if it is within this many days.
+/// Maximum number of days after the previous row for which a date's missing year is inferred from that row.
 const STEP_DAYS_MAX: i32 = 92;
 /// Maximum number of days that a sequence of dates without a year may span. If the limit were much more than a
 /// year, the rows of a file sorted by name would be wrongly spread over several years.
@@ -154,9 +154,8 @@ fn share_month(from: &mut PartialDate, to: &mut PartialDate) {
     to.month = to.month.or(from.month.map(|month| (month - 1 + step) % 12 + 1));
 }
 
-/// Returns 1 if the range crosses into the next year, as `28 Dec - 3 Jan` does, and otherwise 0. If crossing into
-/// the next year would make the range last most of a year, it is more likely a mistake, so this returns 0 and the
-/// range is rejected later.
+/// Returns 1 if the range crosses into the next year, as `28 Dec - 3 Jan` does, and 0 otherwise. A range that would
+/// last most of a year is probably a mistake, so this returns 0 and the range is rejected later.
 fn years_between(from: PartialDate, to: PartialDate) -> i16 {
     i16::from(from.month.zip(to.month).is_some_and(|(from, to)| from - to >= 6))
 }

@@ -1,7 +1,8 @@
 //! Exports users, teams, schedules, policies and services as resources for PagerDuty's Terraform provider.
 //!
-//! Terraform manages only the settings that the provider can represent exactly. Everything else stays in a
-//! configuration that `pd apply` adds afterward, without changing any attribute that Terraform checks for drift.
+//! Terraform manages only the settings that the provider can represent exactly. The other settings stay in
+//! configuration files, which `pd apply` applies afterward. Applying them does not change any attribute that
+//! Terraform checks for drift.
 
 mod hcl;
 mod limits;
@@ -274,7 +275,7 @@ fn write_layer(out: &mut Writer, layer: &Layer) {
 }
 
 /// Writes a placeholder schedule for policies to refer to. The provider requires at least one layer, so the
-/// placeholder has a layer that ended so long ago that the server discards it.
+/// placeholder has a layer that ended long ago. The server discards that layer.
 fn write_placeholder_schedule(out: &mut Writer, schedule: &Schedule, any_user: &str) {
     out.resource("schedule", &schedule.name, |out| {
         out.text("name", schedule.name.trim());
@@ -331,8 +332,8 @@ fn write_service(out: &mut Writer, service: &Service) {
     });
 }
 
-/// Writes `import` blocks for resources that already exist on the server, since creating them would fail. The user
-/// imports are conditional, because the existing users are only known when Terraform runs.
+/// Writes `import` blocks for resources that already exist on the server, since creating them would fail. The
+/// blocks for users are conditional, because which users exist is not known until Terraform runs.
 fn write_imports(out: &mut Writer, users: &[User]) {
     out.line(PRESENT);
     for (kind, name) in BUILT_IN {

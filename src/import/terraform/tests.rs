@@ -38,7 +38,7 @@ fn account_with(path: &str, value: Value) -> Value {
 }
 
 #[test]
-fn generated_terraform_uses_provider_formats_and_imports_existing_resources() {
+fn generated_terraform_has_expected_resources_and_import_blocks() {
     let (main, rest) = write(account());
     for part in [
         "  contact_method {\n",

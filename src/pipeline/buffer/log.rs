@@ -46,7 +46,7 @@ pub(crate) struct Attempt {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Note {
-    /// The shared store may already have the events of the entry with this ID, in this slot.
+    /// The events in `entry` may already have been written to `slot` in the shared store.
     Unconfirmed {
         entry: Uuid,
         slot: Slot,

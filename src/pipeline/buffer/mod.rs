@@ -28,7 +28,7 @@ use crate::overload::SourceId;
 
 pub(crate) use self::log::{Attempt, EVENTS_FORMAT, Log, Note, RecordedPage, Slot, count_events};
 
-/// The replay is considered to be running for this long after it last made progress.
+/// How long the replay is still considered to be running after it last made progress.
 const REPLAY_PAUSE_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -178,8 +178,8 @@ impl Buffer {
 
     pub(crate) fn set_outage(&self, reason: Option<String>) {
         let mut observed = self.0.observed.lock();
-        // Clear the disk error here. Only a successful write would otherwise clear it, and there may be no write
-        // until the next outage.
+        // Clear the disk error here. Otherwise, it would remain until the next successful write, which may not
+        // happen until the next outage.
         observed.disk_error = None;
         observed.outage = reason;
     }
@@ -199,8 +199,8 @@ impl Buffer {
             return Ok(stored);
         }
         let events = self.entry(EVENTS_FORMAT, body.into());
-        // Write the note first. Otherwise, after a crash between the two writes, the events would be replayed even
-        // if the store already has them.
+        // Write the note before the events. In the opposite order, a crash between the two writes would cause the
+        // events to be replayed even if the store already has them.
         if let Some(slot) = unconfirmed {
             self.write(log, self.note_entry(&Note::Unconfirmed { entry: events.id, slot })).await?;
         }

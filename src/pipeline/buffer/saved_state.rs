@@ -19,15 +19,19 @@ use super::Buffer;
 
 const CHECK_EVERY: Duration = Duration::from_millis(250);
 
-/// Minimum time between saves. The configuration changes with every heartbeat ping and every notification.
+/// Minimum time between saves. A limit is needed because the configuration changes with every heartbeat ping and
+/// every notification.
 const INTERVAL_MIN: Duration = Duration::from_secs(2);
-/// A large configuration is saved less often, so that encoding it uses at most `1 / TIME_SHARE` of a core.
+/// Limits the time spent encoding to `1 / TIME_SHARE` of a core. As a result, a large configuration is saved less
+/// often.
 const TIME_SHARE: u32 = 200;
 const INTERVAL_MAX: Duration = Duration::from_secs(60);
 
-/// How often an unchanged copy is rewritten, so that the copy's age shows how long the server has been down.
+/// How often the copy is rewritten even if it is unchanged. This keeps its timestamp fresh, so after a restart its
+/// age shows how long the server was down.
 const RENEW_AFTER: Duration = Duration::from_secs(10 * 60);
-/// Tokens in a copy older than this are ignored, because they may have been revoked while the server was down.
+/// Maximum age of a copy whose tokens are still accepted. The tokens in an older copy may have been revoked while
+/// the server was down.
 const TOKENS_VALID_FOR: Duration = Duration::from_secs(60 * 60);
 
 pub(super) struct SavedState {

@@ -30,7 +30,7 @@ impl Shares {
         incoming.iter().map(admit).collect()
     }
 
-    /// Counts bytes that were stored before a restart.
+    /// Adds bytes that were stored before a restart to the source's share.
     pub(super) fn add(&mut self, source: SourceId, bytes: u64) {
         *self.0.entry(source).or_default() += bytes;
     }

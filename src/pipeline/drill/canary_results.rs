@@ -128,7 +128,7 @@ impl CanaryResults {
         let late = |canary: &Canary| !lost(canary) && canary.waited(now).is_some_and(|waited| waited > LATE);
         let accept_latencies =
             in_phase.iter().filter_map(|canary| Some(canary.accepted_at()?.saturating_sub(canary.sent_at)));
-        // A message may be sent before the client that submitted the event receives its response.
+        // A page can be delivered before the intake's response arrives, in which case its latency counts as zero.
         let page_latencies = in_phase
             .iter()
             .filter_map(|canary| Some(canary.reached_at?.saturating_sub(canary.accepted_at()?)));
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn accepted_canary_resets_consecutive_rejections() {
+    fn accepted_canary_resets_count_of_consecutive_rejections() {
         let mut results = CanaryResults::default();
         for accepted in [false, false, true, false] {
             let n = results.record_sent(Phase::During, secs(0));

@@ -20,10 +20,10 @@ use super::{DrillHost, Guard};
 const CHECK_EVERY: Duration = Duration::from_millis(100);
 /// Number of canaries sent before the failure is injected, and again after it is removed.
 const SURROUNDING_CANARIES: u32 = 5;
-/// Timeout for the baseline canaries, which are sent first so that no failure is injected into a pipeline that is
-/// already slow. The timeout is long enough for emails, which are batched for 30 seconds.
+/// Timeout for the baseline canaries. They are sent before the failure is injected, to check that the pipeline is
+/// not already slow. The timeout is long enough for emails, which are batched for 30 seconds.
 const BASELINE_TIMEOUT: Duration = Duration::from_secs(60);
-/// Timeout for all other requests to this process.
+/// Timeout for announcing the drill, for adding a note, and for resolving the drill's alerts at the end.
 const STEP_MAX: Duration = Duration::from_secs(30);
 /// How long to wait for canaries at the end of a drill. Any that have not been delivered by then count as lost.
 const FINAL_TIMEOUT: Duration = Duration::from_secs(LATE.as_secs() + 30);
@@ -43,7 +43,7 @@ enum End {
 enum SendResult {
     /// A canary's number, and the intake's response to it.
     Responded(u64, Result<(), String>),
-    /// A resolve was accepted, or its retries were exhausted.
+    /// A resolve event was accepted, or its retries were exhausted.
     Resolved,
 }
 

@@ -47,7 +47,7 @@ pub trait DrillHost: Send + Sync + 'static {
     fn health(&self) -> SystemHealth;
 
     /// Creates the service, escalation policy and user for the canaries, unless they already exist. The user is
-    /// notified on the `first` channel, falling back to the console.
+    /// notified on the `first` channel, with the console as a fallback.
     fn prepare(&self, first: Option<Channel>) -> BoxFuture<'_, Result<(), String>>;
 
     /// Sends an event through this process's intake: a trigger if `summary` is set, and a resolve otherwise.

@@ -162,8 +162,8 @@ impl Plan {
         Ok(Self { fault, duration })
     }
 
-    /// Returns the interval between canaries. It aims for 60 canaries in total, but stays between one and five
-    /// seconds.
+    /// Returns the interval between canaries. The interval is chosen to give 60 canaries in total, and then clamped
+    /// to between one and five seconds.
     pub(crate) fn canary_interval(&self) -> Duration {
         (self.duration / 60).clamp(Duration::from_secs(1), Duration::from_secs(5))
     }

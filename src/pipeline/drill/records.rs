@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn only_newest_drill_records_survive_round_trip() {
+    fn round_trip_keeps_only_the_newest_drill_records() {
         let folder = tempfile::tempdir().unwrap();
         let records = Records::at(&folder.path().join("drills.json"));
         assert_eq!(records.read().unwrap(), Vec::new());

@@ -8,9 +8,10 @@ use pd_domain::user::Channel;
 
 use super::plan::{InjectedFault, Plan};
 
-/// A drill is aborted if any pending work is older than this.
+/// Maximum age of pending work before a drill is aborted.
 pub(crate) const BACKLOG_AGE_MAX: Duration = Duration::from_secs(60);
-/// A drill is aborted if an accepted canary remains undelivered for this long, well before it would be `LATE`.
+/// Maximum time that an accepted canary may remain undelivered before the drill is aborted. This is well below
+/// `LATE`.
 pub const WAITING_MAX: Duration = Duration::from_secs(120);
 /// A page is late if it is delivered more than this long after its event was accepted.
 pub(crate) const LATE: Duration = Duration::from_secs(300);
@@ -81,7 +82,7 @@ pub(crate) fn rejection_reason(plan: &Plan, health: &SystemHealth) -> Option<Str
     None
 }
 
-/// Whether the drill lasts long enough that it must cause an outage page.
+/// Whether this is a database drill that lasts long enough that an outage page is expected.
 pub(crate) fn expects_outage_page(plan: &Plan, before: &SystemHealth) -> bool {
     plan.fault == InjectedFault::Database
         && before.outage_page_after.is_some_and(|delay| plan.duration >= delay + OUTAGE_PAGE_MARGIN)
@@ -107,7 +108,7 @@ fn margin_problem(fault: &InjectedFault, health: &SystemHealth) -> Option<String
 /// Progress of a drill's canaries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct CanaryProgress {
-    /// How long the oldest accepted canary has been waiting.
+    /// How long the oldest undelivered canary has been waiting since it was accepted.
     pub waiting: Duration,
     /// Number of canaries that have been rejected since the last accepted one.
     pub rejected_in_a_row: u64,

@@ -18,8 +18,8 @@ use super::rules::{self, SystemHealth};
 
 /// Maximum number of queued requests.
 const QUEUED_REQUESTS_MAX: usize = 16;
-/// How long to keep looking for open alerts from an interrupted drill. Its last events may not have been processed
-/// yet, and may have been timestamped by a clock that was ahead.
+/// How long to keep looking for open alerts from an interrupted drill. The drill's last events may not have been
+/// processed yet, or may have timestamps in the future because of injected clock skew.
 const SWEEP_DURATION: Duration = Duration::from_secs(120);
 const SWEEP_EVERY: Duration = Duration::from_secs(2);
 
@@ -53,7 +53,7 @@ impl Drills {
         Arc::clone(&self.known.borrow())
     }
 
-    /// Returns every kind of drill. Each kind that cannot be started right now includes the reason.
+    /// Returns every kind of drill. If a kind cannot be started right now, its entry includes the reason.
     pub async fn kinds(&self) -> Result<Vec<DrillKind>, DrillError> {
         let (reply, result) = oneshot::channel();
         self.request(DrillRequest::Kinds(reply)).await?;
@@ -205,7 +205,7 @@ impl Task {
             begun_at: now.to_iso_millis(),
             ..Drill::default()
         };
-        // A drill must not start unless it is recorded, because there would be no trace of it after a crash.
+        // Do not start the drill if it cannot be recorded. An unrecorded drill would leave no trace after a crash.
         self.record(&drill)
             .await
             .map_err(|error| DrillError::NotNow(format!("cannot write the drill record: {error}")))?;

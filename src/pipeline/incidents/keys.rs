@@ -19,7 +19,8 @@ const FACTS: [&str; 6] = [
     "IntegrationSet",
     "IntegrationRemoved",
 ];
-/// In a snapshot, all of the `RECORDS` come before the first record of this type.
+/// The record type at which reading a snapshot can stop. All of the `RECORDS` come before the first record of this
+/// type.
 const LATER_RECORD: &str = "Incident";
 
 /// Number of bytes to read from the journal at a time.

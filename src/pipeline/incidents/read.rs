@@ -38,7 +38,7 @@ pub(super) fn read_inputs(
     }
 }
 
-/// Reads the notify stage's facts that concern incidents. Its other facts are about providers.
+/// Reads the facts that concern incidents from a notify stage entry. Facts about providers are skipped.
 fn outcomes(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
     let facts = filter_facts::<notify::Fact, _>(log, seq, entry, notify::FactName::concerns_incidents)?;
     let to_input = |fact: Option<_>| SourceInput { accepted_at: entry.at, input: fact.map(Input::Notify) };
@@ -143,7 +143,8 @@ fn event(address: EventAddress, record: Record<'_>, entry: &Bytes) -> Input {
     };
     let (parsed, rewritten) = match events_v2::read(record.body, None, head.routing_key.is_some()) {
         Ok(read) => read,
-        // Intakes validate events with the same rules, so this one must have been accepted by a different release.
+        // Intakes validate events with the same parser, so an event that fails here must have been accepted by a
+        // different release.
         Err(error) => return poison(head.routing_key, format!("cannot parse the event: {error}")),
     };
     let Some(routing_key) = parsed.routing_key.or(head.routing_key) else {
@@ -166,7 +167,7 @@ fn event(address: EventAddress, record: Record<'_>, entry: &Bytes) -> Input {
     })
 }
 
-/// Extracts whatever trigger details it can from an event that this release rejects.
+/// Extracts as many trigger details as possible from an event that this release cannot parse.
 fn salvage_trigger(body: &[u8]) -> Option<FailedTrigger> {
     let event: serde_json::Value = serde_json::from_slice(body).ok()?;
     if matches!(event["event_action"].as_str(), Some("acknowledge" | "resolve")) {

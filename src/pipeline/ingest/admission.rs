@@ -69,8 +69,7 @@ impl Limits {
 /// large event.
 const BOUND_MIN: Bound = Bound { bytes: 1 << 20, inputs: 4096 };
 
-/// Minimum memory budget for bodies that are being read, in bytes. The alert sources of these bodies are not known
-/// yet.
+/// Minimum memory budget, in bytes, for bodies that are still being read and whose alert sources are not known yet.
 const READING_MIN: usize = 16 << 20;
 
 /// Memory budget for oversized bodies, which are truncated before they are stored. It fits three bodies of the
@@ -93,7 +92,7 @@ pub struct Admission {
     reading: Arc<Semaphore>,
     long: Arc<Semaphore>,
     rejections: Arc<Semaphore>,
-    /// Maximum backlog of the stages, used until their throughput is known.
+    /// The limit on the stages' backlog that applies until their throughput has been measured.
     backlog_max: usize,
     /// Provides the progress of the stages, or `None` if their backlog is not limited.
     stages: Option<Arc<dyn LatestState>>,
@@ -185,7 +184,7 @@ impl Admission {
         }
     }
 
-    /// Additionally limits the backlog of the stages, if `limits` is adaptive.
+    /// Enables a limit on the stages' backlog. Has no effect unless `limits` is adaptive.
     #[must_use]
     pub fn with_stages(self, stages: Arc<dyn LatestState>, limits: &Limits) -> Self {
         Self { stages: limits.adaptive.then_some(stages), ..self }
@@ -323,8 +322,8 @@ impl Admission {
         }
     }
 
-    /// Called by the writer when it abandons its intake and switches to the outage buffer. Clears the backlog,
-    /// which should not limit what the buffer accepts.
+    /// Called by the writer when it abandons its intake and switches to the outage buffer. Clears the backlog so
+    /// that it does not limit what the buffer accepts.
     pub(super) fn intake_abandoned(&self) {
         self.gate().backlog = None;
     }

@@ -50,8 +50,8 @@ impl CommandIntake {
         Self { deps, writer, admission }
     }
 
-    /// Submits a command and waits for its result. When this returns a result, this process's state reflects the
-    /// command.
+    /// Submits a command and waits for its result. By the time the result is returned, this process's state
+    /// reflects the command.
     pub async fn submit(
         &self,
         actor: Actor,
@@ -86,8 +86,8 @@ impl CommandIntake {
             .ok_or(SubmitError::Pending { id })
     }
 
-    /// Migrates legacy data once the state is loaded. Like loading the state, this keeps waiting while the store is
-    /// unavailable.
+    /// Migrates legacy data. Call this after the state is loaded. If the store is unavailable, the migration keeps
+    /// retrying, just as loading the state does.
     ///
     /// This server's first decision would also trigger the migration, but a standby server may not make a decision
     /// for a long time.

@@ -70,7 +70,8 @@ impl RejectReason {
         IngestError::Store(error.into()).into()
     }
 
-    /// Returns the HTTP status to use for alert sources that only retry after a server error.
+    /// Returns the HTTP status for this rejection. Temporary failures map to 503, because some alert sources only
+    /// retry after a server error.
     pub fn status(&self) -> StatusCode {
         match self {
             Self::Invalid(invalid) => invalid.status,
@@ -111,7 +112,7 @@ impl EventIntake {
         }
     }
 
-    /// Stores every event twice while `twice` is true.
+    /// Makes the intake store every event twice for as long as `twice` is true.
     #[must_use]
     pub fn storing_twice(self, twice: watch::Receiver<bool>) -> Self {
         Self { store_twice: twice, ..self }
@@ -162,19 +163,19 @@ impl EventIntake {
         Ok(dedup_key.to_string())
     }
 
-    /// Stores an event that `pd` generated about itself, even while alert sources are being rejected. This is safe
-    /// because the disk reserve exists for these events, and the only caller sends one at a time.
+    /// Stores an event that `pd` generated about itself, even while events from alert sources are being rejected.
+    /// This is safe because disk space is reserved for these events, and the only caller sends one at a time.
     pub async fn accept_own(&self, body: &[u8]) -> Result<(), RejectReason> {
         let (parsed, rewritten) = events_v2::read(body, None, false).map_err(invalid)?;
         let body = rewritten.as_deref().unwrap_or(body);
         let (head, _) = self.head(&parsed, None, None, body.len());
         let source = parsed.routing_key.map(|key| self.source_for(key));
-        // Bypass the outage buffer: some of these events probe the store, and the others are retried.
+        // Bypass the outage buffer. These events either probe the store or are retried on failure.
         self.writer.write_unbuffered(source, encode(&head, body), self.limits.response_timeout).await?;
         Ok(())
     }
 
-    /// Builds an event's head, and returns it along with the event's dedup key.
+    /// Builds the metadata that is stored with an event, and returns it along with the event's dedup key.
     pub(super) fn head(
         &self,
         parsed: &ParsedEvent,
@@ -184,7 +185,7 @@ impl EventIntake {
     ) -> (Head, DedupKey) {
         let head = self.new_head(external_key.filter(|_| parsed.routing_key.is_none()), len);
         let sent_as = sent_as.map(|sent_as| event_id(sent_as, parsed.routing_key.or(external_key), parsed));
-        // Derive the key from the idempotency key if there is one, so that a retry gets the same dedup key.
+        // Derive a missing dedup key from the idempotency key, if any, so that a retry gets the same dedup key.
         let generate = || DedupKey::new(sent_as.unwrap_or(head.id).simple().to_string());
         let key = parsed.dedup_key.clone().unwrap_or_else(generate);
         (Head { dedup_key: parsed.dedup_key.is_none().then(|| key.clone()), sent_as, ..head }, key)
@@ -223,11 +224,11 @@ impl EventIntake {
         }
     }
 
-    /// Checks the condition `has`. Returns `None` if it holds, or the latest state if it does not, in which case
-    /// the caller should reject the input.
+    /// Returns the latest state if it fails the check `has`, in which case the caller should reject the input.
+    /// Returns `None` if the check passes.
     ///
-    /// If `has` is false for this process's state, the object may have just been created, so the latest state is
-    /// checked as well. If the latest state is unavailable, this returns `None` so that the input is accepted.
+    /// This process's state is checked first, but it may not include an object that was just created. If the latest
+    /// state is needed but unavailable, this returns `None` so that the input is accepted.
     pub(super) async fn latest_without(&self, has: impl Fn(&State) -> bool + Send) -> Option<Arc<State>> {
         if has(&self.state()) {
             return None;

@@ -103,7 +103,7 @@ async fn accept(
 }
 
 impl EventIntake {
-    /// Stores a ping of the heartbeat with this key.
+    /// Stores a ping for the heartbeat with this key.
     pub async fn store_ping(&self, key: RoutingKey, ping: PingHead, body: &[u8]) -> Result<(), RejectReason> {
         self.check_open()?;
         let source = Some(self.source_for(key));
@@ -117,8 +117,8 @@ impl EventIntake {
             written,
             Stored::Ping,
         );
-        // If the replay takes a long time, the heartbeat's deadline may pass before this buffered ping reaches the
-        // store.
+        // Replaying the outage buffer can take a long time, so the heartbeat's deadline may pass before this ping
+        // reaches the store.
         if is_success && written.is_buffered() {
             self.postpone_deadline(key);
         }
@@ -134,7 +134,7 @@ impl EventIntake {
     }
 }
 
-/// Reads a body until it ends or times out, and returns only its start and its end.
+/// Reads a body to completion or until the timeout, and returns only its first and last bytes.
 async fn read_head_and_tail(intake: &EventIntake, mut body: Body) -> Vec<u8> {
     let mut ends = HeadAndTail::new(BYTES_HELD);
     let read_all = async {

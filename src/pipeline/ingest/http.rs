@@ -23,7 +23,7 @@ use super::events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
 use super::ingest_records::{Origin, VIA_EVENTS};
 use super::{IngestError, heartbeat, with_buffered_header};
 
-/// Memory that is reserved for a body before any of it arrives.
+/// Number of bytes reserved for a body before any of it arrives.
 const FIRST_BYTES: usize = 4 << 10;
 /// Timeout for receiving an oversized body, which is truncated before it is stored.
 const LONG_TIMEOUT: Duration = Duration::from_secs(60);
@@ -53,7 +53,7 @@ async fn wrong_method(method: Method) -> Response {
 }
 
 async fn enqueue(Extract(events): Extract<Arc<EventIntake>>, request: Request<Body>) -> Response {
-    // Pinned here, because the wrapper would otherwise hold several copies of this large future.
+    // Pin this large future here. Otherwise, `with_buffered_header` would hold several copies of it.
     let respond = pin!(async {
         match events.accept_request(request).await {
             Ok(dedup_key) => json_response(StatusCode::ACCEPTED, &EventResponse::accepted(dedup_key), None),

@@ -29,9 +29,10 @@ const INGEST_RECORDS_MAX: usize = 1_000;
 /// Maximum number of records listed by a query for a time range. The newest ones are kept.
 const LISTED_MAX: usize = 5_000;
 pub(super) const TEXT_CHARS_MAX: usize = 400;
-/// A record is listed once its input has been decided, or after this long at the latest.
+/// Maximum time that a record is hidden from listings while its input waits to be decided.
 const UNDECIDED_FOR: Duration = Duration::from_secs(3);
-/// Number of recent alerts to search for an event whose dedup key was changed by a rule.
+/// Number of recent alerts to search when looking for an event's alert. A lookup by dedup key is not enough,
+/// because a rule may have changed the key.
 const ALERTS_SEARCHED: usize = 2_000;
 
 /// How an input arrived, and which routing key it was for.
@@ -58,7 +59,7 @@ pub(super) enum Stored {
     Change(Arc<str>),
     Ping,
     Ignored(Ignored),
-    /// An implied event that the alert source did not send explicitly. It is not listed.
+    /// An event that was inferred rather than sent by the alert source. It is not listed.
     Implied,
 }
 

@@ -62,7 +62,7 @@ pub enum IngestError {
     ShuttingDown,
 }
 
-/// Provides access to state that is newer than the state this process has seen.
+/// Provides the latest state, which may be newer than this process's copy.
 pub trait LatestState: Send + Sync + 'static {
     /// Returns the state after applying all entries that are currently in the incidents journal, or `None` on
     /// timeout.

@@ -28,7 +28,7 @@ impl From<Uuid> for FirstIntake {
     }
 }
 
-/// Registers a new intake. Nothing may be written to its journals until this returns.
+/// Registers a new intake. Its journals must not be written to until this returns.
 pub async fn register(deps: &Deps) -> Result<Uuid, Error> {
     register_intake(deps, false).await
 }

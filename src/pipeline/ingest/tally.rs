@@ -19,7 +19,7 @@ use super::ingest_records::TEXT_CHARS_MAX;
 pub struct Tally {
     accepted: AtomicU64,
     rejected: AtomicU64,
-    /// The rejections that have not been taken yet, by cause.
+    /// The rejections since the last call to `take_disruptions`, by cause.
     rejections: Mutex<BTreeMap<RejectionCause, Rejections>>,
     /// The time of each heartbeat's latest rejected ping. Entries are removed when they are taken.
     rejected_pings: Mutex<BTreeMap<HeartbeatId, Timestamp>>,

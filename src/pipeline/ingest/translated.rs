@@ -25,7 +25,7 @@ const DECISION_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often to check whether inputs have been decided. Waiting for a state change is not enough, because an input
 /// that has no effect does not change the state.
 const DECISION_POLL: Duration = Duration::from_millis(20);
-/// A placeholder event that carries an ignored input through the intake.
+/// The placeholder body that is stored for an ignored input.
 const NO_EVENT: &[u8] = br#"{"event_action":"resolve","dedup_key":"pd/ignored"}"#;
 
 #[derive(Clone, Debug)]
@@ -58,8 +58,8 @@ impl EventIntake {
         }
     }
 
-    /// Searches this process's state with `find`, and then the latest state. Returns `None` only if both searches
-    /// fail.
+    /// Searches this process's state with `find`, falling back to the latest state. Returns `None` only if neither
+    /// has a match.
     ///
     /// If the latest state is unavailable, returns an error that makes the alert source retry, because an input
     /// cannot be translated without its integration.
@@ -119,8 +119,8 @@ impl EventIntake {
                 "the request is too large: send fewer alerts at a time",
             )
         })?;
-        // Cap the request's size at that of one maximum-size event, so that the request fits even in the smallest
-        // share of the queue.
+        // Count the request as no larger than one maximum-size event, so that it fits even in the smallest share of
+        // the queue.
         let bytes = records.len().min(events_v2::EVENT_BYTES_MAX);
         let _permit = self.admission.enter(Some(source), bytes).ok_or(IngestError::Overloaded)?;
         let first = self.writer.write_all(Some(source), records, count, self.limits.response_timeout).await?;

@@ -24,8 +24,8 @@ const BATCH_BYTES: usize = 256 << 10;
 /// Maximum number of inputs in one entry.
 const BATCH_INPUTS: usize = 4096;
 
-/// Capacity of the task's queue. In practice, the admission control limits, which also count bytes, are reached
-/// first.
+/// Capacity of the task's queue, in inputs. In practice, admission control rejects inputs before the queue is full,
+/// in part because it also limits bytes.
 const QUEUE: usize = 32 * 1024;
 
 /// How long a failed append is retried before its callers get an error.
@@ -44,7 +44,7 @@ pub struct Written {
 }
 
 impl Written {
-    /// The position of an input that is in the outage buffer and has no address yet.
+    /// The placeholder position of an input that is in the outage buffer and is not in a journal yet.
     const BUFFERED: Self = Self { intake: Uuid::nil(), seq: Seq::FIRST, index: 0 };
 
     pub fn is_buffered(&self) -> bool {
@@ -217,7 +217,7 @@ struct Task {
 /// The result of writing an entry.
 enum WriteResult {
     Written(Seq),
-    /// The journal is closed, so the entry will never be in it.
+    /// The journal is closed, so the entry was not written and never will be.
     Closed,
     /// The entry was not written, and the callers have been notified.
     Failed,
@@ -405,7 +405,7 @@ impl Task {
         self.budget.failed(self.deps.clock.monotonic());
     }
 
-    /// Determines whether an append with an unknown outcome succeeded, after its slot turned out to be sealed.
+    /// Determines whether an earlier append succeeded, when its outcome is unknown and its slot is now sealed.
     async fn resolve_unknown(&self, log: &JournalName) -> Result<AppendResult, Error> {
         // This task is the journal's only writer, so if the journal ends after the slot, the entry in the slot must
         // be ours. The end is known even if the journal has already been closed, consumed and deleted.

@@ -25,8 +25,8 @@ pub struct Head {
     /// The routing key, if it came from a header or the path rather than from the body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub routing_key: Option<RoutingKey>,
-    /// The idempotency key that the alert source uses for every attempt to send this event, if it provides one. The
-    /// first version of the format lacks this field.
+    /// A hash of the alert source's idempotency key, if it sent one. The hash is the same for every attempt to send
+    /// this event. The first version of the format lacks this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sent_as: Option<Uuid>,
     /// Set if this is a heartbeat ping. The routing key is then the heartbeat's, and the body is whatever was sent

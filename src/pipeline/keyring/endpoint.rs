@@ -15,7 +15,7 @@ const TEXT_MAX: usize = 4_096;
 /// is new.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct EndpointChange {
-    /// A valid URL.
+    /// The endpoint's address, which must be a valid URL.
     pub address: Option<String>,
     /// The complete list of headers. A header whose value is `None` keeps its current value.
     pub headers: Option<Vec<(String, Option<String>)>>,

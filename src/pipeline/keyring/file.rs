@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn old_data_can_be_decrypted_and_re_encrypted_after_key_rotation() {
+    fn old_data_can_be_re_encrypted_after_key_rotation() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("key");
         let before = Keyring::create(&path, &SystemIds).unwrap();
@@ -221,8 +221,8 @@ mod tests {
         );
         assert_eq!(step(true).unwrap(), RotationResult::Done);
         let last = Keyring::load(&path).unwrap();
-        // A process that has either of the last two versions of the file can open data that the other processes
-        // sealed.
+        // Processes can open each other's data whether they have the file from after the first step or after the
+        // second.
         for (sealer, opener) in [(&announced, &last), (&last, &announced), (&first, &last)] {
             let user = sealer.new_user_key(&SystemIds);
             let sealed = sealer.seal(&user, "x", &SystemIds).unwrap();

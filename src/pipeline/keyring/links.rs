@@ -22,7 +22,7 @@ pub struct LinkGrant {
     /// When the link expires. This is rounded up to the end of a day, so that links created on the same day are
     /// identical. It is `None` for links from the first release, which had no expiry.
     pub expires_at: Option<Timestamp>,
-    /// The time of the latest revocation of all links, as known when this link was created.
+    /// When all links were last revoked, as of this link's creation.
     pub revoked_at: Timestamp,
     /// Whether the incident was already archived when a user with access to it requested the link.
     pub archived: bool,
@@ -37,7 +37,7 @@ impl LinkGrant {
         Self { expires_at, revoked_at: revoked_at.whole_second(), archived, retired_at: None }
     }
 
-    /// Whether this link is invalidated by a revocation of all links at `revoked_at`.
+    /// Whether this link is invalid, given that all links were last revoked at `revoked_at`.
     ///
     /// Anyone who has a retired key could forge a link with any timestamp. A revocation after a key's retirement
     /// therefore invalidates every link signed with that key.
@@ -172,9 +172,9 @@ mod tests {
         let revoked_at = NOW.plus(Duration::from_millis(1_500));
         let after = LinkGrant::new(NOW, revoked_at, false);
         assert!(before.is_revoked(revoked_at) && !after.is_revoked(revoked_at));
-        // A restored backup may predate the revocation.
+        // The newer link stays valid even if a restored backup predates the revocation.
         assert!(!after.is_revoked(Timestamp::EPOCH));
-        // Anyone with the old key can forge links, but only until the next revocation.
+        // Anyone with a retired key can forge links, so a revocation invalidates all links signed with that key.
         let by_old_key = LinkGrant { retired_at: Some(NOW), ..after };
         assert!(by_old_key.is_revoked(revoked_at));
     }

@@ -142,8 +142,8 @@ impl Keyring {
     /// Returns the private key that identifies this installation to push services, in URL-safe base64. Browser
     /// subscriptions are permanently tied to this key, so a rotation does not change it.
     pub fn push_key(&self) -> String {
-        // The byte 0xff never occurs in UTF-8, so this input cannot collide with a text. Fingerprints therefore
-        // reveal nothing about this key.
+        // The byte 0xff never occurs in UTF-8, so no string has the same MAC input as this key. Fingerprints of
+        // strings therefore reveal nothing about the key.
         URL_SAFE_NO_PAD.encode(mac(&mac(&self.fingerprints, &[0xff]), b"pd push key"))
     }
 

@@ -17,8 +17,8 @@ use super::{Keyring, Keys, mac};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MAC_BYTES: usize = 16;
-/// Maximum number of long words in a text that are checked for tokens. Even the email for a full bundle has fewer
-/// long words than this.
+/// Maximum number of token-length words to check in one text. Even the email for a full bundle has fewer such words
+/// than this.
 const CHECKED_MAX: usize = 1_000;
 /// Maximum number of incidents in a token. A bundle never has more.
 pub const INCIDENTS_MAX: usize = 200;
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn token_survives_case_change_and_suffix_but_not_tampering() {
+    fn token_is_accepted_despite_case_change_or_suffix_unless_tampered_with() {
         let ring = Keyring::new([7; 32]);
         let grant = grant("PZZZZZZ", &[7, 12_345]);
         let token = ring.sign_reply_token(&grant);

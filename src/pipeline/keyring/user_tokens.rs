@@ -1,5 +1,5 @@
-//! Sign-in codes, and link tokens that authorize one user to perform one action. Whether the action is still
-//! possible is checked against the state.
+//! Sign-in codes, and link tokens that authorize one user to perform one action. The state determines whether that
+//! action is still possible.
 //!
 //! Like reply tokens, these tokens contain only lowercase letters and digits.
 
@@ -111,8 +111,8 @@ impl Keyring {
     }
 }
 
-/// Identifies a cover request by its number and its creation time, because numbers can be reused after a restore
-/// from backup.
+/// Identifies a cover request by its number and its creation time. The number alone is not enough, because numbers
+/// can be reused after a restore from backup.
 fn cover_subject(request: &CoverRequest) -> u64 {
     (u64::from(request.number) << 32) | (request.created_at.as_millis().cast_unsigned() & u64::from(u32::MAX))
 }

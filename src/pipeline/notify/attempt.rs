@@ -25,7 +25,7 @@ const RECHECK_EVERY: Duration = Duration::from_millis(10);
 /// How long to wait beyond a transport's own timeout before abandoning the attempt.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// The outcomes of a claim. Each of the claim's notifications appears in exactly one of them.
+/// The outcomes of a claim. Each of the claim's notifications has exactly one outcome.
 pub(super) struct ClaimResult {
     pub(super) claim: Claim,
     pub(super) permit: SendPermit,
@@ -35,13 +35,13 @@ pub(super) struct ClaimResult {
     /// Whether this process was suspended during the attempt, in which case a timeout is not the destination's
     /// fault.
     pub(super) was_suspended: bool,
-    /// Held until the outcome of a retry is known.
+    /// The retry budget permit, if this attempt is a retry. It is held until the outcome is known.
     pub(super) retry: Option<RetryPermit>,
 }
 
 impl ClaimResult {
-    /// Returns a result with the same outcome for all of the claim's notifications, for when no provider was
-    /// contacted.
+    /// Returns a result for a claim that was not sent to any provider. All of its notifications get the same
+    /// outcome.
     pub(super) fn without_sending(claim: Claim, permit: SendPermit, outcome: AttemptOutcome) -> Self {
         let outcomes = vec![(claim.ids().collect(), outcome)];
         Self { claim, permit, outcomes, destination: None, was_suspended: false, retry: None }
@@ -156,8 +156,8 @@ fn send_timeout(transport: &dyn Transport) -> Duration {
     transport.timeout().saturating_add(GRACE).min(PROVIDER_TIMEOUT_MAX)
 }
 
-/// Returns the time left to start sending. This checks the wall clock, which other processes use to expire the
-/// claim, and also monotonic time in case the wall clock was set back.
+/// Returns the time left to start sending. Other processes expire the claim by the wall clock, but this also checks
+/// monotonic time in case the wall clock was set back.
 fn time_left(claim: &Claim, deps: &Deps) -> Duration {
     if mutants::is(Mutant::DeadlineIgnored) {
         return PROVIDER_TIMEOUT_MAX;

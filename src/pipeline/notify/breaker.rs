@@ -11,7 +11,8 @@ pub(crate) const PAUSE_FIRST: Duration = Duration::from_secs(5);
 /// Maximum time that the circuit stays open.
 pub(crate) const PAUSE_CAP: Duration = Duration::from_secs(60);
 
-/// Maximum time that an open circuit delays an urgent page, which must arrive soon after its receiver recovers.
+/// Maximum time that an open circuit delays an urgent page. This is short so that the page arrives soon after its
+/// receiver recovers.
 pub(crate) const URGENT_PAUSE_CAP: Duration = Duration::from_secs(20);
 
 /// How long other messages wait while a probe is being sent.

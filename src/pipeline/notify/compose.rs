@@ -54,14 +54,14 @@ impl Links {
         format!("{}{path}", self.public_url)
     }
 
-    /// The REST URL of the incident with this `Q` ID.
+    /// The REST URL of an incident, given its `Q`-prefixed ID.
     pub fn resource(&self, id: &str) -> String {
         format!("{}/incidents/{id}", self.public_url)
     }
 }
 
-/// Whether the state has caught up with the claim's pages. A state that has not caught up cannot be used to
-/// conclude that the pages are no longer needed.
+/// Whether the state has caught up with the claim's pages. Until it has, the state cannot show whether those pages
+/// are still needed.
 pub(super) fn includes_pages(state: &State, claim: &Claim) -> bool {
     claim.ids().all(|id| (state.epoch(), state.pages_total) >= (id.page().epoch(), id.page().n()))
 }
@@ -135,8 +135,8 @@ fn still_needed(state: &State, claim: &Claim, item: &Item) -> Result<Option<Arc<
     Ok(Some(Arc::clone(incident)))
 }
 
-/// Returns the circuit breaker key for an address, which is its host or the name of its gateway. The key is empty
-/// for channels that have a single provider.
+/// Returns the circuit breaker key for an address: a URL's host and port, or a gateway's name. The key is empty for
+/// channels that have a single provider.
 pub(super) fn destination(channel: Channel, address: &str) -> String {
     if channel.spec().provider != Provider::PerAddress {
         return String::new();

@@ -1,5 +1,5 @@
-//! Tracks notifications that this process failed to send. Other processes get priority on them for a while, in case
-//! the failure was caused by this process's network.
+//! Tracks notifications that this process failed to send. Other processes get the first chance to retry them, in
+//! case the failure was caused by this process's network.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,7 +17,7 @@ pub(super) struct Deferred {
     process: Uuid,
     /// How long other processes have priority, measured from when a notification becomes due again.
     defer_time: Duration,
-    /// Notifications that this process has claimed, and whose outcome it has not reported.
+    /// Notifications that this process has claimed but has not reported an outcome for.
     claimed: BTreeSet<NotificationId>,
     until: BTreeMap<NotificationId, Timestamp>,
 }

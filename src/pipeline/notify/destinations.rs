@@ -46,7 +46,7 @@ pub(super) enum Reaction {
     Unknown,
 }
 
-/// Decides how long an attempt waits while a circuit is open.
+/// An attempt's priority, which determines how long it waits while a circuit is open.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Priority {
     /// An urgent page that has just become due and has never been tried.
@@ -127,8 +127,8 @@ impl Destinations {
         }
     }
 
-    /// Whether a newly admitted attempt may use reserved capacity, which is allowed only while its host has few
-    /// attempts in progress.
+    /// Whether a newly admitted attempt may use reserved capacity. This is allowed only while the destination host
+    /// has few attempts in progress.
     pub(super) fn may_use_reserve(&self, to: &Destination) -> bool {
         let attempts = |limits: &Limits| Arc::strong_count(&limits.in_flight) - 1;
         self.0.get(&to.provider()).map_or(0, attempts) <= SendLimits::RESERVED_PER_DESTINATION

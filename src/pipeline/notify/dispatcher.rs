@@ -47,7 +47,8 @@ use crate::overload::RetryBudget;
 /// Maximum jitter added to retries that are postponed by their channel's retry budget.
 const RETRY_SPREAD: Duration = Duration::from_secs(10);
 
-/// How long a shutdown waits for the batch in progress, which hangs while the store is down.
+/// How long a shutdown waits for the batch in progress. A timeout is needed because the batch hangs while the store
+/// is down.
 const LAST_BATCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the latest incident state known to this process.
@@ -62,7 +63,7 @@ pub struct Deps {
     pub links: Links,
     /// Used to check which notifications are still needed.
     pub incidents: NewestIncidents,
-    /// The transport for each channel. Notifications for channels without one fail.
+    /// The transport for each channel. A notification fails if its channel has no transport.
     pub transports: BTreeMap<Channel, Arc<dyn Transport>>,
 }
 
@@ -96,7 +97,7 @@ impl Claim {
         self.items.iter().map(|item| item.id)
     }
 
-    /// Returns the recipient, or `None` if it is not a user or has been deleted.
+    /// Returns the recipient's user, or `None` if the recipient is not a user or has been deleted.
     pub(super) fn user<'a>(&self, state: &'a IncidentsState) -> Option<&'a Arc<User>> {
         state.users.get(&self.recipient.user()?)
     }
@@ -161,7 +162,7 @@ impl Dispatcher {
         self.capacity.is_circuit_closed(channel)
     }
 
-    /// Whether this channel has a provider. Claims for a channel without one fail.
+    /// Whether this channel has a provider. If it does not, its claims fail.
     pub(super) fn has_provider(&self, channel: Channel) -> bool {
         self.providers.contains(&channel)
     }
@@ -183,8 +184,8 @@ impl Dispatcher {
         self.clock.now()
     }
 
-    /// Sends the notifications that these facts claim on the selected channels. `state` must include the facts, and
-    /// their append must be confirmed unless the channels are idempotent.
+    /// Sends the notifications claimed by `facts` whose channel matches `is_selected`. `state` must include the
+    /// facts. Unless the selected channels are idempotent, the facts must already be durable.
     pub(super) fn send_claims(&self, facts: &[Fact], state: &State, is_selected: impl Fn(Channel) -> bool) {
         for fact in facts {
             let Fact::NotificationsClaimed { ids, process, deadline, .. } = fact else { continue };
@@ -315,7 +316,8 @@ impl Task {
                             self.finish(done, &outcomes).await;
                         }
                     }
-                    // Only wait for the attempts in flight. Polling the closed channel again would spin.
+                    // The stage has stopped, so just wait for the attempts in flight. Polling the closed channel
+                    // again would spin.
                     None => (closing, is_stage_running) = (true, false),
                 },
             }
@@ -434,8 +436,8 @@ impl Task {
     }
 }
 
-/// Returns the host that a claim is sent to. The result is empty if the channel has a single provider. It is also
-/// empty if the recipient was deleted, a case that the attempt handles later.
+/// Returns the host that a claim is sent to. The result is empty if the channel has a single provider or the
+/// recipient was deleted. The attempt handles a deleted recipient later.
 fn host_of(claim: &Claim, state: &IncidentsState, keyring: &Keyring) -> Result<String, keyring::Error> {
     let channel = claim.contact.channel;
     if channel.spec().provider != Provider::PerAddress {

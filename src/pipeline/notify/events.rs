@@ -92,8 +92,8 @@ impl EventLoader {
     }
 }
 
-/// Whether a message with this purpose includes event details. A status update only contains what is new, and
-/// messages about incident events are kept short, except when the incident is first triggered.
+/// Whether a message with this purpose includes event details. Status updates do not, because they only contain
+/// what is new. Messages about incident events are also kept short, except when the incident is first triggered.
 fn has_details(purpose: Purpose) -> bool {
     match purpose {
         Purpose::StatusUpdate { .. }

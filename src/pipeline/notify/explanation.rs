@@ -11,8 +11,8 @@ use pd_domain::incident::{EscalateReason, Incident, LogEntry, LogEntryKind, Reso
 use pd_domain::notification::purpose::Purpose;
 use pd_domain::state::State;
 
-/// Maximum time between an escalation and a note by the user who escalated, in either order, for the note to be
-/// shown as the reason.
+/// A note by the escalating user is shown as the reason for an escalation if it was written at most this long
+/// before or after the escalation.
 const NOTE_DISTANCE_MAX: Duration = Duration::from_secs(300);
 const NOTE_CHARS_MAX: usize = 200;
 
@@ -130,8 +130,7 @@ fn escalation_note(incident: &Incident, escalated: &LogEntry) -> Option<Arc<str>
     notes.min_by_key(|(distance, _)| *distance).map(|(_, note)| ellipsis(&one_line(note), NOTE_CHARS_MAX))
 }
 
-/// Whether a more severe event raised the urgency, and since then no one has been paged or reminded for any other
-/// reason.
+/// Whether a more severe event raised the urgency, and no one has since been paged or reminded for another reason.
 fn urgency_was_raised(incident: &Incident) -> bool {
     let latest = || incident.timeline.iter().rev();
     let raised = latest().find(|entry| matches!(entry.what, LogEntryKind::UrgencyChanged { .. }));
@@ -206,7 +205,7 @@ mod tests {
     fn explanation_includes_who_escalated_and_their_note() {
         let ann: UserId = "PANN001".parse().unwrap();
         let bob: UserId = "PBOB001".parse().unwrap();
-        // Ann escalates after 600 s.
+        // In every case, Ann escalates at the 600-second mark.
         for (notes, expected) in [
             (&[][..], ""),
             (&[(590, ann, "on it"), (600, ann, "I am\ndriving"), (620, ann, "sorry")], " (\"I am driving\")"),

@@ -34,8 +34,8 @@ pub struct Counts {
     pub postponed: u64,
     /// No longer needed by the time it was due to be sent.
     pub cancelled: u64,
-    /// The number of the failures above that were caused by the provider, rather than by the recipient, the message
-    /// or this server.
+    /// How many of the failures above were caused by the provider, rather than by the recipient, the message or
+    /// this server.
     pub provider_errors: u64,
 }
 

@@ -5,7 +5,7 @@
 //! 1. [`transport`]: the trait that channels implement.
 //! 2. [`compose`]: writes the messages.
 //! 3. `breaker`, `destinations`, `send_capacity` and [`metrics`]: limits and counters.
-//! 4. [`dispatcher`]: the task that sends messages, one attempt at a time.
+//! 4. [`dispatcher`]: the task that runs send attempts.
 //! 5. [`updates`]: the task that updates messages that were already sent.
 
 mod attempt;

@@ -16,7 +16,8 @@ use uuid::Uuid;
 use super::events::EventSource;
 use crate::intake_journal::RawEvents;
 
-/// Size of the cache. It holds a few thousand events, which is more than a process claims at a time.
+/// Size of the cache in bytes. This fits a few thousand events, which is more than a process needs for the messages
+/// that it claims at one time.
 const CACHE_BYTES: usize = 2 << 20;
 
 /// The events of one entry. The first caller reads them, and concurrent callers wait for that read.

@@ -16,7 +16,8 @@ use super::transport::{Message, MessageKind};
 impl Message {
     /// Redacts keys. This must be the last step before the message is passed to a transport.
     pub(crate) fn hide_keys(&mut self, state: &State) {
-        // Subscriptions deliver to other software, and are set up by managers, who are allowed to see keys.
+        // Subscriptions are exempt, because they deliver to other software and are set up by managers, who may see
+        // keys.
         if matches!(self.to.recipient, Recipient::Subscription(_)) {
             return;
         }

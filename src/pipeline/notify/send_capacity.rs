@@ -10,11 +10,11 @@ use pd_base::mutex::Mutex;
 use pd_domain::user::channel::{Channel, SendLimits};
 use tokio::sync::watch;
 
-/// How far ahead to claim. With a fast provider, this process claims as much as it can send in this time, because
-/// making a claim durable can take longer than sending it. This is a small fraction of a claim's deadline.
+/// How far ahead to claim. With a fast provider, making a claim durable can take longer than sending it, so a
+/// process claims as many messages as it can send in this time. This is a small fraction of a claim's deadline.
 const CLAIM_AHEAD: Duration = Duration::from_secs(2);
 
-/// Period over which a channel's rate is measured.
+/// Period over which a channel's send rate is measured.
 const WINDOW: Duration = Duration::from_millis(500);
 
 /// How long urgent notifications wait for the result of a probe, so that they do not fail needlessly when the probe
@@ -55,8 +55,8 @@ impl SendCapacity {
         Self { channels, closed: AtomicBool::new(false), is_claiming: watch::Sender::new(false) }
     }
 
-    /// Returns how many more messages may be claimed. While the channel's circuit is open, this allows none until
-    /// the pause ends, and then one at a time.
+    /// Returns how many more messages may be claimed. While the channel's circuit is open, no messages may be
+    /// claimed until the pause ends, and after that only one at a time.
     pub(super) fn free(&self, channel: Channel, now: Duration) -> usize {
         let Some(usage) = self.active_usage(channel) else { return 0 };
         let claimed = usage.claimed.load(SeqCst);
@@ -89,7 +89,7 @@ impl SendCapacity {
         all.saturating_sub(usage.claimed.load(SeqCst)).min(limits.reserved)
     }
 
-    /// Records whether a claim is a probe. Must be called before each claim's permit is acquired.
+    /// Records the time of a claim if it is a probe. Must be called before each claim's permit is acquired.
     pub(super) fn note_claim(&self, channel: Channel, now: Duration) {
         let Some(usage) = self.channels.get(&channel) else { return };
         if !self.is_circuit_closed(channel) && self.free(channel, now) > 0 {
@@ -123,8 +123,8 @@ impl SendCapacity {
 
     /// Marks the start of a batch that may make claims. Must be called before the batch reads the free capacity.
     pub(super) fn begin_claiming(&self) {
-        // `closed` is checked under the watch channel's lock, so `close` either waits for this batch or leaves it
-        // no capacity.
+        // `closed` is checked under the watch channel's lock. This guarantees that either `close` waits for this
+        // batch, or the batch sees no free capacity.
         self.is_claiming.send_modify(|is_claiming| *is_claiming = !self.closed.load(SeqCst));
     }
 
@@ -132,7 +132,8 @@ impl SendCapacity {
         self.is_claiming.send_replace(false);
     }
 
-    /// Stops this process from making new claims, and waits for any batch in progress that may still make some.
+    /// Stops this process from making new claims. If a batch in progress may still make claims, waits for it to
+    /// finish.
     pub(super) async fn close(&self) {
         self.closed.store(true, SeqCst);
         // This cannot fail, because `self` holds the sender.

@@ -1,4 +1,5 @@
-//! Plugs the notify stage into the shared stage loop: defines its inputs, and what happens once a claim is durable.
+//! Plugs the notify stage into the shared stage loop by defining its inputs and what happens once a claim is
+//! durable.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -41,8 +42,8 @@ impl Notify {
     /// Creates the stage. Its claims are passed to the given dispatcher, and `incidents` is woken after every
     /// append of facts.
     ///
-    /// Nothing is claimed until the state has reached `epoch`, because the notifications that are planned in a
-    /// restored backup may already have been sent.
+    /// Nothing is claimed until the state has reached `epoch`. After a restore from backup, the state may contain
+    /// planned notifications that have already been sent.
     pub fn new(dispatcher: Dispatcher, incidents: Wakeup, epoch: u32) -> Self {
         Self {
             dispatcher,
@@ -53,8 +54,7 @@ impl Notify {
         }
     }
 
-    /// Takes the epoch from a watch channel, for when it is not known yet. Nothing is sent until the epoch is
-    /// known.
+    /// Reads the epoch from a watch channel. Use this if the epoch is not known yet; nothing is sent until it is.
     #[must_use]
     pub fn with_pending_epoch(mut self, epoch: watch::Receiver<Option<u32>>) -> Self {
         self.epoch = epoch;
@@ -70,8 +70,7 @@ impl Notify {
         self
     }
 
-    /// Sends on idempotent channels while the claim is still being appended, which removes one disk sync from the
-    /// latency.
+    /// Sends on idempotent channels while the claim is still being appended. This reduces latency by one disk sync.
     ///
     /// This is only safe for a single process, where no other process can take the slot. After a crash, the message
     /// is sent again with the same ID whether or not its claim was recorded, because the ID comes from the
@@ -86,7 +85,7 @@ impl Notify {
         self.sends_early && channel.is_idempotent()
     }
 
-    /// Returns the notifications that this process is currently deferring to others.
+    /// Returns the notifications that this process is currently leaving to other processes.
     fn deferred_ids(&self) -> BTreeSet<NotificationId> {
         self.deferred.as_ref().map(|deferred| deferred.current(self.dispatcher.now())).unwrap_or_default()
     }

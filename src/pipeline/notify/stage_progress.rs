@@ -5,14 +5,13 @@ use pd_store::journal::JournalName;
 use crate::overload::StageProgress;
 use crate::stage::{Handle, Stage};
 
-/// Returns the progress of the incidents stage and the notify stage in an intake journal, as seen through their
-/// handles.
+/// Returns how far the incidents stage and the notify stage have processed the intake journal `log`.
 pub fn stage_progress<I: Stage, N: Stage>(
     incidents: &Handle<I>,
     notify: &Handle<N>,
     log: &JournalName,
 ) -> StageProgress {
-    // Read the notify stage first, so that its progress is never newer than the position that it is compared with.
+    // Read the notify stage's position first, so that it is never more recent than the incidents stage's positions.
     let idle = notify.status.borrow().oldest_pending.is_none();
     let notified = notify.consumed(&JournalName::incidents());
     let next = incidents.replica.borrow().next;

@@ -25,7 +25,7 @@ pub struct Message {
     /// Whether this may duplicate an earlier message whose outcome is unknown. If so, the text warns about the
     /// possible duplicate.
     pub may_repeat: bool,
-    /// The token that identifies the recipient and the incidents in a reply, or `None` if the message cannot be
+    /// The token that links a reply to this message's recipient and incidents, or `None` if the message cannot be
     /// replied to.
     pub token: Option<String>,
     /// Whether the text has a code or link that signs the recipient in.
@@ -61,7 +61,7 @@ pub enum MessageKind {
     Incidents(Vec<AboutIncident>),
     /// A shift starts or ends, or its test page is due.
     Shift(AboutShift),
-    /// The recipient has texted STOP from another contact method.
+    /// The recipient opted out of another contact method by texting STOP.
     OptedOut,
     Notice(NoticeText),
     /// A page about alerts that have no incident yet because the database is down. It wakes the recipient, but
@@ -71,7 +71,8 @@ pub enum MessageKind {
     Test {
         /// The code that verifies a new address.
         code: Option<String>,
-        /// Low if the message only delivers the code, and so does not need to wake anyone.
+        /// The test's urgency. It is low if the message only delivers the code, since that does not need to wake
+        /// anyone.
         urgency: Urgency,
     },
 }
@@ -100,7 +101,7 @@ impl Message {
         }
     }
 
-    /// Returns the ID as receivers and templates see it, or zeros if the message has none.
+    /// Returns the ID as it is shown to receivers and templates, or `0-0-0` if the message has no ID.
     pub fn id_text(&self) -> String {
         self.id.map_or_else(|| "0-0-0".to_owned(), |id| id.to_string())
     }
@@ -110,8 +111,8 @@ impl Message {
         Some(format!("{}/a/{}", self.public_url, self.token.as_ref()?))
     }
 
-    /// Whether a reply only confirms that the message arrived. This applies to a user's test, a verification code,
-    /// and the test page before a shift.
+    /// Whether this is a test message, for which a reply only confirms delivery. Tests sent by users, verification
+    /// codes and the test page before a shift all count.
     pub fn is_test(&self) -> bool {
         match &self.kind {
             MessageKind::Incidents(_)
@@ -123,8 +124,8 @@ impl Message {
         }
     }
 
-    /// Whether the message should break through quiet hours. A test message does, to show that a real page would
-    /// too. An update about an incident that is already being handled does not.
+    /// Whether the message should break through quiet hours. Test messages do, so that users can confirm that a
+    /// real page would get through. Updates about an incident that is already being handled do not.
     pub fn is_loud(&self) -> bool {
         let is_loud = |about: &AboutIncident| {
             let is_handled = about.purpose.informs() && about.incident.status != Status::Triggered;

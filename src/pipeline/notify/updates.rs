@@ -28,8 +28,8 @@ use super::explanation;
 use super::transport::{AboutIncident, Addressee, Message, MessageKind, Transport, UpdateOutcome};
 use crate::keyring::Keyring;
 
-/// Minimum time between rounds of updates. Changes within this time are combined, because one reply changes an
-/// incident several times.
+/// Minimum time between rounds of updates. A single reply can change an incident several times, and this delay
+/// combines those changes into one update.
 const ROUND_MIN: Duration = Duration::from_millis(200);
 /// Maximum number of messages that are updated concurrently.
 const ROUND_MESSAGES_MAX: usize = 4;
@@ -37,8 +37,8 @@ const ROUND_MESSAGES_MAX: usize = 4;
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
 /// How long an update is retried.
 const RETRY_AGE_MAX: Duration = Duration::from_secs(3600);
-/// At startup, messages are updated again for any change made within this time of the latest change, because the
-/// previous process may have exited before sending those updates.
+/// At startup, updates are resent for changes that happened at most this long before the latest change. The
+/// previous process may have exited before sending them.
 const STARTUP_REPEAT_WINDOW: Duration = Duration::from_secs(60);
 
 pub struct Deps {
@@ -72,7 +72,7 @@ struct Due {
     next: Duration,
 }
 
-/// Watches the incidents indefinitely, and updates their messages. The task is idle while no incident changes.
+/// Watches the incidents indefinitely, and updates their messages. The task is idle until an incident changes.
 pub async fn run(deps: Deps) {
     if deps.channels.is_empty() {
         return;
@@ -181,7 +181,7 @@ fn visible_fields(incident: &Incident) -> impl PartialEq + '_ {
     )
 }
 
-/// Returns the messages about an incident that a provider accepted.
+/// Returns an incident's messages that were accepted by a provider.
 fn receipts(incident: &Incident) -> impl Iterator<Item = (MessageKey, SentMessage)> + '_ {
     incident.timeline.iter().filter_map(|entry| {
         let (recipient, contact_method, channel, outcome) = match &entry.what {

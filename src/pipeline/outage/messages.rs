@@ -27,12 +27,12 @@ use crate::notify::transport::{Addressee, Message, MessageKind, NoticeText, Outc
 /// Maximum number of messages that are sent concurrently.
 pub(super) const SENDS_MAX: usize = 16;
 
-/// The epoch used in outage message IDs. No installation is restored this many times, so these IDs never collide
-/// with the pipeline's IDs.
+/// The epoch used in outage message IDs. An epoch counts restores from backup, so a real one never reaches this
+/// value, and these IDs cannot collide with the pipeline's IDs.
 const ID_EPOCH: u32 = u32::MAX;
 
-/// Maximum number of attempts to send a message that the provider definitely did not accept. The limit is low
-/// because retries delay the user's next contact method.
+/// Maximum number of attempts to send a message. The limit is low because retries delay paging the user on their
+/// next contact method.
 const ATTEMPTS: u32 = 3;
 const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(4));
 
@@ -118,8 +118,8 @@ impl Messenger {
     }
 }
 
-/// Composes an outage page. SMS messages and calls carry only the headline, so the headline includes both the first
-/// alert and the explanation.
+/// Composes an outage page. SMS messages and calls carry only the headline, so it includes both the first alert's
+/// title and an explanation of the outage.
 pub(super) fn outage_page(
     alerts: &[AlertSummary],
     node: &str,
@@ -184,7 +184,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn headline_fits_an_sms_and_alert_list_is_bounded() {
+    fn outage_page_stays_within_size_limits_for_many_long_alerts() {
         let alert = AlertSummary {
             title: "t".repeat(1000).into(),
             service_name: "s".repeat(200).into(),

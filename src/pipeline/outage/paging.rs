@@ -1,4 +1,4 @@
-//! Feeds the buffered events to the [`Pager`], and records and sends the outage pages that it asks for.
+//! Feeds the buffered events to the [`Pager`], then records and sends the outage pages that it produces.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::incidents::read_events;
 /// Maximum number of page items in one note. This keeps a note well within the size limit of a journal entry.
 const ITEMS_PER_NOTE: usize = 400;
 
-/// Maximum number of alerts to list. It is low because every status report includes the list.
+/// Maximum number of alerts to list. The limit is low because every status report includes the list.
 const ALERTS_LISTED: usize = 20;
 const TITLE_CHARS_MAX: usize = 160;
 
@@ -41,7 +41,8 @@ struct Paging<'task> {
     quiet_until: Duration,
 }
 
-/// A send in progress. It resolves to the ID of the page's log, and the page with its outcome.
+/// A send in progress. It resolves to the ID of the buffer log that the page belongs to, and the page with its
+/// outcome.
 type PendingSend<'task> = BoxFuture<'task, (Uuid, RecordedPage)>;
 
 pub(super) async fn run(buffer: &Buffer, messenger: &Messenger) {
@@ -74,7 +75,7 @@ pub(super) async fn run(buffer: &Buffer, messenger: &Messenger) {
             }
             new_sends
         };
-        // Keep polling the sends during a round, because they may hold a lock that the event writer needs.
+        // Keep polling the sends during a round, because a send may hold a lock that the event writer needs.
         let mut round = std::pin::pin!(round);
         let new_sends = loop {
             tokio::select! {

@@ -13,8 +13,8 @@ use crate::ingest::{CommandIntake, Deps, register_for_replay};
 use crate::intake_journal;
 use crate::stage::WakeReason;
 
-/// Size limits for a batch, which keep live events from waiting long behind it. A batch ends with the first buffer
-/// entry that brings it to either limit.
+/// Size limits for a batch, so that live events are not stuck behind a large one. A batch ends as soon as it
+/// reaches either limit, but buffer entries are never split.
 const BATCH_EVENTS: u64 = 1024;
 const BATCH_BYTES: usize = 256 << 10;
 
@@ -95,7 +95,7 @@ impl<'task> Replay<'task> {
     async fn replay_batch(&mut self, log: Uuid) -> Result<(), Error> {
         let earlier = self.buffer.with_log(log, |log| log.attempt).flatten();
         if let Some(attempt) = earlier {
-            // Checking whether the attempt was stored closes its intake, so a new one is needed.
+            // `was_stored` closes the attempt's intake, so the next batch needs a new intake.
             self.slot = None;
             if mutants::is(Mutant::ReplayAssumedStored) || self.was_stored(attempt.slot).await? {
                 return self.complete(log, attempt).await;
@@ -114,7 +114,7 @@ impl<'task> Replay<'task> {
         let attempt = Attempt { slot, until, events };
         self.buffer.write_note(log, &Note::Replaying(attempt)).await?;
         let journal = JournalName::intake_events(slot.intake);
-        // If the append returns anything else, the next step checks whether the batch was stored.
+        // If the result is not `Appended`, the next step checks whether the batch was stored.
         if self.deps.store.append(&journal, slot.seq, self.entry(body)).await? == AppendResult::Appended {
             self.slot = Some(Slot { seq: slot.seq.next(), ..slot });
             self.complete(log, attempt).await?;

@@ -5,14 +5,14 @@
 //! in the last minute. While no inputs are delayed, the measured speed only reflects the arrival rate, so a
 //! generous default limit applies instead.
 //!
-//! The limit is meant to stop floods, so there are two exceptions. Normal traffic may wait longer, because a store
-//! that is slow for half a minute is not a reason to reject it. Inputs from a quiet source are accepted even beyond
-//! the limit.
+//! The limit is only meant to stop floods, so there are two exceptions. First, normal traffic may wait longer, so
+//! that it is not rejected just because the store is slow for half a minute. Second, inputs from a quiet source are
+//! accepted even beyond the limit.
 //!
 //! If nothing is being processed at all, then the stage's process or its store is down, and the intake must keep
 //! accepting inputs. The limit therefore applies only while the stages are making progress. Inputs that arrive
-//! during a stall do not count toward the limit: they will be late regardless, and counting them would add a second
-//! failure by causing later inputs to be rejected.
+//! during a stall do not count toward the limit. They will be late regardless, and counting them would only cause
+//! later inputs to be rejected.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -22,9 +22,9 @@ use super::{Bound, PipelineProgress, SourceId, StageProgress};
 
 /// Maximum time that an accepted input should wait, assuming that the stages do not slow down.
 ///
-/// A page only counts as late after several minutes, but the backlog also has to drain. If inputs keep arriving at
-/// two thirds of the stages' speed, catching up takes another two times this delay, which should stay under a
-/// minute.
+/// A page only counts as late after several minutes, but this value is much lower so that the backlog can drain
+/// quickly. If inputs keep arriving at two thirds of the stages' speed, catching up takes a further two times this
+/// delay. That should stay under a minute.
 const DELAY_MAX: Duration = Duration::from_secs(15);
 
 /// How long inputs may wait if they arrive at the normal rate. The normal rate is the highest recent rate at which
@@ -33,10 +33,10 @@ const NORMAL_DELAY_MAX: Duration = Duration::from_secs(45);
 /// Traffic up to this multiple of the normal rate is not considered a flood.
 const NORMAL_RATE_MARGIN: f64 = 1.25;
 
-/// A known source may always have this many inputs waiting, even beyond the limit.
+/// A known source with fewer than this many waiting inputs counts as quiet, and may exceed the limit.
 const QUIET_INPUTS: usize = 8;
-/// Limits the reserve for quiet sources to the initial limit divided by this value. The reserve is limited because
-/// a flood can be spread over many routing keys, so that each key looks quiet.
+/// The reserve for quiet sources is the initial limit divided by this value. Without a cap, a flood could bypass
+/// the limit by spreading over so many routing keys that each one looks quiet.
 const QUIET_RESERVE_DIVISOR: usize = 4;
 
 /// An input that waits this long counts as delayed. Shorter waits are normal latency.
@@ -56,8 +56,8 @@ const STALLED_AFTER: Duration = Duration::from_secs(10);
 /// Lower bound on the limit, so that a burst of inputs still fits however slow the stages are.
 const INPUTS_MIN: usize = 1024;
 
-/// Upper bound on the limit, because the source of each waiting input is tracked in memory. A stage must read at
-/// least this far ahead, or quiet sources cannot overtake the backlog.
+/// Upper bound on the limit. A bound is needed because the source of each waiting input is tracked in memory. A
+/// stage must read at least this far ahead, or quiet sources cannot overtake the backlog.
 const INPUTS_MAX: usize = 64 << 10;
 
 /// Maximum number of tracked entries. When it is reached, adjacent entries are merged into groups of two, then
@@ -203,8 +203,9 @@ impl Backlog {
         allowed.clamp(INPUTS_MIN.min(self.initial_limit), INPUTS_MAX)
     }
 
-    /// Returns how many inputs would have arrived at the normal rate since the oldest waiting input, or 0 for a
-    /// minute after a rejection. A flood exceeds this number, so it is still rejected at the usual limit.
+    /// Returns how many inputs would have arrived at the normal rate since the oldest waiting input arrived.
+    /// Returns 0 for a minute after a rejection. A flood exceeds this allowance, so it is still rejected at the
+    /// usual limit.
     fn normal_traffic(&self, now: Duration) -> f64 {
         if self.rejected_at.is_some_and(|at| now.saturating_sub(at) < SPEED_RETENTION) {
             return 0.0;

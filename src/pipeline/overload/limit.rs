@@ -1,13 +1,13 @@
 //! An adaptive limit on the append queue. It grows while the store keeps up, and shrinks when inputs are delayed.
 //!
-//! The overload signal is queueing delay: the time that inputs wait before their append starts. Only the minimum
-//! delay in a window counts. A single slow append delays some inputs without indicating overload, since a
-//! conditional write takes several times as long if it conflicts, and a hedged one takes longer still. There is a
-//! standing queue only if even the shortest delay was long.
+//! The overload signal is queueing delay: the time that inputs wait before their append starts. A single slow
+//! append delays some inputs, but does not indicate overload. For example, a conditional write takes several times
+//! as long if it conflicts, and a hedged write takes longer still. The queue therefore counts as a standing queue
+//! only if even the shortest delay in a window was long.
 //!
-//! The limit then shrinks multiplicatively, at most once per window, and later grows back additively. It never
-//! falls below two full batches (the one being written and the next), so it limits the delay but never the
-//! throughput.
+//! With a standing queue, the limit shrinks multiplicatively, at most once per window. It later grows back
+//! additively. It never falls below two full batches (the one being written and the next), so it bounds the delay
+//! without reducing throughput.
 
 use std::time::Duration;
 
@@ -22,10 +22,9 @@ const WINDOW_APPENDS: u32 = 4;
 /// After this long, a window ends regardless of its number of appends.
 const WINDOW_MAX: Duration = Duration::from_secs(5);
 
-/// Multiplier applied to `Limit::share`, the limit's position between its minimum and maximum, after a window with
-/// a standing queue.
+/// The factor by which `Limit::share` is multiplied after a window with a standing queue.
 const SHRINK: f64 = 0.7;
-/// The amount added to the share after a window without a standing queue, if the limit was in use.
+/// The amount added to `Limit::share` after a window without a standing queue, provided that the limit was in use.
 const GROW: f64 = 1.0 / 16.0;
 
 /// A bound on the queue, in bytes and in number of inputs.
@@ -35,7 +34,7 @@ pub struct Bound {
     pub inputs: usize,
 }
 
-/// A limit that adapts between two batches and the configured maximum.
+/// A queue limit that adapts to the load, ranging from two batches up to the configured maximum.
 #[derive(Clone, Debug)]
 pub struct Limit {
     min: Bound,
@@ -155,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn limit_stops_at_minimum_and_recovers_within_a_minute() {
+    fn limit_recovers_from_its_minimum_within_a_minute() {
         let mut limit = Limit::new(MIN, MAX, Duration::ZERO);
         let mut now = Duration::ZERO;
         for _ in 0..1000 {

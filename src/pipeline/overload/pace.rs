@@ -13,8 +13,8 @@ const SLOW_FACTOR: u32 = 4;
 /// latency varies by milliseconds.
 const SLOW_MIN: Duration = Duration::from_millis(50);
 
-/// Maximum time that a step is delayed, however long the store stays degraded. Scheduled work includes journal
-/// truncation, without which the disk would eventually fill up.
+/// Maximum time that a step is delayed, even if the store stays degraded. Scheduled work must run eventually,
+/// because it includes the journal truncation that keeps the disk from filling up.
 pub(crate) const DELAY_MAX: Duration = Duration::from_secs(300);
 
 /// The health of foreground appends, which are the ones that callers wait for.

@@ -11,8 +11,8 @@ pub struct StageProgress {
     /// The next position in the incidents journal. All facts that resulted from the consumed intake entries are
     /// stored before this position.
     pub incidents: u64,
-    /// The notify stage has consumed every entry in the incidents journal before this position. This value must not
-    /// be more recent than the other two.
+    /// The notify stage has consumed every entry in the incidents journal before this position. This field must not
+    /// be read later than `intake` and `incidents`.
     pub notify: u64,
 }
 

@@ -1,11 +1,11 @@
-//! Measures how overloaded the process is, which determines the load that it sheds. Reads are rejected before
-//! events. Commands, and the few reads that they need, are never rejected.
+//! Measures how overloaded the process is, in order to decide which load to shed. Reads are rejected before events.
+//! Commands, and the few reads that they need, are never rejected.
 
 use std::time::Duration;
 
-/// The event loop lag at which the process counts as busy, because the CPUs have too much work.
+/// The event loop lag at which the process counts as busy. This much lag means that the CPUs cannot keep up.
 const LAG_BUSY: Duration = Duration::from_millis(100);
-/// The event loop lag at which the process counts as overloaded, because users notice the delay.
+/// The event loop lag at which the process counts as overloaded. This much lag is noticeable to users.
 const LAG_OVERLOADED: Duration = Duration::from_millis(400);
 /// The process counts as busy once the queue is this full.
 const FILL_BUSY: f64 = 0.5;

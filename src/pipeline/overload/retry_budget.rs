@@ -14,7 +14,7 @@ const PER_SUCCESS: f64 = 0.1;
 /// recovery is noticed.
 const REFILL_EVERY: Duration = Duration::from_secs(10);
 
-/// Maximum number of consecutive successes that are counted.
+/// Cap on the count of consecutive successes.
 const STREAK_MAX: u32 = 1024;
 
 /// A token bucket that is shared by everything that uses the same provider or store.

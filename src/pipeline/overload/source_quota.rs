@@ -14,10 +14,10 @@ use super::Bound;
 /// A source may hold at most this multiple of the free space.
 const HELD_TO_FREE_RATIO_MAX: usize = 2;
 
-/// The alert source whose share an input counts against.
+/// Identifies the alert source whose quota an input counts against.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum SourceId {
-    /// All unknown routing keys share one quota, because their number is unbounded.
+    /// Any unknown routing key. These keys share one quota, because there is no limit on how many there can be.
     Unknown,
     /// An integration or a heartbeat.
     Known(RoutingKey),

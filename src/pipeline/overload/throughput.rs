@@ -46,8 +46,8 @@ impl Throughput {
 
     /// Returns the number of seconds after which a rejected client should retry, between 1 and [`RETRY_AFTER_MAX`].
     ///
-    /// The base delay is the longest of the time needed to drain the queue, the duration of the current outage, and
-    /// a minimum that the caller supplies. Random jitter of up to the same amount is added, so that clients do not
+    /// The base delay is the largest of three values: the time needed to drain the queue, the duration of the
+    /// current outage, and `min_seconds`. Random jitter of up to the base delay is added, so that clients do not
     /// all retry together.
     pub fn retry_after(&self, now: Duration, waiting: usize, min_seconds: f64, random: u64) -> u64 {
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]

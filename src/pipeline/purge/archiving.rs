@@ -23,13 +23,14 @@ use crate::stage::Stage;
 const BATCH: usize = 16;
 
 /// Maximum total size of the event bodies in an archived incident. Bodies beyond this limit are truncated to a few
-/// lines, because a thousand alerts of half a megabyte each would not fit in memory.
+/// lines. Without a limit, an incident with a thousand half-megabyte alerts would not fit in memory.
 const EVENTS_BYTES_MAX: usize = 8 << 20;
 
 /// Bytes of event bodies held in memory before they are written to the archive.
 const BUFFER_BYTES: usize = 8 << 20;
 
-/// How long the incidents stage may take to remove archived incidents before they are archived again.
+/// How long to wait for the incidents stage to remove archived incidents from the state before archiving them
+/// again.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) struct Archiving<I: Stage, N: Stage> {

@@ -37,8 +37,8 @@ impl<I: Stage<State = State>, N: Stage> Intakes<I, N> {
         &*self.deps.env.intakes
     }
 
-    /// Truncates or drops a command journal. An event journal is left unchanged, and the part of it that is due for
-    /// removal is returned instead.
+    /// Cleans up an intake's journal. A command journal is truncated or dropped directly. For an event journal,
+    /// this only returns the part that is due for removal.
     async fn clean_up(
         &self,
         replica: &Replica<I>,
@@ -101,7 +101,7 @@ impl<I: Stage<State = State>, N: Stage> Intakes<I, N> {
                 return Ok(false);
             }
         }
-        // The stage drops the cursor in the first entry that it appends after draining the intake.
+        // A drained intake keeps its cursor until the stage appends its next entry, so the cursor may still exist.
         if let Some(cursor) = replica.cursors.get(log) {
             return Ok(cursor.next >= extent.next);
         }
@@ -212,8 +212,8 @@ impl<I: Stage<State = State>, N: Stage> Intakes<I, N> {
         commands: &JournalName,
         retention: Retention,
     ) -> Result<bool, Error> {
-        // An intake also looks idle while it is rejecting events because of its backlog. Admission control tracks
-        // the backlog per intake and would lose track of it, so do not replace the intake until it is drained.
+        // An intake also looks idle while it is rejecting events because of its backlog. Do not replace the intake
+        // until it is drained, because admission control tracks the backlog per intake and would forget about it.
         let consumed = replica.cursors.get(events).map_or(Seq::FIRST, |cursor| cursor.next);
         if consumed < self.journal().extent(events).await?.next {
             return Ok(false);
@@ -222,8 +222,8 @@ impl<I: Stage<State = State>, N: Stage> Intakes<I, N> {
             || self.holds_expired_entries(commands, retention).await?)
     }
 
-    /// Whether the journal's oldest entry has expired. Truncation alone would not remove such an entry in time,
-    /// because it removes only whole segments, and a quiet server takes months to fill a segment.
+    /// Whether the journal's oldest entry has expired. Truncation alone would not remove such an entry in time. It
+    /// removes only whole segments, and a quiet server takes months to fill a segment.
     async fn holds_expired_entries(&self, log: &JournalName, retention: Retention) -> Result<bool, Error> {
         let extent = self.journal().extent(log).await?;
         if extent.first == extent.next {

@@ -1,8 +1,8 @@
 //! Background jobs that keep the stores small by taking snapshots, truncating journals, archiving closed incidents
 //! and expiring the archive.
 //!
-//! The jobs always keep the last two verified snapshots and all entries since the older one, the entry before every
-//! cursor, and the first and latest event of every alert in the state.
+//! The jobs always keep the last two verified snapshots, and all entries since the older one. They also keep the
+//! entry before every cursor, and the first and latest event of every alert in the state.
 //!
 //! Any job can be interrupted at any point and safely repeated, by this process or another.
 
@@ -88,9 +88,9 @@ impl Default for Settings {
 impl Settings {
     /// Shortens the intervals to suit short retention periods.
     ///
-    /// This includes the snapshot age, because a journal can be truncated only up to the older of its two
-    /// snapshots. It also includes the idle timeout for intakes, because a dead process's intake can be dropped
-    /// only after that timeout has closed it.
+    /// The snapshot age is shortened too, because a journal can be truncated only up to the older of its two
+    /// snapshots. So is the idle timeout for intakes, because a dead process's intake must time out and be closed
+    /// before it can be dropped.
     #[must_use]
     pub fn with_adjusted_intervals(self) -> Self {
         let quarter = |retention: Duration| (retention / 4).max(INTERVAL_MIN);
@@ -154,8 +154,8 @@ where
 }
 
 /// Returns the job that snapshots the `notify` stage at shutdown. This speeds up the next startup, which has to
-/// wait until both stages have loaded their state. The `notify` state is small, but its journal takes long to
-/// replay because it is as long as the incidents journal.
+/// wait until both stages have loaded their state. The `notify` state is small, but its journal is as long as the
+/// incidents journal and is slow to replay.
 pub fn last_job<I: Stage, N: Stage>(deps: &Deps<I, N>) -> Box<dyn Job> {
     Box::new(notify_journal(deps, Settings { snapshot_bytes: LAST_SNAPSHOT_BYTES, ..deps.settings }))
 }

@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use crate::pacer::{Error, Pace};
 
-/// Number of incidents checked per step, which takes about a millisecond.
+/// Number of incidents checked per step. A step takes about a millisecond.
 const SLICE: usize = 2_000;
 
 /// Referenced events, keyed by intake, then by the entry's slot, then by index within the entry.

@@ -22,7 +22,7 @@ pub(super) struct StageJournal<S: Stage> {
     log: JournalName,
     journal: Arc<dyn JournalStore>,
     stage: Handle<S>,
-    /// Channels that stop both stages if this process's state diverges from another's.
+    /// The channels used to stop both stages if this process's state diverges from another process's.
     halts: Vec<mpsc::Sender<stage::Error>>,
     /// How far the other stage has read this journal.
     consumer: Box<dyn Fn() -> Option<Cursor> + Send + Sync>,
@@ -30,7 +30,7 @@ pub(super) struct StageJournal<S: Stage> {
     settings: Settings,
     /// Sealed snapshots that this process has checked, and whether they were intact.
     verified: BTreeMap<Seq, bool>,
-    /// Local replicas that are kept for comparison with a snapshot that another process may be taking at the same
+    /// Local replicas that are kept so that they can be compared with another process's snapshot of the same
     /// position.
     pinned: BTreeMap<Seq, Arc<Replica<S>>>,
 }
@@ -132,8 +132,8 @@ impl<S: Stage> StageJournal<S> {
         }
     }
 
-    /// Compares each snapshot taken by another process, once, with the local replica at the same position. Stops
-    /// the stages if they differ.
+    /// Compares each new snapshot from another process with the local replica at the same position. Stops the
+    /// stages if the two differ.
     async fn compare(&mut self, sealed: &[Snapshot], pace: &mut Pace) -> Result<(), Error> {
         for snapshot in sealed.iter().filter(|snapshot| !self.verified.contains_key(&snapshot.at)) {
             let at = snapshot.at;
@@ -213,8 +213,8 @@ impl<S: Stage> Job for StageJournal<S> {
             let Some(older) = intact.get(SNAPSHOTS_KEPT - 1).map(|snapshot| snapshot.at) else {
                 return Ok(());
             };
-            // Also clean up after a new snapshot, to drop any parts left behind by interrupted attempts. Those
-            // attempts never appear in `sealed`.
+            // Also clean up after taking a new snapshot. Interrupted attempts can leave parts behind, and the other
+            // condition misses them because those attempts never appear in `sealed`.
             if is_new || sealed.iter().any(|snapshot| snapshot.at < older) {
                 pace.step(async { Ok(self.journal.drop_snapshots(&self.log, older).await?) }).await?;
             }

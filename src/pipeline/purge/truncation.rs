@@ -33,8 +33,8 @@ impl Retention {
     }
 }
 
-/// Returns the slot below which entries may be removed. The entry before the cursor is kept, because it is used to
-/// detect a restored store.
+/// Returns the slot below which entries may be removed. The entry before the cursor is kept, because it is needed
+/// to detect that the store was restored from a backup.
 pub(super) fn removable_below(cursor: Option<&Cursor>) -> Seq {
     Seq(cursor.map_or(0, |cursor| cursor.next.0.saturating_sub(1)))
 }

@@ -18,7 +18,7 @@ pub(crate) struct HeartbeatSender {
 }
 
 impl HeartbeatSender {
-    /// Runs forever. Withheld and failed heartbeats are not retried.
+    /// Sends heartbeats indefinitely. A heartbeat that fails or is skipped is not retried.
     pub(super) async fn run(
         self,
         host: &dyn MonitorHost,

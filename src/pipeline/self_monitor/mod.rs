@@ -1,8 +1,8 @@
 //! Self-monitoring.
 //!
-//! Overdue work, failing providers, a store with no redundancy left, clock skew and resource problems (see
-//! [`resource_health`]) open incidents on the `pd` service. A heartbeat is sent while the server is healthy. A
-//! process that cannot append alerts its contacts directly.
+//! The monitor opens incidents on the `pd` service for overdue work, failing providers, a store with no redundancy
+//! left, clock skew and resource problems (see [`resource_health`]). It also sends a heartbeat while the server is
+//! healthy. If the process cannot write to the store, the monitor alerts the configured contacts directly.
 //!
 //! Problems are sent as events through the process's own intake. Each problem has one dedup key, so processes that
 //! report the same problem share one incident. No incident can be opened while the store is unwritable, so in that
@@ -69,7 +69,7 @@ pub trait MonitorHost: Send + Sync + 'static {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum AlertDelivery {
-    /// The alert reached a contact, or may have, so it is not resent.
+    /// The alert reached a contact or may have reached one, so it is not resent.
     Delivered,
     /// The alert was definitely not delivered, for the given reason.
     Failed(String),

@@ -34,8 +34,8 @@ pub(crate) struct OutageDetector {
 }
 
 impl OutageDetector {
-    /// Creates a detector that reports an outage after `after` plus up to 25% jitter, which is derived from
-    /// `random`.
+    /// Creates a detector that reports an outage once it has lasted for `after`, plus up to 25% jitter. The jitter
+    /// is derived from `random`.
     pub(crate) fn new(after: Duration, random: u64) -> Self {
         let quarter = u64::try_from(after.as_millis() / 4).unwrap_or(u64::MAX - 1);
         Self {
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn outage_is_reported_once_and_only_if_sustained() {
+    fn sustained_outage_is_reported_exactly_once() {
         let mut detector = OutageDetector::new(secs(120), 0);
         let outages = [(0, 119), (200, 500), (600, 610), (700, 1000)];
         let mut reports = Vec::new();

@@ -1,5 +1,5 @@
-//! Decides when to open an incident about a server that cannot page, so that the other servers can page someone
-//! about it.
+//! Decides when to open an incident about a server that cannot page. The other servers then send the pages for that
+//! incident.
 
 use std::time::Duration;
 
@@ -8,15 +8,15 @@ use pd_domain::event::Severity;
 use super::resource_health::Condition;
 use super::rules::HealthSample;
 
-/// Time allowed for the other servers to write fresh status reports after a store outage, during which every report
-/// goes stale.
+/// How long to wait after a store outage before checking the other servers. Their status reports go stale during an
+/// outage, so they need time to write fresh ones.
 const SETTLE_TIME: Duration = Duration::from_secs(30);
 
 /// Minimum downtime before a server is reported. This is long enough for a supervisor to restart a crashed server.
 const DOWNTIME_MIN: Duration = Duration::from_secs(90);
 
-/// Once a server has been down this long, its incident stays open but is not reopened if someone resolves it,
-/// because the server may never come back.
+/// Downtime after which a server is no longer reported, because it may never come back. Its incident stays open,
+/// but is not reopened if someone resolves it.
 const DOWNTIME_MAX: Duration = Duration::from_mins(30);
 
 #[derive(Debug, Default)]

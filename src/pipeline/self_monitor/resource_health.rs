@@ -47,7 +47,7 @@ pub struct Disk {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Certificate {
-    /// The certificate's file, or the hostname for which the server obtains it.
+    /// The path of the certificate's file, or its hostname if the server obtains the certificate automatically.
     pub name: String,
     /// The validity period, or `None` if no certificate has been obtained yet.
     pub validity: Option<Span>,
@@ -172,8 +172,8 @@ impl DiskTrend {
     }
 }
 
-/// Returns a lower bound on the local clock's error, given the local times at which a request was sent and its
-/// response received, and the response's `Date` header.
+/// Returns a lower bound on the local clock's error, based on one HTTP request. `sent_at` and `received_at` are
+/// local times, and `server_date` is the response's `Date` header.
 pub fn clock_error(sent_at: Timestamp, received_at: Timestamp, server_date: Timestamp) -> Duration {
     // The `Date` header has one-second resolution, and servers refresh it only once a second.
     server_date.since(received_at).max(sent_at.since(server_date.plus(Duration::from_secs(2))))

@@ -45,12 +45,12 @@ const RETRY_PAUSE: Duration = Duration::from_secs(10);
 pub struct Bounds {
     /// Work older than this is overdue.
     pub overdue_after: Duration,
-    /// Number of failures within five minutes at which a provider is reported, as long as the failures outnumber
+    /// A provider is reported after this many failures within five minutes, provided that its failures outnumber
     /// its successes.
     pub provider_failures: u64,
-    /// Clock skew at which the process's clock is reported.
+    /// The process's clock is reported once its skew reaches this value.
     pub clock: Duration,
-    /// The store is reported when it can tolerate no more than this many further node failures.
+    /// The store is reported when the number of further node failures that it can tolerate drops to this value.
     pub margin: u32,
     /// An incident is resolved this long after the last trigger.
     pub resolve_after: Duration,
@@ -61,11 +61,12 @@ pub struct Bounds {
 pub struct HealthSample {
     /// Each stage, with the age of its oldest pending work.
     pub stages: Vec<(&'static str, Duration)>,
-    /// Each channel, with the number of messages that its provider has accepted and failed to accept since startup.
+    /// For each channel, the numbers of successful and failed sends to its provider since startup.
     pub providers: Vec<(Channel, u64, u64)>,
-    /// Each SMTP relay, with the reason and the fix if it is rejecting email from `pd`.
+    /// Each SMTP relay. If a relay is rejecting email from `pd`, the second element explains why and how to fix it.
     pub relays: Vec<(String, Option<String>)>,
-    /// Each of the other notification providers, with the reason if it cannot send until an operator intervenes.
+    /// Each notification provider other than the SMTP relays. If a provider cannot send until an operator
+    /// intervenes, the second element explains why.
     pub blocked_providers: Vec<(String, Option<String>)>,
     /// Why replies cannot be fetched from a provider.
     pub reply_problem: Option<String>,
@@ -83,13 +84,13 @@ pub struct HealthSample {
     pub permanent_problem: Option<String>,
     /// Why notifications are failing on every channel.
     pub delivery_problem: Option<String>,
-    /// Each of the other servers, with how long it has been down.
+    /// Each of the other servers, with its downtime if it is down.
     pub peers: Vec<(String, Option<Duration>)>,
     /// Evidence that the store has lost entries, and what to do about it.
     pub lost: Option<String>,
     pub store: StoreHealth,
-    /// One item for each store with a declared replication level. It holds the reason if writes are less durable
-    /// than declared.
+    /// One item for each store with a declared replication level. If the store's writes are less durable than
+    /// declared, the item explains why.
     pub store_risks: Vec<Option<String>>,
     pub resource_health: ResourceHealth,
 }
@@ -212,8 +213,8 @@ impl ProblemTracker {
         self.next_event_at.get(key).is_none_or(|at| now >= *at)
     }
 
-    /// Returns the time since an alert was triggered. If the clock has since been set back, the trigger appears to
-    /// be in the future, so the age of this process's latest event is used instead.
+    /// Returns the time since an alert was triggered. If the trigger appears to be in the future because the clock
+    /// was set back, returns the time since this process last sent an event for the alert.
     fn trigger_age(&self, key: &str, triggered_at: Timestamp, now: Duration, wall: Timestamp) -> Duration {
         if triggered_at.since(wall) <= self.bounds.resolve_after {
             return wall.since(triggered_at);
@@ -322,8 +323,8 @@ impl ProblemTracker {
         let attempts = failed + accepted;
         let summary =
             format!("{name} delivery is failing: {failed} of {attempts} attempts failed in 5 minutes");
-        // Failures also become rare when retries back off or the server restarts, so only a success proves that the
-        // provider has recovered.
+        // A drop in failures does not prove that the provider has recovered, because backoff or a server restart
+        // also causes one. Require a success as well.
         let is_solved = (failed * 2 < bound && provider.streak > 0) || provider.streak >= RECOVERY_SUCCESSES;
         // Keep the `e-mail` spelling, because incidents opened by earlier releases have it in their dedup key.
         let key = if channel == Channel::Email { "e-mail" } else { &name };

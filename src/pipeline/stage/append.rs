@@ -101,7 +101,7 @@ impl<S: Stage> Loop<S> {
     ) -> Result<(Result<AppendResult, journal::Error>, Duration), Error> {
         match self.check_append().await {
             Ok(AppendCheck::Current) => {}
-            // The entry before the slot was truncated, and so was the slot itself.
+            // The entry before the slot was truncated, so treat the slot as sealed.
             Ok(AppendCheck::Behind) => return Ok((Ok(AppendResult::Sealed), Duration::ZERO)),
             Err(Error::Store(error)) => return Ok((Err(error), Duration::ZERO)),
             Err(error) => return Err(error),
@@ -135,8 +135,8 @@ impl<S: Stage> Loop<S> {
         let (result, read) = tokio::join!(appending, self.sources.refill(&self.stage, |log| env.store(log)));
         match read {
             Ok(failure) => self.note_read(failure),
-            // Other processes may have consumed and truncated the source long ago. The mismatch is checked again
-            // before the next batch.
+            // The mismatch may only mean that other processes have already consumed and truncated the source. It is
+            // checked again before the next batch.
             Err(Error::CursorMismatch { .. }) if !self.ownership.is_alone() => {}
             Err(error) => return Err(error),
         }

@@ -84,9 +84,9 @@ impl<S: Stage> Loop<S> {
             return Ok(BatchResult::Nothing);
         }
         self.poison.replace_quarantined(&self.stage, &mut batch);
-        // Until this process has confirmed its takeover by appending an entry, keep other work out of the batch.
-        // Otherwise the entry would not show whether the sources really had work that no process was doing. The
-        // other work is only delayed.
+        // Until this process has confirmed its takeover by appending an entry, batch only inputs from the sources.
+        // If other work were included, the entry would not prove that the sources had stalled. The other work goes
+        // into a later batch.
         let is_unproven = !batch.inputs.is_empty() && self.ownership.is_unproven(WorkKind::Consuming);
         let local_count = if is_unproven || self.batching.inputs == BatchInputs::JournalsFirst {
             0
@@ -210,7 +210,7 @@ impl<S: Stage> Loop<S> {
         }
     }
 
-    /// Returns the maximum number of inputs in the next batch, which is one while any input is suspect.
+    /// Returns the maximum number of inputs in the next batch. The limit is one while any input is suspect.
     fn limit_now(&mut self) -> usize {
         self.poison.forget_consumed(&self.replica.cursors);
         if self.poison.has_suspects() { 1 } else { self.batching.inputs_max }

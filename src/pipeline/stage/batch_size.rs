@@ -5,8 +5,9 @@ use pd_store::journal::ENTRY_BYTES_MAX;
 /// Target entry size under load.
 const ENTRY_BYTES_TARGET: usize = ENTRY_BYTES_MAX / 4 * 3;
 
-/// Returns the next input limit, which grows from `limit` but is capped at the number of inputs likely to fit in an
-/// entry. The cap avoids wasting work on a batch whose entry turns out to be too large.
+/// Returns the input limit for the next batch. The limit grows from `limit`, but is capped at the number of inputs
+/// that are likely to fit in an entry. The cap avoids wasting work on a batch whose entry turns out to be too
+/// large.
 pub(super) fn grown(limit: usize, inputs: usize, bytes: usize) -> usize {
     let grown = limit + limit / 4 + 1;
     // An entry with only timers gives no information about the size of inputs.

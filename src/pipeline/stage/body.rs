@@ -71,8 +71,8 @@ impl<F: Serialize> Body<F> {
     }
 }
 
-/// Parses the facts of an entry that match `filter`, in order, with `None` in place of each skipped fact. A fact is
-/// skipped only if its name is known, so that a fact from a newer release never goes unnoticed.
+/// Parses an entry's facts in order, returning `None` for each fact that `filter` skips. A fact is skipped only if
+/// its name is known, so that a fact from a newer release never goes unnoticed.
 ///
 /// # Errors
 /// Returns an error if this release does not recognize the format or one of the facts.

@@ -31,8 +31,8 @@ struct ForwardStep {
 }
 
 impl ClockWatch {
-    /// Resumes from the last time seen by an earlier process. The downtime is unknown, so a backward step is
-    /// underestimated by the length of the downtime.
+    /// Resumes from the last time seen by an earlier process. The time between the two processes is unknown and
+    /// counts as zero, so a backward step is underestimated by that amount.
     pub(super) fn resume(last_seen: Timestamp, clock: &dyn Clock) -> Self {
         let previous = Reading { wall: last_seen, monotonic: clock.monotonic() };
         Self { previous: Some(previous), latest_forward_step: None }
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn clock_step_is_reported_once_and_only_if_backward() {
+    fn only_backward_clock_steps_are_reported() {
         assert_eq!(last_step(&[(1000, 0), (1060, 60)]), None);
         assert_eq!(
             last_step(&[(1000, 0), (1058, 60)]),

@@ -22,8 +22,9 @@ pub enum Suspects {
     None,
     /// The culprit may be any input in a batch, so inputs up to these positions are decided one at a time.
     Batch(Vec<InputPosition>),
-    /// Two consecutive processes died while deciding only this input. One crash is not enough evidence: suspects
-    /// can take a long time to decide one by one, so an unrelated kill is likely to interrupt one of them.
+    /// Two consecutive processes died while deciding only this input. One crash is not enough evidence, because
+    /// deciding suspects one by one can take a long time, and the process may be killed for an unrelated reason
+    /// during that time.
     Single(InputPosition),
 }
 

@@ -1,4 +1,5 @@
-//! Checks that the entry before a cursor or a replica is still the same, to detect a store restored from a backup.
+//! Detects that a store was restored from a backup, by checking that the entry before a cursor or a replica's
+//! position is unchanged.
 
 use std::time::Duration;
 
@@ -81,7 +82,7 @@ pub(super) enum Verify {
     DuringRead,
 }
 
-/// Whether a process may append after its replica.
+/// Whether a process may append at its replica's position.
 pub(super) enum AppendCheck {
     Current,
     /// While this process was suspended, other processes moved on and truncated the journal past its replica.

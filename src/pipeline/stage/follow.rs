@@ -81,8 +81,8 @@ impl<S: Stage> Loop<S> {
         Ok(())
     }
 
-    /// Whether this process has inputs to append. A successful append also proves that the replica is up to date,
-    /// so a busy stage needs no extra read.
+    /// Whether this process has inputs to append. If it does, it needs no extra read, because a successful append
+    /// also proves that the replica is up to date.
     fn is_about_to_append(&self) -> bool {
         self.ownership.owns(WorkKind::Consuming) && self.sources.waiting() > 0
     }
@@ -177,9 +177,9 @@ impl<S: Stage> Loop<S> {
         let now = self.env.clock.monotonic();
         let was_unproven = self.ownership.is_unproven(WorkKind::Consuming);
         for kind in self.work_done(body, self.due_timers(), state) {
-            // This entry proves that the previous owner left work undone, so record the takeover against that
-            // process. Inputs that produced no entry prove nothing. Lanes do not count either, because a healthy
-            // process may leave them to others on purpose.
+            // This entry proves that the previous owner left work undone, so record a takeover from that process.
+            // The takeover is not recorded earlier, because inputs that produce no entry prove nothing. Lanes are
+            // excluded, because a healthy process may leave them to other processes on purpose.
             if let (Sharing::Shared(peer_settings), Some(from), WorkKind::Consuming | WorkKind::Timers) =
                 (&self.settings.sharing, self.ownership.takes_over_from(kind), kind)
             {
@@ -208,7 +208,7 @@ impl<S: Stage> Loop<S> {
     fn log_takeover(&self, duty: WorkKind, from: Uuid) {
         if matches!(duty, WorkKind::Lane(_)) {
             // This does not imply a dead server. A healthy server also leaves its failed notifications to the other
-            // servers, whose network may be working.
+            // servers, in case its own network is the problem.
             tracing::info!(stage = %self.journal, ?duty, %from, "taking over work that another server has not sent");
         } else {
             tracing::info!(stage = %self.journal, ?duty, %from, "taking over work from a stopped or unresponsive server");
@@ -294,7 +294,7 @@ impl<S: Stage> Loop<S> {
         }
     }
 
-    /// Reacts once to each peer that either stage of this process has found to be dead.
+    /// Handles each dead peer once, whichever of this process's two stages detected it.
     pub(super) fn handle_dead_peers(&mut self) {
         let Sharing::Shared(peer_settings) = &self.settings.sharing else { return };
         let dead_peers = peer_settings.dead_peers.all();

@@ -49,7 +49,8 @@ impl<S: Stage> Loop<S> {
         }
     }
 
-    /// Handles the failure of a single step of due work. No input is to blame, so there is nothing to quarantine.
+    /// Handles a failure on a batch with no inputs and a single step of due work. No input is to blame, so there is
+    /// nothing to quarantine.
     fn wait_as_stuck(&mut self, reason: &Arc<str>) {
         tracing::error!(stage = %self.journal, %reason, "processing failed on an empty batch; retrying");
         self.note_stuck(Some(reason.to_string()));

@@ -30,7 +30,8 @@ impl<S: Stage> Loop<S> {
         (this, handle)
     }
 
-    /// Prevents the stage from publishing its loaded state and from deciding while `blocker` returns a reason.
+    /// Keeps the stage from publishing its loaded state or making decisions for as long as `blocker` returns a
+    /// reason.
     pub fn block_start(&mut self, blocker: impl Fn(&S::State) -> Option<String> + Send + Sync + 'static) {
         self.start_blocker = Box::new(blocker);
     }

@@ -110,7 +110,7 @@ pub trait Stage: Send + 'static {
     /// Returns the time of the earliest timer, at which the stage must decide even without input.
     fn next_due(&self, state: &Self::State) -> Option<Timestamp>;
 
-    /// Whether a decision is needed now because the clock was set back.
+    /// Whether the clock was set back and timers must be corrected by an immediate decision.
     fn has_timers_to_correct(&self, _state: &Self::State, _now: Timestamp) -> bool {
         false
     }
@@ -189,7 +189,7 @@ pub trait Stage: Send + 'static {
         self.lanes(state).iter().map(|lane| lane.due).min()
     }
 
-    /// Returns the lane in which this fact represents progress, if any. `state` already includes the fact.
+    /// Returns the lane that this fact makes progress on, if any. `state` already includes the fact.
     fn lane_of(state: &Self::State, fact: &Self::Fact) -> Option<&'static str> {
         let _ = (state, fact);
         None

@@ -12,8 +12,8 @@ use pd_domain::event::routing_key::RoutingKey;
 /// A routing key with more waiting events than this is considered part of a flood.
 const QUIET_EVENTS_MAX: usize = 32;
 
-/// Maximum number of inputs that may be consumed ahead of a cursor. The number is limited because every entry lists
-/// their positions until the cursor passes them.
+/// Maximum number of inputs that may be consumed ahead of a cursor. A limit is needed because every entry lists the
+/// positions of these inputs until the cursor passes them.
 pub(super) const AHEAD_MAX: usize = 256;
 
 /// How long overtaking is disabled after a panic or a crash. The stage can isolate the offending input only while
@@ -22,7 +22,8 @@ pub(super) const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(300);
 
 const THROTTLED_BATCH_MAX: usize = 512;
 const THROTTLE_FOR: Duration = Duration::from_secs(10);
-/// More overtaking candidates than this indicate that the backlog is caused by a slow store rather than a flood.
+/// Batches are not throttled if more inputs than this qualify for overtaking. That many candidates indicate a slow
+/// store rather than a flood.
 const THROTTLE_CANDIDATES_MAX: usize = 64;
 
 /// Keeps batches small while quiet keys are overtaking a flood. Claimed notifications are sent in order, so with
@@ -90,7 +91,8 @@ where
             }
         }
     }
-    // Put the quietest keys first, because flooding keys also qualify while the backlog is short.
+    // Put the keys with the fewest events first. While the backlog is short, a flooding key can still look quiet
+    // enough to be selected.
     selected.sort_unstable();
     selected.into_iter().map(|(_, _, source, position)| (source, position)).collect()
 }

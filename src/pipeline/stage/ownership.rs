@@ -1,4 +1,4 @@
-//! Pure logic that decides which process does which work when several share a journal, based on whether the work is
+//! Pure logic that assigns work to the processes that share a journal. The decision depends on whether the work is
 //! progressing or has stalled.
 //!
 //! A process does not compete for work that it sees other processes doing. Due work that makes no progress within
@@ -46,7 +46,7 @@ pub(super) struct TakeoverInput<'a> {
     pub(super) dead_peers: &'a BTreeSet<Uuid>,
 }
 
-/// Multiplies the timeout before a process takes over work that it expects to fail at.
+/// The factor by which the stall timeout is multiplied for work that this process expects to fail at.
 const LAST_CHOICE_FACTOR: u32 = 3;
 
 /// The random delay before a takeover is at most the stall timeout divided by this value. The delay should exceed
@@ -173,7 +173,8 @@ impl Ownership {
         self.work.get(&kind)?.stalled.map(|(_, since)| since)
     }
 
-    /// Releases all work after this process was suspended, because other processes did it in the meantime.
+    /// Releases all work after this process was suspended, because other processes will have taken it over in the
+    /// meantime.
     pub(super) fn reset_after_suspension(&mut self, now: Duration) {
         for work in self.work.values_mut() {
             *work = WorkState { last_worker: work.last_worker, progress_at: now, ..WorkState::default() };
@@ -383,7 +384,7 @@ mod tests {
     }
 
     #[test]
-    fn last_resort_takeover_is_delayed_and_covers_only_one_entry() {
+    fn work_expected_to_fail_is_taken_over_late_for_one_entry() {
         check(&USUAL, &[(0, LastChoice(1), false), (14, LastChoice(1), false), (15, LastChoice(1), true)]);
         let once = [
             (0, LastChoice(1), false),

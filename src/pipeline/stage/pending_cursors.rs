@@ -4,7 +4,8 @@ use pd_store::journal::JournalName;
 
 use super::{Cursor, WakeReason};
 
-/// Cursors are recorded with the next fact, or after this many batches without one.
+/// Maximum number of batches before cursors are recorded even without a fact. Normally, they are recorded with the
+/// next fact.
 const BATCHES_MAX: u32 = 256;
 
 #[derive(Clone, Default)]
@@ -25,8 +26,8 @@ impl PendingCursors {
 
     /// Returns the cursors for the next entry, or `None` if no entry is needed.
     ///
-    /// Intake cursors are recorded immediately. The cursor on the other stage's journal may wait for the next fact.
-    /// If it did not wait, each stage's entry would cause the other stage to append one, forever.
+    /// Intake cursors are recorded immediately, but the cursor on the other stage's journal can wait for the next
+    /// fact. Otherwise, each stage's entry would make the other stage append an entry, in an endless loop.
     pub(super) fn for_entry(&self, has_facts: bool) -> Option<Vec<(JournalName, Cursor)>> {
         let may_wait =
             self.cursors.iter().all(|(log, _)| WakeReason::for_journal(log) == WakeReason::OtherStage);

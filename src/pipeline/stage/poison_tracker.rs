@@ -25,7 +25,7 @@ enum PoisonAction {
 pub(super) struct PoisonTracker {
     /// Inputs up to these positions are decided one by one.
     suspects: Vec<InputPosition>,
-    /// The input to replace or skip instead of deciding it unchanged.
+    /// The quarantined input, and whether to replace or skip it.
     quarantined: Option<(InputPosition, PoisonAction)>,
 }
 

@@ -1,4 +1,4 @@
-//! The environment and settings that a process provides to a stage, and the handle that it gets back.
+//! The environment and settings that a process provides to a stage, and the handle that the process gets in return.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -106,8 +106,8 @@ pub struct Handle<S: Stage> {
     pub synced_at: watch::Receiver<Duration>,
     /// Accepts local inputs.
     pub local: mpsc::Sender<S::Input>,
-    /// Replicas at positions where other processes also keep one, for comparing states. Empty if this is the only
-    /// process.
+    /// Past replicas, used to compare this process's state with that of other processes. Every process keeps its
+    /// replicas at the same positions. The history is empty if this is the only process.
     pub history: watch::Receiver<Arc<ReplicaHistory<S>>>,
     /// Sending an error stops the stage and signals that its state must not be used.
     pub halt: mpsc::Sender<Error>,

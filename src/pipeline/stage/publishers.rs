@@ -1,4 +1,4 @@
-//! The channels on which a stage publishes its progress. A [`Handle`](super::Handle) has their receivers.
+//! The channels on which a stage publishes its progress. A [`Handle`](super::Handle) holds the receiving ends.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -15,10 +15,10 @@ use super::parallel::parse_and_apply;
 use super::poison_tracker::panic_text;
 use super::{Body, Cursor, Error, Stage};
 
-/// Bytes read from a journal at a time.
+/// Maximum number of bytes per journal read.
 const READ_BYTES: usize = 4 << 20;
-/// A read that returns fewer entries than this was not cut short by an entry limit, because every store's limit is
-/// at least this high.
+/// A lower bound on every store's limit on entries per read. A read that returns fewer entries was not cut short by
+/// that limit.
 const COMPLETE_READ_ENTRIES: usize = 256;
 
 /// A stage's state at one position of its journal. Cheap to clone.
@@ -121,7 +121,7 @@ impl<S: Stage> Replica<S> {
         self.new_entries(journal, log, journal.read(log, self.next, READ_BYTES).await?).await
     }
 
-    /// Like [`read_new`](Self::read_new), but for when a request is waiting for the result.
+    /// Like [`read_new`](Self::read_new), but used when a request is waiting for the result.
     pub(super) async fn read_new_urgently(
         &self,
         journal: &dyn JournalStore,
@@ -201,8 +201,8 @@ impl<S: Stage> Replica<S> {
                 Err(error @ (Error::NoSnapshot { .. } | Error::CursorMismatch { .. })) => error,
                 loaded => return loaded,
             };
-            // Another process may have replaced these snapshots in the meantime and truncated the entries below
-            // them.
+            // In the meantime, another process may have replaced these snapshots and truncated the entries that
+            // follow them.
             let newer = journal.snapshots(log).await?;
             if newer == sealed {
                 return Err(error);

@@ -1,5 +1,5 @@
-//! Keeps replicas at positions that every process passes through. When one process takes a snapshot at such a
-//! position, the others can compare it with their own state.
+//! Keeps replicas at fixed journal positions, which are the same in every process. When one process takes a
+//! snapshot at such a position, the other processes can compare the snapshot with their own replicas.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -66,7 +66,8 @@ pub struct Loop<S: Stage> {
     pub(super) publishers: Publishers<S>,
 }
 
-/// Which inputs go into a batch. Journal inputs and local inputs are decided together until a mixed batch fails.
+/// Which inputs go into a batch. Journal inputs and local inputs normally share a batch, but are separated after a
+/// mixed batch fails.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum BatchInputs {
     All,
@@ -223,7 +224,8 @@ impl<S: Stage> Loop<S> {
         }
         if let Some(input) = self.stage.clock_set_back(step) {
             tracing::warn!(seconds = step.back_by.as_secs(), "the clock was set back; correcting timers");
-            // Insert the input at the front, so that it is in the next batch no matter how many inputs are pending.
+            // Insert the input at the front, so that it goes into the next batch no matter how many inputs are
+            // pending.
             self.local_inputs.insert(0, input);
         }
     }
@@ -238,7 +240,8 @@ impl<S: Stage> Loop<S> {
             && self.env.clock.monotonic() > self.following.known_until + CUT_OFF_AFTER
     }
 
-    /// Pauses after an append unless a full batch is already pending, so that the next entry is larger.
+    /// Pauses after an append to let more inputs accumulate for the next entry. Skips the pause if a full batch is
+    /// already pending.
     async fn pause_after_append(&mut self) {
         let Some(appended_at) = self.appended_at.take() else { return };
         let since = self.env.clock.monotonic().saturating_sub(appended_at);
@@ -271,7 +274,7 @@ impl<S: Stage> Loop<S> {
         }
     }
 
-    /// Returns how long to sleep, which is until the next timer but no longer than the poll interval.
+    /// Returns how long to sleep: until the next timer is due or the next poll, whichever comes first.
     fn idle_time(&self) -> Duration {
         let now = self.env.clock.monotonic();
         let poll = match &self.settings.sharing {

@@ -1,4 +1,4 @@
-//! Settings for whether a process has a stage's journal to itself or shares it with peers.
+//! Settings that determine whether a process has exclusive use of a stage's journal or shares it with peers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,17 +29,17 @@ pub struct PeerSettings {
     pub check_interval: Duration,
     /// Minimum time that due work must go without progress to count as stalled.
     pub stall_timeout: Duration,
-    /// Raises the stall timeout to this multiple of the process's p99 append latency, if that is longer.
+    /// The stall timeout is raised to at least this multiple of the process's p99 append latency.
     pub stall_p99_factor: u32,
-    /// Upper bound on the stall timeout, however slow the store is, because callers are waiting.
+    /// Upper bound on the stall timeout. Callers are waiting, so even a slow store must not delay a takeover for
+    /// longer.
     ///
-    /// An unnecessary takeover costs only one wasted append, since only one of two competing appends succeeds.
-    /// Losing a datacenter slows some appends and so raises the p99 latency, which makes this bound the effective
-    /// timeout in that case.
+    /// An unnecessary takeover costs only one wasted append, since only one of two competing appends succeeds. When
+    /// a datacenter is lost, slow appends raise the p99 latency, and this bound becomes the effective timeout.
     pub stall_timeout_max: Duration,
     /// The p99 latency of this process's other appends, such as those to its intake, or zero if unknown.
     pub append_p99: watch::Receiver<Duration>,
-    /// Whether this process's clock is skewed, in which case it lets other processes take over first.
+    /// Whether this process's clock is skewed. If it is, this process lets other processes take over first.
     pub clock_is_off: watch::Receiver<bool>,
     pub(super) dead_peers: DeadPeers,
 }
@@ -73,8 +73,8 @@ const PEERS_MAX: usize = 64;
 /// Tracks peers whose work was taken over and that have been silent for a while.
 ///
 /// Both stages of a process share this tracker, so once one stage has waited out the timeout, the other does not
-/// have to. A takeover marks a peer as dead only if the work is of a kind that every process can do, and the
-/// resulting entry proves that work was pending.
+/// have to. A takeover marks a peer as dead only under two conditions: every process is able to do that kind of
+/// work, and the resulting entry proves that work was pending.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DeadPeers(Arc<watch::Sender<BTreeMap<Uuid, PeerState>>>);
 
@@ -86,7 +86,7 @@ struct PeerState {
 
 impl DeadPeers {
     /// Records that work was taken over from `process`. If any stage has heard from that process within
-    /// `stall_timeout`, it is not considered dead, only behind on one kind of work.
+    /// `stall_timeout`, the process is merely behind on one kind of work and is not marked as dead.
     pub(super) fn record_takeover(&self, process: Uuid, now: Duration, stall_timeout: Duration) {
         self.update(process, |peer| {
             peer.dead |= peer.last_seen_at.is_none_or(|at| now.saturating_sub(at) >= stall_timeout);

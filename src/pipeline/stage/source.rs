@@ -14,12 +14,13 @@ use super::cursor_check::check_cursor;
 use super::overtaking;
 use super::{Cursor, Error, InputPosition, SourceInput, Stage, WakeReason};
 
-/// Bytes read from one source at a time.
+/// Maximum number of bytes per read from a source.
 const READ_BYTES: usize = 1 << 20;
 
-/// Reading from a source pauses at this many undecided inputs. An input can overtake a flood only after it has been
-/// read, so the limit covers the largest backlog that a server admits (65,536) plus the extra inputs that it
-/// accepts from quiet alert sources.
+/// The number of undecided inputs at which reading from a source pauses.
+///
+/// An input can overtake a flood only after the input has been read. The limit therefore covers the largest backlog
+/// that a server admits (65,536), plus the extra inputs that the server accepts from quiet alert sources.
 const WAITING_MAX: usize = 80 * 1024;
 
 /// Reading also pauses at this many undecided bytes, so that a backlog of large events cannot exhaust memory.
@@ -72,11 +73,11 @@ pub(super) struct Batch<I> {
     /// The inputs from the sources, followed by any that the loop adds.
     pub(super) inputs: Vec<I>,
     pub(super) positions: Vec<InputPosition>,
-    /// Number of leading positions that overtook the backlog.
+    /// How many of the first entries in `positions` belong to inputs that overtook the backlog.
     pub(super) overtaking: usize,
     /// The cursors that advance, with their values once the whole batch is consumed.
     pub(super) cursors: Vec<(JournalName, Cursor)>,
-    /// How many inputs qualified for overtaking, including those for which there was no room.
+    /// How many inputs qualified for overtaking, including those that did not fit in the batch.
     pub(super) overtaking_candidates: usize,
     /// For each source, the inputs beyond its cursor that this batch or an earlier one has taken.
     gaps: Vec<BTreeSet<(Seq, u32)>>,
@@ -192,8 +193,8 @@ impl<S: Stage> Sources<S> {
         last_store_failure(join_all(reads).await)
     }
 
-    /// Checks for work with a small read from each source. It reads further into the other stage's journal, because
-    /// the entries that concern this stage may come after irrelevant ones.
+    /// Checks for work with a small read from each source. The other stage's journal is read further, because the
+    /// entries that concern this stage may come after irrelevant ones.
     pub(super) async fn check_for_work(
         &mut self,
         stage: &S,
@@ -215,14 +216,14 @@ impl<S: Stage> Sources<S> {
         }
     }
 
-    /// Whether more than this many inputs are waiting.
+    /// Whether the number of waiting inputs exceeds `inputs`.
     pub(super) fn has_more_than(&self, inputs: usize) -> bool {
         let items = self.sources.iter().flat_map(|source| &source.waiting);
         items.filter(|item| item.input.is_some()).nth(inputs).is_some()
     }
 
-    /// Starts a batch with up to `max` inputs that may overtake the backlog. They are placed first, so that their
-    /// pages are also sent first. Each one leaves a gap in its queue, which the cursor skips when it gets there.
+    /// Starts a batch with up to `max` inputs that may overtake the backlog. These inputs come first in the batch,
+    /// so that their pages are sent first. Each one leaves a gap in its queue, and the cursor later skips that gap.
     pub(super) fn take_overtaking(&mut self, max: usize) -> Batch<S::Input> {
         let queues = self.sources.iter().map(|source| {
             source.waiting.iter().map(|item| Some((item.accepted_at, S::priority(item.input.as_ref()?)?)))

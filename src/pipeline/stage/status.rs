@@ -27,7 +27,7 @@ pub struct Status {
     /// When this process was last known to be caught up with the stage's journal, or `None` if it is the only
     /// process.
     pub followed_at: Option<Timestamp>,
-    /// The period for which work was stalled before this process's most recent takeover.
+    /// How long work had been stalled before this process's most recent takeover.
     pub last_failover: Option<Span>,
     /// Whether the state is still loading, in which case the published state is empty or partial.
     pub loading: bool,

@@ -1,4 +1,5 @@
-//! Detects when deciding a batch takes too long. The process is unresponsive in that state, and should exit.
+//! Detects when deciding a batch takes too long. A process that is stuck on a batch is unresponsive and should
+//! exit.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,7 +8,7 @@ use std::time::Duration;
 /// Time limit for deciding one batch. Most batches take a few milliseconds.
 pub const DECIDE_MAX: Duration = Duration::from_secs(10);
 
-/// Tracks when the rules started running. Shared between a stage's loop and its monitor.
+/// Tracks when the rules started running on the current batch. A stage's loop shares it with the monitoring thread.
 #[derive(Clone, Debug, Default)]
 pub struct Watchdog {
     /// The start time in monotonic milliseconds plus one, or 0 if the rules are not running.

@@ -10,7 +10,7 @@ use pd_channels::email::{Email, RelayStatus};
 use pd_wire::rest::email_relay::MailRelay;
 use tokio::sync::Mutex;
 
-/// How long a test result is reused, because relays reject clients that connect too often.
+/// How long a test result is cached. Relays reject clients that connect too often.
 const TEST_RESULT_TTL: Duration = Duration::from_secs(5);
 
 pub(crate) struct EmailRelays {

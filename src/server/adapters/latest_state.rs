@@ -30,8 +30,8 @@ impl LatestState for LocalReplicas {
             if let Some(barrier) = &self.barrier {
                 barrier.wait().await.ok()?;
             }
-            // Prefer the replica's state. The replica is published just before the state, so a caller that has seen
-            // its cursors could otherwise get an older state.
+            // Prefer the replica's state, because the replica is published just before `incidents.state`. A caller
+            // that has already seen the replica's cursors could otherwise get an older state.
             let in_replica = Arc::clone(&self.incidents.replica.borrow().state);
             let is_loaded = in_replica.account.is_some();
             Some(if is_loaded { in_replica } else { Arc::clone(&self.incidents.state.borrow()) })

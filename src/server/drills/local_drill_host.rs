@@ -1,4 +1,5 @@
-//! Runs drills in this process: observes its health, sends canaries through its intake, and injects faults.
+//! Runs drills in this process. It observes the process's health, sends canaries through the intake, and injects
+//! faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -40,7 +40,8 @@ const NO_ACCOUNT: &str = "urn:ietf:params:acme:error:accountDoesNotExist";
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 const ORDER_TIMEOUT: Duration = Duration::from_secs(180);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
-/// Retries are slow because certificate authorities rate-limit failed validations and duplicate certificates.
+/// The delay before the first retry. It is long because certificate authorities rate-limit failed validations and
+/// duplicate certificates.
 const RETRY_FIRST: Duration = Duration::from_secs(5 * 60);
 const RETRY_MAX: Duration = Duration::from_secs(6 * 60 * 60);
 const WRONG_CLOCK_PAUSE: Duration = Duration::from_secs(2 * 24 * 60 * 60);

@@ -1,4 +1,4 @@
-//! Binds all the ports that the server listens on, each with its certificate.
+//! Binds all the ports that the server listens on, and sets up their TLS certificates.
 
 use std::net::SocketAddr;
 use std::path::Path;

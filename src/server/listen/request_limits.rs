@@ -15,11 +15,11 @@ use pd_pipeline::overload::reads_allowed;
 
 use crate::status::load::Load;
 
-/// Health endpoints, which are served from memory. Their limit is not reduced under load, because that is when they
-/// matter most.
+/// Paths of the health endpoints, which are served from memory. Their concurrency limit is not reduced under load,
+/// because health checks matter most then.
 const HEALTH_PATHS: &[&str] = &["/health", "/metrics", "/status"];
-/// Path prefixes where users reply to notifications. Opening the page behind a link is part of acknowledging, so it
-/// does not count as a read.
+/// Path prefixes of the endpoints that handle replies to notifications. Opening a notification's link is part of
+/// acknowledging, so that request does not count as a read.
 const REPLY_PATHS: &[&str] = &["/a/", "/answers/"];
 /// The sign-in path. It has a small, separate limit, because anyone can send sign-in requests.
 const SIGN_IN: &str = "/login";
@@ -52,8 +52,8 @@ struct Limiter {
     ids: SharedIds,
 }
 
-/// Limits `router` to the given number of concurrent reads, and the same number of commands. Fewer reads are
-/// allowed while `load` is high.
+/// Limits `router` to `max` concurrent reads and `max` concurrent commands. Fewer reads are allowed while `load` is
+/// high.
 pub(crate) fn requests(router: Router, max: u64, load: Load, ids: SharedIds) -> Router {
     let max = usize::try_from(max).unwrap_or(usize::MAX);
     let limiter = Limiter {
@@ -68,7 +68,7 @@ pub(crate) fn requests(router: Router, max: u64, load: Load, ids: SharedIds) -> 
     router.layer(from_fn_with_state(Arc::new(limiter), limit))
 }
 
-/// A running request, counted until this is dropped.
+/// A guard that counts a request as in flight until the guard is dropped.
 struct RequestSlot<'a>(&'a AtomicUsize);
 
 impl<'a> RequestSlot<'a> {

@@ -28,7 +28,8 @@ pub(crate) struct StateGate {
     pub(crate) barrier: Option<ReadBarrier>,
     pub(crate) key_guard: KeyGuard,
     pub(crate) buffer: Option<Buffer>,
-    /// Serves the routes of [`works_without_database`] from the saved configuration, after a restart during an outage.
+    /// Serves the routes that [`works_without_database`] accepts, using the saved configuration. This is needed
+    /// after a restart during an outage.
     pub(crate) saved_routes: Option<Router>,
 }
 
@@ -87,8 +88,8 @@ async fn respond_when_current(State(gate): State<Arc<StateGate>>, request: Reque
     response
 }
 
-/// Whether the request can be served while the database is down. This covers the status endpoint, which lists the
-/// buffered alerts, and the requests that `pd trigger --service` makes.
+/// Whether the request can be served while the database is down. This is true of the requests that
+/// `pd trigger --service` makes, and of the status endpoint, which lists the buffered alerts.
 fn works_without_database(request: &Request) -> bool {
     let segments: Vec<_> = request.uri().path().split('/').skip(1).collect();
     matches!(

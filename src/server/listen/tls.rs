@@ -112,8 +112,8 @@ pub(crate) fn load(tls: &Tls) -> Result<CertifiedKey, Error> {
     })
 }
 
-/// Returns the certificate's validity period. The TLS library exposes these dates only in errors, so this provokes
-/// the errors by verifying the certificate once in the far past and once in the far future.
+/// Returns the certificate's validity period. The TLS library exposes these dates only in errors, so this function
+/// triggers those errors by verifying the certificate at one time far in the past and another far in the future.
 pub(super) fn validity(key: &CertifiedKey) -> Option<Span> {
     let leaf = webpki::EndEntityCert::try_from(key.cert.first()?).ok()?;
     let bound_beyond = |seconds| {

@@ -50,7 +50,8 @@ fn normalized(path: &Path) -> PathBuf {
     path.components().collect()
 }
 
-/// Like [`backup`], but `to` appears only when it is complete, so an interrupted backup is not mistaken for a good one.
+/// Like [`backup`], but `to` appears only when the backup is complete. An interrupted backup therefore cannot be
+/// mistaken for a good one.
 ///
 /// # Errors
 /// Returns an error if [`backup`] fails, or if an earlier backup to `to` has not finished.
@@ -71,7 +72,8 @@ pub fn backup_atomically(installation: &Installation, to: &Path) -> Result<Summa
     Ok(Summary { path: to.to_owned(), ..summary })
 }
 
-/// Creates a backup without using up the disk's free space reserve, then verifies it. On failure, `to` is removed.
+/// Creates and verifies a backup. Fails if the backup would use the disk space that is reserved by
+/// `limits.free_disk_bytes`. On failure, `to` is removed.
 pub(crate) fn checked_backup(installation: &Installation, to: &Path) -> Result<Manifest, Error> {
     let parent = disk::parent_dir(to);
     let device = |path: &Path| path.metadata().map(|metadata| metadata.dev()).ok();

@@ -9,7 +9,8 @@ use pd_store::sqlite::journal::ReadOnlyStore;
 use super::Error;
 use crate::stores::outage_buffer::FILE;
 
-/// Returns the number of accepted events that exist only in this data directory. The server may be running.
+/// Returns the number of accepted events that exist only in this data directory's outage buffer. It is safe to call
+/// while the server is running.
 ///
 /// # Errors
 /// Returns an error if the buffer exists but cannot be read.

@@ -43,7 +43,7 @@ pub fn compare_tokens(installation: &Installation, from: &Path) -> Result<TokenC
         return Err(Error::NotABackup { path: from.to_owned(), reason });
     };
     let backed_up = read_state(&ReadOnlyStore::open(&from.join(&part.name))?)?;
-    // Unreadable data is not an error here, since it may be the very reason for the restore.
+    // It is not an error if the current data is unreadable, since that may be the very reason for the restore.
     let current = if installation.config.store.are_shared() {
         super::database::replaced_journal(installation)
             .ok()
@@ -85,8 +85,8 @@ fn read_state(journal: &dyn JournalStore) -> Result<Arc<State>, Error> {
     Ok(block_on(async { Ok(Incidents::load(journal).await?) })?.state)
 }
 
-/// Schedules exactly these tokens for revocation at the server's next start, before it serves any requests. An
-/// empty list clears the list left by an earlier restore.
+/// Schedules these tokens to be revoked at the server's next start, before it serves any requests. They replace any
+/// tokens that an earlier restore scheduled, even if `tokens` is empty.
 ///
 /// # Errors
 /// Returns an error if the list cannot be written.

@@ -25,11 +25,12 @@ use super::stores::block_on_local;
 use super::{Error, Finding, Installation, Summary, files};
 
 /// Maximum number of attempts to copy from a live Cassandra cluster. A copy fails if a server deletes expired data
-/// just as it is being read, which is unlikely to happen twice.
+/// while that data is being read. This is unlikely to happen twice.
 const LIVE_COPY_ATTEMPTS: u32 = 3;
 const LIVE_COPY_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(5));
 
-/// A file in the data directory that, during a restore, names the directory holding the replaced data.
+/// The name of a file that exists in the data directory during a restore. It names the directory that holds the
+/// replaced data.
 const REPLACED_POINTER: &str = "restore-replaces";
 
 async fn open(installation: &Installation, purpose: Purpose) -> Result<OpenStores, Error> {
@@ -128,8 +129,8 @@ pub(super) fn restore(installation: &Installation, from: &Path, replace: bool) -
     in_staging(&staging, || {
         let unpacked = with_stores(installation, stores_of(&manifest), &staging);
         let summary = replace_files(&unpacked, from, false)?;
-        // Keep the current key file if it can decrypt the backup, since the other servers already have that file.
-        // It can decrypt older backups even after a key rotation.
+        // Keep the current key file if it can decrypt the backup, since the other servers already have that file. A
+        // key file can still decrypt older backups after a key rotation.
         let keeps_key = super::check_key(&unpacked, &key).is_ok();
         let replaces_anything = holds_data || (key.exists() && !keeps_key);
         let replaced =
@@ -145,8 +146,8 @@ pub(super) fn restore(installation: &Installation, from: &Path, replace: bool) -
         }
         block_on_local(async || {
             let source = open(&unpacked, Purpose::Serving).await?;
-            // Write the revocations into the restored data, because servers on other machines never see this
-            // machine's list.
+            // Write the token revocations into the restored data, because servers on other machines never see the
+            // list of revoked tokens on this machine.
             start_epoch(&source.by_role(), &Vec::from_iter(revoked_tokens.lines()), now).await?;
             clear(&open(installation, Purpose::Repairing).await?).await?;
             if !keeps_key {
@@ -188,7 +189,7 @@ async fn clear(stores: &OpenStores) -> Result<(), Error> {
     Ok(())
 }
 
-/// Returns the store with the incidents journal that a restore would replace, if there is one.
+/// Returns the store that holds the incidents journal that a restore would replace, or `None` if there is none.
 ///
 /// After an interrupted restore, the database holds only part of the backup, so this returns the original data that
 /// was set aside.

@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::Error;
 
-/// Creates a directory, and any missing parents, that only its owner can access.
+/// Creates a directory and any missing parents, with access restricted to the owner.
 pub(super) fn create_dir(path: &Path) -> Result<(), Error> {
     DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(Error::at(path))
 }
@@ -35,7 +35,7 @@ pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<(), Error> {
     written().map_err(Error::at(path))
 }
 
-/// Copies a file and syncs the copy, which only its owner may read. The destination must not exist.
+/// Copies a file and syncs the copy. Only the owner may read the copy. The destination must not exist.
 pub(super) fn copy(from: &Path, to: &Path) -> Result<(), Error> {
     let mut source = File::open(from).map_err(Error::at(from))?;
     let mut copied = || {

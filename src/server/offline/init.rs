@@ -19,7 +19,8 @@ pub struct InitResult {
     pub keyspace: bool,
     /// The tables that were created. Empty if they all existed, or if the store is SQLite.
     pub tables: Vec<String>,
-    /// Replicas per datacenter. `None` for PostgreSQL, and for SQLite, whose file the server creates.
+    /// The number of replicas in each datacenter. `None` for PostgreSQL and SQLite. A SQLite file is created by the
+    /// server instead.
     pub replication: Option<String>,
 }
 

@@ -15,8 +15,8 @@ const READ_BYTES: usize = 4 << 20;
 
 type EntryCallback<'a> = &'a mut dyn FnMut(Value) -> io::Result<()>;
 
-/// Calls `each` for every entry of a journal in order, or for every journal if the query names none. The server may
-/// be running.
+/// Calls `each` for every entry of the journal, in order. If the query does not name a journal, calls `each` once
+/// per journal instead. It is safe to call while the server is running.
 ///
 /// # Errors
 /// Returns an error if the journal cannot be read or `each` fails.

@@ -27,7 +27,7 @@ pub fn rotate_key(installation: &Installation, finish: bool) -> Result<RotationR
     }
     let is_shared = installation.config.store.are_shared();
     // Verify the key first. The operator copies the rotated key file to every server, so rotating the wrong key
-    // would overwrite their working keys.
+    // would overwrite the working key on those servers.
     if is_shared {
         check_key(installation, &path)?;
     }

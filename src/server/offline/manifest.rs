@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Error, files};
 
-/// The manifest's file name. It is written last, so a directory without it is an incomplete backup.
+/// The manifest's file name. The manifest is written last, so a backup directory without one is incomplete.
 pub(super) const NAME: &str = "backup.json";
 
 /// The format that this release writes and reads.

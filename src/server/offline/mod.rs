@@ -70,7 +70,7 @@ pub struct Summary {
     pub path: PathBuf,
     pub files: u64,
     pub bytes: u64,
-    /// The directory to which a restore moved the data that it replaced.
+    /// The directory where a restore moved the previous data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replaced: Option<PathBuf>,
 }

@@ -20,8 +20,8 @@ use super::{Error, files};
 use crate::{archive_path, journal_path};
 use pd_wire::status::Process;
 
-/// Number of concurrent appends to SQLite, which commits them together. It cannot be higher, because `join_all`
-/// preserves polling order only up to this many futures.
+/// Number of concurrent appends to SQLite, which commits them together. This must not be raised, because `join_all`
+/// polls futures in order only if there are at most 30 of them.
 const CONCURRENT_APPENDS: usize = 30;
 
 /// A process that has written a status report within this time is assumed to be running.
@@ -104,8 +104,8 @@ impl OpenStores {
     ) -> Result<Self, Error> {
         let clock: SharedClock = Arc::new(SystemClock::new());
         let mut opened = Self { names: Vec::new(), stores: Vec::new(), archive: None, databases: Vec::new() };
-        // Open each reader's store before the store that it reads from, so that no cursor is ahead of its journal.
-        // The archive comes last, because all the journals refer to it.
+        // Open the store of each consuming journal before the store of the journal that it consumes, so that no
+        // cursor points past the end of a journal. The archive comes last, because all the journals refer to it.
         for (_, url) in urls.journals().into_iter().rev().chain([("archive", &urls.archive)]) {
             if !matches!(url, StoreUrl::Sqlite(_)) && opened.database(url).is_none() {
                 let database =

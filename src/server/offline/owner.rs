@@ -26,7 +26,8 @@ pub(super) fn keeping_owner<T>(
             .iter()
             .flat_map(|store| ["", "-wal", "-shm", ".lock"].map(|suffix| disk::with_suffix(store, suffix)));
         for path in in_data.chain(store_files).chain(new_directories) {
-            // Skip files with several hard links, which could be links to files outside the installation.
+            // Skip files with several hard links, because such a file could also be linked from outside the
+            // installation.
             if path
                 .symlink_metadata()
                 .is_ok_and(|metadata| metadata.uid() == 0 && (metadata.is_dir() || metadata.nlink() == 1))

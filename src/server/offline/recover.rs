@@ -1,11 +1,11 @@
 //! Finds cursors that do not match the journals they point into, and corrects them on request.
 //!
-//! A cursor stops matching when one store is restored from an older backup than the others. Entries that were read
-//! before they were lost still count as processed, because their facts are in the reader's journal. Entries written
-//! since the restore still have to be read.
+//! A cursor stops matching when one store is restored from an older backup than the other stores. If the reading
+//! stage had already read the lost entries, they still count as processed, because their facts are in that stage's
+//! journal. Entries written since the restore still have to be read.
 //!
-//! Nothing records which entries are still unread, but each of the reader's entries has a timestamp. Source entries
-//! up to the time of the last read are treated as read, and newer entries as unread.
+//! Nothing records which source entries are still unread, but each entry in the reader's journal has a timestamp.
+//! Source entries up to the time of the last read are treated as read, and newer entries as unread.
 
 use std::sync::Arc;
 
@@ -103,7 +103,7 @@ pub(super) fn find_mismatches(journals: &StoresByRole) -> BoxFuture<'_, Result<V
     })
 }
 
-/// Reports that a stage's own journal is unusable, which correcting a cursor cannot repair.
+/// Reports that a stage's own journal is unusable. Correcting a cursor cannot repair this problem.
 fn unrepairable(log: &JournalName, error: stage::Error) -> Result<Mismatch, Error> {
     if let stage::Error::Store(error) = error {
         return Err(error.into());

@@ -22,9 +22,9 @@ struct FileRestore {
     to: PathBuf,
 }
 
-/// Replaces an installation's data with a backup, and starts a new epoch so that no notification is resent. If
-/// there is existing data, this fails unless `replace` is set, in which case the data is moved aside within the
-/// data directory.
+/// Replaces an installation's data with a backup, and starts a new epoch so that no notification is resent.
+/// Existing data causes an error unless `replace` is set. With `replace`, the existing data is moved aside within
+/// the data directory.
 ///
 /// # Errors
 /// Returns an error if the backup does not match the configuration, a server is running, or files cannot be

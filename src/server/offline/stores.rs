@@ -12,8 +12,9 @@ use super::open_stores::{Missing, OpenStores};
 use super::{Error, Installation};
 use crate::{archive_path, journal_path};
 
-/// The store roles, in the order in which stores are opened. Each reader comes before the journal that it reads, so
-/// that no cursor is ahead of its journal. The two stages read each other, which [`super::backup`] has to handle.
+/// The store roles, in the order in which stores are opened. Each stage comes before the journal that it reads, so
+/// that no cursor points past the end of a journal. No order is right for the two stages, because they read each
+/// other's journals; [`super::backup`] handles that case.
 const ROLES: [&str; 3] = ["notify", "incidents", "doors"];
 
 /// Returns the journal files, each with its roles.

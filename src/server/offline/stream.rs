@@ -11,8 +11,8 @@ use super::{Error, Installation, checked_backup, files};
 /// Maximum number of entries in a stream. A backup contains only its stores, its key and its manifest.
 const FILES_MAX: usize = 16;
 
-/// A backup staged in the data directory. It is removed on drop. If that does not happen, it is removed when the
-/// next backup is staged.
+/// A backup staged in the data directory. It is removed on drop. A leftover backup is removed when the next one is
+/// staged.
 pub struct Staged {
     path: PathBuf,
     _lock: File,
@@ -82,7 +82,8 @@ pub fn read_stream(installation: &Installation, from: &mut dyn Read, source: &Pa
         io::copy(&mut entry, &mut File::create_new(&path).map_err(Error::at(&path))?)
             .map_err(stream_error)?;
     }
-    // The restore checks this too, but its error would name the staging directory, which the user has never seen.
+    // The restore also verifies the manifest, but its error would name the staging directory, which the user has
+    // never seen.
     Manifest::verify(staged.path()).map_err(|error| match error {
         Error::NotABackup { reason, .. } => Error::NotABackup { path: source.to_owned(), reason },
         other => other,

@@ -11,7 +11,7 @@ use super::owner::match_owner;
 use super::{Error, Installation, files};
 use crate::{TOKEN_REQUESTS, TokenRequest};
 
-/// How long to wait for the server, which may still be loading its data if it has just started.
+/// How long to wait for the server's response. A server that has just started may still be loading its data.
 pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 

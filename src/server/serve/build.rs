@@ -40,8 +40,8 @@ pub(super) struct Resources<'a> {
 }
 
 impl Server {
-    /// Builds the server. Only the intake is running when this returns, so that events are accepted while
-    /// everything else is still loading.
+    /// Builds the server. When this returns, only the intake is running. It accepts events while everything else is
+    /// still loading.
     pub(super) async fn build(
         options: &ServeOptions,
         resources: Resources<'_>,

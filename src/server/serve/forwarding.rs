@@ -21,7 +21,7 @@ impl Server {
         let proxy = config.deliver.proxy.clone();
         let events = RawEvents::new(Arc::clone(&self.stores.intakes), Arc::clone(&self.stores.archive));
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
-            // Most installations have no forwards, so do not create the client or the timer until a forward is
+            // Most installations do not forward events, so create the client and the timer only once a forward is
             // configured.
             if state.wait_for(|state| !state.forwards.is_empty()).await.is_err() {
                 return;

@@ -40,8 +40,8 @@ impl Server {
         pipeline.stages.finish_loading().await?;
         if matches!(self.stores.kind, StoreKind::Files(_)) {
             upgrade.prepare().await?;
-            // Enable compression only after the pre-upgrade backup, because the older release that would restore
-            // the backup may be unable to read compressed entries.
+            // Enable compression only after the pre-upgrade backup. The backup is meant for the older release,
+            // which may be unable to read compressed entries.
             self.stores.files.iter().for_each(|file| file.start_packing());
         } else {
             let peers = self.peers.subscribe();
@@ -65,8 +65,8 @@ impl Server {
         }
         if let Some(buffer) = intake_deps.buffer.clone() {
             let outage_task = outage::run(buffer, intake_deps.clone(), self.commands.clone(), messenger);
-            // The outage task runs on the stage threads, because its dry runs are as CPU-heavy as a stage. It must
-            // stop with the listener, because it keeps the command intake open.
+            // Run the outage task on the stage threads, because its dry runs use as much CPU as a stage. The task
+            // keeps the command intake open, so it must stop when the listener does.
             threads.spawn(self.serving.clone().run_until_cancelled_owned(outage_task));
         }
         // If this fails, for example on a full disk, the process still serves reads and tries again when the next

@@ -1,5 +1,4 @@
-//! Starts the tasks that poll providers for replies, and that cancel ringing notifications once they are no longer
-//! needed.
+//! Starts the tasks that poll providers for replies and cancel ringing notifications that are no longer needed.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! Reloads the configuration on SIGHUP.
 //!
 //! Certificates, `[backup]` and `[watch]` are applied immediately. All other settings are built into the stages and
-//! the API at startup, so changing them requires a restart. For alert sources, a restart causes only a delay.
+//! the API at startup, so changing them requires a restart. Alert sources see a restart only as a delay.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -52,8 +52,8 @@ impl Reloader {
             }
         };
         server.sources.reload_hint.send_replace(hint);
-        // Reload the certificates even if the configuration is invalid, so that an unrelated mistake does not hold
-        // up a renewed certificate.
+        // Reload the certificates even if the configuration is invalid, so that an unrelated mistake does not block
+        // a certificate renewal.
         self.certificates.reload(&server.sources.config.borrow());
     }
 
@@ -75,7 +75,7 @@ impl Reloader {
     }
 }
 
-/// Parses the configuration file, leaving out the settings that a reload applies.
+/// Parses the configuration file and returns only the settings that require a restart.
 fn fixed_part(file: &Path) -> Table {
     let mut table: Table =
         encoding::read_file(file).ok().and_then(|text| text.parse().ok()).unwrap_or_default();

@@ -34,7 +34,7 @@ impl Server {
             let refresh = Arc::clone(&self.refresh_peers);
             let exchange =
                 peers::exchange_status(intakes.clone(), process.clone(), results, refresh, clock, shutdown);
-            // Shutdown waits for the tasks in this set, which ensures that peers are notified of the exit.
+            // Shutdown waits for the tasks in this set, so this task has time to notify peers of the exit.
             self.stages.spawn(async {
                 exchange.await;
                 Ok(())

@@ -111,8 +111,8 @@ pub(crate) async fn create_installation(
             Ok(BootstrapResult::InContext { is_current: after.current() == Some(name.as_str()), name })
         }
         (CommandResult::Done(_), None) => {
-            // The token was not saved anywhere. Revoke it, so that it does not count as a way for an administrator
-            // to sign in.
+            // The token was not saved anywhere, so nobody can use it. Revoke it, so that it is not counted as a
+            // working administrator credential.
             let unsaved_token = incidents
                 .borrow()
                 .tokens
@@ -147,7 +147,7 @@ impl WrittenContext {
     }
 }
 
-/// Returns this machine's time zone, which is most likely that of the person setting up the installation.
+/// Returns this machine's time zone, as the best guess for the time zone of the person setting up the installation.
 fn local_time_zone() -> String {
     let zone = TimeZone::system().iana_name().and_then(Zone::named).filter(|zone| !zone.is_utc());
     zone.map_or_else(|| "UTC".to_owned(), |zone| zone.name().to_owned())

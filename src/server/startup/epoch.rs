@@ -13,8 +13,8 @@ use crate::Error;
 
 /// Name of the marker file that a restore or recovery leaves in the data directory.
 ///
-/// A server that finds it starts a new epoch and then removes the file. Nothing that may already have been sent is
-/// sent again in the new epoch.
+/// A server that finds this file starts a new epoch and then removes the file. Notifications from earlier epochs
+/// may already have been delivered, so they are not sent in the new epoch.
 pub const RESTORED: &str = "restored";
 
 /// Maximum time to wait for the new epoch to be recorded.

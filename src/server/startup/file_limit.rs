@@ -7,13 +7,14 @@ use crate::config::DEFAULT_CONNECTIONS;
 /// File descriptors reserved for everything other than client connections: 50 for the stores, up to 300 for
 /// in-flight messages, some for cluster nodes, and 64 for connections that are being rejected or closed.
 const RESERVED_FILES: u64 = 512;
-/// The minimum reserve. If the open file limit is low, only half of the file descriptors are reserved, but never
-/// fewer than this.
+/// Minimum number of reserved file descriptors. If the open file limit is low, the reserve shrinks to half of that
+/// limit, but never below this number.
 const RESERVED_FILES_MIN: u64 = 160;
-/// Minimum number of connections, however low the limit is.
+/// Minimum number of connections to allow, however low the open file limit is.
 const CONNECTIONS_MIN: u64 = 16;
 
-/// With the default connection limit, a warning is logged only if fewer than this many connections fit.
+/// If the connection limit is left at its default, a warning is logged only when the open file limit allows fewer
+/// than this many connections.
 const WARNING_THRESHOLD: u64 = 4096;
 
 /// Raises the open file limit as far as possible, and returns the number of connections to allow.

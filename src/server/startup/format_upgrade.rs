@@ -24,7 +24,8 @@ use crate::status::{internal_service, peers};
 /// A callback that backs up the running installation to a new directory.
 pub type Backup = Arc<dyn Fn(&Path) -> Result<(), String> + Send + Sync>;
 
-/// Temporary name of a backup in progress, so that a crash does not leave behind a backup that looks complete.
+/// The name of a backup while it is in progress. Using a temporary name keeps a crash from leaving behind a backup
+/// that looks complete.
 const PARTIAL_BACKUP: &str = ".backup-format-partial";
 
 /// The storage format upgrade for a server on SQLite.
@@ -98,8 +99,8 @@ impl FormatUpgrade {
     }
 }
 
-/// Returns `preferred`, adding a numeric suffix if that path exists. This happens when the server restarts within a
-/// second of its last backup.
+/// Returns `preferred`, with a numeric suffix if that path already exists. Names collide when the server restarts
+/// within a second of its last backup.
 fn unused_path(preferred: &Path) -> PathBuf {
     let mut path = preferred.to_owned();
     let mut number = 1;

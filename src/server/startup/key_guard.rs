@@ -7,8 +7,8 @@ use pd_domain::command::Operation;
 
 pub(crate) const REASON: &str = "this server has the wrong key file; try again, or use another server";
 
-/// Path prefixes of requests that carry a signed link or code, which a server with the wrong key would reject as
-/// invalid.
+/// Path prefixes of requests that carry a signed link or code. A server with the wrong key would reject these
+/// signatures as invalid.
 const SIGNED_PATHS: &[&str] = &["/a/", "/answers/", "/cover/", "/i/", "/login"];
 
 #[derive(Clone, Default)]
@@ -26,8 +26,8 @@ impl KeyGuard {
         self.is_wrong.load(Ordering::Relaxed) && SIGNED_PATHS.iter().any(|prefix| path.starts_with(prefix))
     }
 
-    /// Whether `operation` must be rejected because it could encrypt data with the wrong key, which no other server
-    /// could read. Incident response and cleanup operations encrypt nothing, so they are always allowed.
+    /// Whether `operation` must be rejected because it could encrypt data with the wrong key. No other server could
+    /// read such data. Incident response and cleanup operations encrypt nothing, so they are always allowed.
     pub(crate) fn blocks(&self, operation: &Operation) -> bool {
         let is_safe = matches!(
             operation,

@@ -1,8 +1,8 @@
 //! API tokens requested from the server's own machine.
 //!
-//! A request is a file in the data directory, which the server picks up to create the token. This works with every
-//! kind of store. Write access to that directory is sufficient authorization, because the directory also holds the
-//! key file.
+//! A request is a file in the data directory. The server picks up the file and creates the token, so this works
+//! with every kind of store. Write access to the data directory is sufficient authorization, because that directory
+//! also holds the key file.
 
 use std::fs;
 use std::path::{Path, PathBuf};

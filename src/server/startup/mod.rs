@@ -43,7 +43,8 @@ pub(super) struct Startup {
 }
 
 impl Startup {
-    /// Waits for the state to load and then enables sending. Returns when a problem requires an operator.
+    /// Waits for the state to load, enables sending, and then watches for a key mismatch. Returns only if the stage
+    /// stops or a problem requires an operator.
     pub(super) async fn run(self) {
         let mut status = self.incidents.status.clone();
         let mut logged = None;
@@ -93,8 +94,8 @@ impl Startup {
     /// Detects when another server has re-encrypted all user data with a key that this server does not have.
     async fn watch_key(&self) {
         let keyring = &self.data_dir.keyring;
-        // Require every user to be affected. A running server should not stop paging everyone else just because one
-        // user's data cannot be decrypted.
+        // Stop sending only if no user's data can be decrypted. One user's unreadable data should not keep a
+        // running server from paging everyone else.
         let is_locked_out = |state: &Arc<State>| {
             !state.users.is_empty() && state.users.values().all(|user| needs_other_key(keyring, user))
         };

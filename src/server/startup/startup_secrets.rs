@@ -16,8 +16,8 @@ use crate::status::internal_service;
 /// per line.
 pub const REVOKED_TOKENS: &str = "revoke-tokens";
 
-/// Maximum number of keys that one command re-encrypts, so that the command stays small and does not delay other
-/// commands for long.
+/// Maximum number of keys that one command re-encrypts. The limit keeps the command small, so that it does not
+/// delay other commands for long.
 const RESEAL_BATCH_SIZE: usize = 500;
 
 /// Revokes the tokens listed by a restore. A failure must not prevent paging, so it is only logged, and the next

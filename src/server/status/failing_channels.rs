@@ -6,8 +6,8 @@ use std::time::Duration;
 use pd_domain::state::State;
 use pd_domain::user::channel::Channel;
 
-/// How long failures are remembered. They must expire because another server may have taken over the channel, in
-/// which case this server never sees the provider recover.
+/// How long failures are remembered. They must expire, because this server never sees the provider recover if
+/// another server has taken over the channel.
 const FAILURE_RETENTION: Duration = Duration::from_mins(15);
 
 #[derive(Default)]
@@ -23,7 +23,8 @@ struct Streak {
 }
 
 impl FailingChannels {
-    /// Updates a channel's failure streak. `sent` and `failed` are its attempt totals since the process started.
+    /// Updates a channel's failure streak. `sent` and `failed` are the total numbers of successful and failed
+    /// attempts since the process started.
     pub(super) fn observe(&mut self, channel: Channel, sent: u64, failed: u64, now: Duration) {
         let streak = self.0.entry(channel).or_default();
         if sent > streak.sent {

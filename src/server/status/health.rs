@@ -91,7 +91,7 @@ impl StatusSources {
         self.buffer.as_ref().is_some_and(|buffer| buffer.is_usable() && buffer.disk_error().is_none())
     }
 
-    /// Why the store is not accepting events, regardless of the outage buffer.
+    /// Why the store is not accepting events, even if the outage buffer still accepts them.
     pub(super) fn store_intake_outage(&self) -> Option<String> {
         let failing_since = self.load.appends.failing_since("doors");
         let is_failing = failing_since.is_some_and(|since| self.clock.monotonic() >= since + GRACE);

@@ -1,6 +1,6 @@
-//! The liveness file, from which the next startup learns when the server went down and why. Its modification time
-//! is the last time that the server was known to be alive. Using a file means that an idle server does not have to
-//! write to its stores.
+//! The liveness file, which records when and why the server went down. The next startup reads it. Its modification
+//! time is the last time that the server was known to be alive. Using a file means that an idle server does not
+//! have to write to its stores.
 
 use std::fs::{self, File};
 use std::path::PathBuf;

@@ -1,5 +1,5 @@
-//! Connects self-monitoring to this process. It samples the process's health, sends events through its own intake,
-//! and sends outage alerts directly, bypassing the intake.
+//! Connects self-monitoring to this process. It samples the process's health and sends events through the process's
+//! intake. Outage alerts bypass the intake and are sent directly.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +34,7 @@ use crate::{Error, config};
 const DESCRIPTION: &str = "Self-monitoring for pd: processing delays, provider failures, and store, disk, \
     backup, certificate and clock problems. Disable this service to silence these alerts.";
 
-/// Maximum time that creating the service may delay startup.
+/// How long startup waits for the self-monitoring service to be created.
 const CREATE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum number of subscribers listed in one incident.
@@ -128,8 +128,8 @@ impl LocalMonitorHost {
         Ok(Self { sources, events, commands, ids, store_health, http, email, settings })
     }
 
-    /// Compares the local clock with that of the server at `[watch] clock_url`, both periodically and soon after
-    /// the local clock jumps. Runs forever if that URL is set.
+    /// Compares the local clock with the clock of the server at `[watch] clock_url`. The check runs periodically,
+    /// and soon after the local clock jumps. Never returns unless that URL is unset.
     pub(crate) async fn compare_clock(&self) {
         let (Some(url), clock) = (&self.settings.clock_url, &self.sources.clock) else { return };
         loop {
@@ -213,7 +213,8 @@ impl MonitorHost for LocalMonitorHost {
             let failing = self.sources.load.appends.failing_since(stage);
             (stage, pending_for.max(failing.map_or(Duration::ZERO, |since| monotonic.saturating_sub(since))))
         };
-        // A slow subscription does not delay any page, so it is not worth waking anyone for.
+        // Consider only backlogs of pages to users. A slow subscription does not delay any page, so it is not worth
+        // waking anyone for.
         let backlogs = self.sources.receiver_backlogs(now);
         let oldest_queued_page = backlogs
             .iter()
@@ -242,7 +243,7 @@ impl MonitorHost for LocalMonitorHost {
             relays: relays
                 .into_iter()
                 // Skip relays that are merely down. An outage may be temporary and is covered by a separate rule,
-                // so it neither opens nor resolves an incident about relay settings.
+                // so it should neither open nor resolve an incident about relay settings.
                 .filter(|status| status.problem.as_ref().is_none_or(|problem| problem.remedy.is_some()))
                 .map(|status| (status.relay, status.problem.map(|problem| problem.to_string())))
                 .collect(),
@@ -275,8 +276,8 @@ impl MonitorHost for LocalMonitorHost {
     fn send_event<'a>(&'a self, action: &'a Action) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             if matches!(action, Action::Trigger { .. }) {
-                // Recreate the service if necessary, because `pd apply --prune` deletes it if the files do not list
-                // it.
+                // Recreate the self-monitoring service if necessary. `pd apply --prune` deletes it if the
+                // configuration files do not list it.
                 let state = Arc::clone(&self.sources.incidents.state.borrow());
                 ensure_service(&self.commands, &state, &*self.ids, &self.sources.clock).await;
             }

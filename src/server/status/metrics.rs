@@ -188,7 +188,7 @@ impl Collector for StatusCollector {
 }
 
 impl StatusCollector {
-    /// Encodes the resource health metrics, omitting any for which there is nothing to measure.
+    /// Encodes the resource health metrics. A metric is omitted if there is nothing to measure.
     fn resource_health(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let resource_health = self.sources.resource_health.borrow().clone();
         let seconds = |at: Timestamp| at.since(Timestamp::EPOCH).as_secs_f64();

@@ -183,7 +183,7 @@ impl StatusSources {
         needs_upgrade.then(|| "the outage buffer is inactive until you run `pd store upgrade`".to_owned())
     }
 
-    /// Returns a hint if the clock skew is so large that this process lets other processes take over work first.
+    /// Returns a hint if this process's clock is so skewed that it lets other processes take over work first.
     fn clock_hint(&self) -> Option<String> {
         let databases = self.kind.databases();
         let ahead = databases.iter().filter_map(Database::ahead_ms);
@@ -320,7 +320,8 @@ fn cassandra_status(store: &pd_store::cassandra::Store) -> Store {
         version: node.info.as_ref().map(|info| info.version.clone()),
         ahead_ms: node.info.as_ref().map(|info| info.ahead_ms),
     });
-    // A single-node cluster reports no margin, so also check that at least one node is up.
+    // A single-node cluster reports no margin (the number of tolerable node failures), so also check that at least
+    // one node is up.
     let is_any_up = report.nodes.is_empty() || report.nodes.iter().any(|node| node.info.is_some());
     let has_quorum = is_any_up && report.margin().is_none_or(|margin| margin >= 0);
     let risk = store.risks(&report).next().map(|(node, risk)| format!("node {}: {risk}", node.address));

@@ -52,8 +52,8 @@ pub(super) fn shared_part(outage: Span, reports: &[ProcessReport], node: &str) -
     (!shared.is_empty()).then_some(shared)
 }
 
-/// Returns when and why the last server stopped, if no server was running when `node` started. `startup` ends at
-/// the time the reports were read.
+/// If no server was running when `node` started, returns when and why the last server stopped. `startup` is the
+/// period from the start of this process until the reports were read.
 pub(super) fn down_since(
     reports: &[ProcessReport],
     node: &str,
@@ -76,7 +76,7 @@ pub(super) fn down_since(
     Some((Timestamp::parse(&last.told_at)?, cause))
 }
 
-/// Whether `report` was still being renewed when `other` was written.
+/// Whether the process behind `report` was still renewing its report when `other` was written.
 fn is_contemporary(report: &ProcessReport, other: &ProcessReport) -> bool {
     Timestamp::parse(&other.told_at).is_some_and(|at| is_recent(report, at))
 }
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn restart_during_store_outage_assumes_peer_is_still_running() {
+    fn peer_is_assumed_running_after_restart_during_store_outage() {
         let startup = Span { start: at(100), end: at(130) };
         assert_eq!(down_since(&[report("a", 45, Some(0)), report("b", 40, Some(0))], "a", startup), None);
         let long_gone = [report("a", 45, None), report("b", -100, Some(-200))];

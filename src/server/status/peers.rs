@@ -45,7 +45,7 @@ pub(crate) fn peer_settings(
     for cluster in &clusters {
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(watch_servers(cluster.clone())));
     }
-    // Tests that shift the server's clock cannot shift the database's.
+    // Tests that shift the server's clock cannot shift the database's clock, so they need a way to ignore the skew.
     let ignores_skew = cfg!(debug_assertions) && std::env::var_os("PD_TEST_IGNORE_CLOCK_SKEW").is_some();
     tokio::spawn(async move {
         while !shutdown.is_cancelled() {
@@ -104,7 +104,7 @@ pub(super) fn duplicate_name_hint(reports: &[ProcessReport], node: &str) -> Opti
     })
 }
 
-/// Returns `rows`, plus any `known` report that a row has overwritten even though its process is still running.
+/// Returns `rows`, plus the `known` reports of running processes whose rows have been overwritten.
 ///
 /// Rows are keyed by node name, so processes that share a name keep overwriting each other's row. A restart is not
 /// mistaken for a shared name, because the old process never reports after the new one has started.
@@ -128,7 +128,7 @@ fn with_overwritten_reports(
 }
 
 /// Publishes this process's status and reads its peers' status reports until shutdown. The reports are shown to
-/// users, and indicate when polling must be taken over from another process.
+/// users. They are also used to decide when to take over polling from another process.
 ///
 /// `intakes` is the store that holds the reports. `first_reports` receives the reports that existed before this
 /// process wrote its own. `refresh` triggers an early read.
@@ -155,7 +155,8 @@ pub(crate) async fn exchange_status(
             if let Some(presence) = presence.as_deref() {
                 let now = clock.monotonic();
                 let node = own_status.borrow().node.clone();
-                // Read before overwriting the row, or another process with the same name might never be noticed.
+                // Read the reports before overwriting this node's row. Otherwise another process with the same name
+                // might never be noticed.
                 read_reports(presence, &publish, &node, &clock).await;
                 if let Some(first_reports) = first_reports.take() {
                     let _ = first_reports.send(Arc::clone(&publish.borrow()));

@@ -1,5 +1,5 @@
-//! Notifications that are held up by a slow or failing receiver. They do not affect readiness, because the server still
-//! pages everyone else.
+//! Reports notifications that are held up by a slow or failing receiver. They do not affect readiness, because the
+//! server still pages everyone else.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -56,9 +56,9 @@ impl StatusSources {
         hints
     }
 
-    /// Returns receiver health for the users who have an open incident about their receivers, and for the users
-    /// whose receivers have been failing the longest. The second group is capped, so that a shared gateway outage
-    /// does not open an incident for every user.
+    /// Returns receiver health for two groups of users: those with an open incident about their receivers, and
+    /// those whose receivers have been failing the longest. The second group is capped, so that an outage of a
+    /// shared gateway does not open an incident for every user.
     pub(super) fn receiver_health(&self, state: &State, now: Timestamp) -> Vec<ReceiverHealth> {
         let mut failures: BTreeMap<_, _> = reported_users(state).map(|user| (user, None)).collect();
         let failing = self.failing_receivers();

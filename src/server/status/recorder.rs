@@ -39,7 +39,7 @@ const WAITING_MAX: usize = 64;
 const PENDING_DISRUPTIONS_MAX: usize = 100;
 const REASON_CHARS_MAX: usize = 300;
 
-/// The source from which a process learns whether there was downtime before it started.
+/// Where a process looks to find out whether there was downtime before it started.
 pub(crate) enum Predecessor {
     File(LivenessFile),
     /// The status reports on a shared store, as read before this process wrote its own.
@@ -76,8 +76,8 @@ impl ActivityRecorder for Handle {
 struct Task {
     deps: Recorder,
     pending: Mutex<Pending>,
-    /// Triggers an early record. This is needed because heartbeat checks wait only briefly for outages and rejected
-    /// pings to be recorded.
+    /// Wakes the task to write a record early. Heartbeat checks wait only briefly for outages and rejected pings to
+    /// be recorded, so these cannot wait for the next regular record.
     urgent: Notify,
 }
 
@@ -87,7 +87,8 @@ struct Pending {
     accepted: u64,
     /// Outages and failovers that have not been included in a record yet.
     disruptions: Vec<Disruption>,
-    /// A record whose result is not known yet, with its idempotency key. It may already be stored.
+    /// A submitted record whose outcome is not known yet, with its idempotency key. The record may already be
+    /// stored.
     unconfirmed: Option<(Arc<str>, Activity)>,
     /// Whether to store a record even if it is empty, to find out if the store is accepting writes again.
     needs_write: bool,
@@ -171,7 +172,7 @@ impl Task {
         }
     }
 
-    /// Queues a record of the time before this startup during which no server was running.
+    /// Queues a record of the downtime before this startup, when no server was running.
     async fn queue_downtime(&self, predecessor: Predecessor, started_at: Timestamp) -> Option<LivenessFile> {
         let recorded_until = self.state().ledger.covered.map(|covered| covered.end);
         let last_record = recorded_until.map(|at| (at, DowntimeCause::Unknown));
@@ -197,8 +198,8 @@ impl Task {
         file
     }
 
-    /// Watches for outages and failovers, and saves rejections that are not in the store yet to `file`. Never
-    /// returns.
+    /// Watches for outages and failovers. Also writes to `file` any rejections that have not reached the store yet.
+    /// Never returns.
     async fn observe(&self, file: &mut UnrecordedFile) {
         let sources = &self.deps.sources;
         let mut tracker = OutageTracker::default();
@@ -245,8 +246,8 @@ impl Task {
             within(&*sources.clock, PEER_READ_TIMEOUT, peers.changed()).await;
         }
         let shared = outages::shared_part(span, &peers.borrow(), &sources.node);
-        // The time that a new installation spends waiting for its tables to be created is not an outage, because it
-        // has no alert sources yet.
+        // A new installation may have to wait for its tables to be created. That wait is not an outage, because
+        // there are no alert sources yet.
         let founded_at = self.state().account.as_ref().map(|account| account.founded_at);
         let is_new = founded_at.is_some_and(|at| at >= span.start);
         if let Some(span) = shared.filter(|_| !is_new) {

@@ -1,7 +1,7 @@
 //! Measures the append latency of journal stores, so that background jobs can yield to appends.
 //!
-//! Until a store is open, its operations fail as unavailable. Drills can make every operation fail, or add latency,
-//! which is measured like real latency.
+//! Until a store is open, its operations fail as unavailable. A drill can make every operation fail, or can inject
+//! latency. Injected latency is measured like real latency.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -23,8 +23,8 @@ use super::lazy_store::OpenState;
 #[derive(Clone, Debug)]
 pub(crate) struct AppendTimings {
     clock: SharedClock,
-    // A lock is used instead of a separate task, because it is held only to record one number, and never across an
-    // await.
+    // A lock is enough here, and no separate task is needed. The lock is held only to record one number, and never
+    // across an await.
     stores: Arc<Mutex<BTreeMap<&'static str, Latency>>>,
     injected: StoreFaults,
 }

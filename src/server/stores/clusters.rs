@@ -24,7 +24,7 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub(crate) struct Cluster {
     pub(crate) url: StoreUrl,
-    /// One or more of `intakes`, `incidents`, `notify` and `archive`.
+    /// The store's roles: one or more of `doors` (the intakes), `incidents`, `notify` and `archive`.
     pub(crate) uses: Vec<&'static str>,
     pub(crate) store: watch::Receiver<OpenState<Database>>,
 }
@@ -42,8 +42,7 @@ impl Cluster {
         settled.await.ok()?.store().ok()
     }
 
-    /// Returns the reason that the store cannot currently be written to, as far as is known without attempting a
-    /// write.
+    /// Returns any known reason that the store cannot currently be written to. This does not attempt a write.
     pub(crate) fn problem(&self) -> Option<String> {
         match self.store.borrow().store() {
             Ok(database) => database.postgres()?.problem(),
@@ -176,7 +175,8 @@ impl Opener {
         })
     }
 
-    /// Opens part of a database in the background, as soon as the database itself is open.
+    /// Runs `attempt` in the background to open a database's journals or archive, as soon as the database itself is
+    /// open.
     fn open_in<T, F>(
         &self,
         database: watch::Receiver<OpenState<Database>>,
@@ -225,7 +225,8 @@ fn open_failure(error: OpenError) -> OpenFailure {
     OpenFailure { retry: error.is_retryable(), reason: error.to_string() }
 }
 
-/// Until shutdown, publishes the reason that the intake store cannot accept events, if there is one.
+/// Keeps `publish` updated with the reason, if any, that the intake store cannot accept events. Runs until
+/// shutdown.
 pub(crate) async fn watch_intakes(
     clusters: Vec<Cluster>,
     publish: watch::Sender<Option<String>>,

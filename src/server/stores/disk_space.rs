@@ -44,7 +44,7 @@ pub(crate) fn watch_intake(
     }
 }
 
-/// Keeps resource health up to date for the fullest disk that holds a store.
+/// Keeps `resource_health` updated with the usage of the fullest disk that holds a store.
 pub(crate) fn watch_resource_health(
     config: &Config,
     data: &Path,
@@ -123,8 +123,8 @@ async fn write_problem(store: &SqliteStore, space: Space) -> Option<String> {
     store.rejection().await.unwrap_or_else(|error| Some(error.to_string()))
 }
 
-/// Returns the free space. `cached` holds the last result and the commit count at that time. It avoids querying an
-/// idle store, which would wake the store's threads.
+/// Returns the free space. `cached` holds the last result and the commit count at that time. The cache avoids
+/// querying an idle store, because a query would wake the store's threads.
 async fn read_space(store: &SqliteStore, cached: &mut Option<(Space, u64)>) -> Result<Space, Error> {
     let commits = store.commits();
     let space = match *cached {

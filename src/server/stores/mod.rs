@@ -70,8 +70,8 @@ pub(super) struct Stores {
 
 #[derive(Clone)]
 pub(super) enum StoreKind {
-    /// SQLite files, which no other process uses. Holds the intake store, whose free space determines whether
-    /// events are accepted.
+    /// SQLite files, which no other process uses. The value is the intake store, whose free space determines
+    /// whether events are accepted.
     Files(Arc<SqliteStore>),
     /// Databases that may be shared with other processes.
     Clusters(Vec<Cluster>),
@@ -203,8 +203,8 @@ pub(crate) fn journal_path(url: &StoreUrl, data_dir: &Path) -> Result<PathBuf, N
     }
 }
 
-/// Returns the path of the archive's file. The archive always uses a separate file, next to the journal file that
-/// its URL names.
+/// Returns the path of the archive's file. The archive always has its own file, next to the journal file that `url`
+/// names.
 pub(crate) fn archive_path(url: &StoreUrl, data_dir: &Path) -> Result<PathBuf, NotAFile> {
     let path = journal_path(url, data_dir)?;
     let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();

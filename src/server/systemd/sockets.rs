@@ -1,7 +1,7 @@
-//! Listening sockets that outlive the process, so that during a restart, connections wait instead of being refused.
+//! Listening sockets that outlive the process. During a restart, new connections wait instead of being refused.
 //!
-//! The sockets come from a `.socket` unit or from systemd's file descriptor store, where the server puts every
-//! socket that it binds. With that store, no `.socket` unit is needed, so addresses are set only in the
+//! The sockets come from a `.socket` unit or from systemd's file descriptor store. The server puts every socket
+//! that it binds into that store. A `.socket` unit is therefore optional, and addresses need to be set only in the
 //! configuration file.
 
 use std::io;
@@ -47,8 +47,8 @@ impl PassedSocket {
 }
 
 impl Sockets {
-    /// Takes the sockets that systemd passed, and releases stored ones that are no longer configured. This modifies
-    /// the environment, so call it before starting any threads.
+    /// Takes the sockets that systemd passed, and releases any stored sockets whose addresses are no longer
+    /// configured. This modifies the environment, so call it before starting any threads.
     pub(crate) fn receive(configured: &[SocketAddr]) -> Result<Self, Error> {
         let names = std::env::var("LISTEN_FDNAMES").unwrap_or_default();
         let mut names = names.split(':');
@@ -74,7 +74,7 @@ impl Sockets {
         Ok(sockets)
     }
 
-    /// Whether the sockets outlive this process, so that connections wait for the next process to start.
+    /// Whether the sockets outlive this process. If they do, connections wait for the next process to start.
     pub(crate) fn outlive_process(&self) -> bool {
         self.outlive_process
     }

@@ -64,7 +64,7 @@ impl Author {
 }
 
 /// Whether an email sent by an Exchange mailbox rule is a reply, such as an out-of-office notice, rather than a
-/// forward. The subject is not used, because it varies with the mailbox's language while the headers do not.
+/// forward. The subject is not used because, unlike the headers, it depends on the mailbox's language.
 fn is_exchange_reply(email: &Email, head: &Message<'_>) -> bool {
     // A forward either attaches the original email or quotes it. The quote starts with a line of underscores or
     // with the original's address headers.
@@ -81,7 +81,7 @@ fn is_exchange_reply(email: &Email, head: &Message<'_>) -> bool {
     header(head, "X-Auto-Response-Suppress") == "all" && !quotes_original
 }
 
-/// Whether `sender` is the null sender, which mail servers write as `MAILER-DAEMON` on delivery.
+/// Whether `sender` is the null sender. Mail servers rewrite the null sender as `MAILER-DAEMON` on delivery.
 fn is_null_sender(sender: &str) -> bool {
     let address = sender.trim_matches(['<', '>', ' ']);
     address.is_empty() || mailbox(address).eq_ignore_ascii_case("mailer-daemon")

@@ -7,7 +7,7 @@ const KEPT_BYTES_MAX: usize = 1 << 20;
 /// Maximum number of bytes kept from a text part. For other parts, only the headers are needed.
 const TEXT_BYTES_MAX: usize = 256 << 10;
 const OTHER_BYTES_MAX: usize = 4 << 10;
-/// Input after this many parts is discarded, which also limits the nesting depth.
+/// Maximum number of MIME parts. Any further input is discarded, so this also limits the nesting depth.
 const PARTS_MAX: usize = 200;
 
 #[derive(Debug, Default)]
@@ -18,7 +18,7 @@ pub struct Collector {
     part_start: usize,
     is_binary: bool,
     parts: usize,
-    /// Number of CRs just read. Each one ends a line, unless an LF follows.
+    /// Number of consecutive CRs that were just read. Each CR ends a line, unless the CRs are followed by an LF.
     pending_crs: usize,
 }
 

@@ -9,8 +9,8 @@ pub(super) fn repaired(raw: &[u8]) -> Option<(Vec<u8>, usize)> {
     let mut lines = raw.split_inclusive(|byte| *byte == b'\n');
     let before_empty: Vec<_> = lines.by_ref().take_while(|line| *line != b"\n").collect();
     let has_body = lines.any(|line| !is_blank(line));
-    // Find the last well-known header, but only if the email has a body. Otherwise, a later line such as `Date:` is
-    // just as likely to be text as a header.
+    // Find the last well-known header, but only if the email has a body. In an email without a body, a later line
+    // such as `Date:` is just as likely to be text as a header.
     let last_known = before_empty.iter().rposition(|line| is_known_field(line)).filter(|_| has_body);
     let mut head = Vec::new();
     let mut used = 0;

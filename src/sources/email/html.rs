@@ -1,5 +1,5 @@
-//! Converts HTML to plain text. The email parsing library handles only `<p>` and `<br>`, which is not enough for
-//! monitoring emails, because they use tables and contain important links.
+//! Converts HTML to plain text. The email parsing library handles only `<p>` and `<br>`. That is not enough for
+//! monitoring emails, which use tables and contain important links.
 
 use std::sync::LazyLock;
 

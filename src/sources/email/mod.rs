@@ -40,8 +40,8 @@ pub struct Email {
 const HOPS_MAX: usize = 50;
 
 impl Email {
-    /// Detects mail loops. Returns the reason if the email is in a loop, in which case no integration may accept
-    /// it. `own_domain` is the domain that this installation sends email from.
+    /// Detects mail loops, and returns a description of the loop if there is one. No integration may accept an
+    /// email that is in a loop. `own_domain` is the domain that this installation sends email from.
     pub fn in_loop(&self, own_domain: Option<&str>) -> Option<&'static str> {
         let own_suffix = own_domain.map(|own| format!("@{own}"));
         let is_own =

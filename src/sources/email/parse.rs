@@ -84,8 +84,8 @@ impl Email {
     }
 }
 
-/// Returns a header parser that leaves dates unparsed, because the library would swallow the next header after a
-/// short time zone such as `UT`.
+/// Returns a header parser that leaves dates unparsed. The library's date parser swallows the next header if a date
+/// ends in a short time zone such as `UT`.
 fn head_parser() -> MessageParser {
     let parser = MessageParser::new().with_mime_headers().with_address_headers().with_message_ids();
     parser.header_text(HeaderName::Subject)
@@ -109,8 +109,8 @@ fn addresses(header: Option<&Address<'_>>) -> Vec<String> {
 }
 
 fn content(raw: &[u8]) -> Content {
-    // The library is used only to locate the parts. If it decoded them, it would trust incorrect charsets and
-    // recurse into attached emails to any depth that the sender chooses.
+    // Use the library only to locate the parts. Its decoder trusts incorrect charsets, and recurses into attached
+    // emails to any depth that the sender chooses.
     let parser = MessageParser::new()
         .with_mime_headers()
         .ignore_header(HeaderName::ContentTransferEncoding)
@@ -161,7 +161,7 @@ fn attachment(part: &MessagePart<'_>) -> String {
     ellipsis(&one_line(&text), NAME_CHARS_MAX).to_string()
 }
 
-/// Returns the body of a part with its transfer encoding decoded.
+/// Returns the body of a part after decoding any base64 or quoted-printable transfer encoding.
 fn body<'r>(raw: &'r [u8], part: &MessagePart<'_>) -> Option<Cow<'r, [u8]>> {
     let head = head_parser().parse_headers(raw.get(part.offset_header as usize..part.offset_body as usize)?);
     let transfer = head

@@ -131,7 +131,7 @@ impl Parser {
         for (name, part, pattern) in &self.values {
             let text = text_of(email, *part);
             let Some(found) = pattern.captures(&text) else { continue };
-            // Multiple capture groups are joined, as PagerDuty does.
+            // Join multiple capture groups with hyphens, as PagerDuty does.
             let groups = found.iter().skip(usize::from(found.len() > 1)).flatten();
             let value = groups.map(|group| group.as_str().trim()).collect::<Vec<_>>().join("-");
             if name == KEY_NAME {

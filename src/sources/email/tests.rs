@@ -1,4 +1,4 @@
-//! Tests that use emails like those that real devices and people send.
+//! Tests based on the kinds of email that real devices and people send.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use proptest::prelude::*;
@@ -276,7 +276,7 @@ const PIECES: [&str; 24] = [
 
 proptest! {
     #[test]
-    fn fuzz_email_is_read_identically_for_any_chunk_size(
+    fn fuzz_collected_email_does_not_depend_on_chunk_size(
         pieces in prop::collection::vec(prop_oneof![
             5 => select(PIECES.to_vec()).prop_map(|fragment| fragment.as_bytes().to_vec()),
             1 => prop::collection::vec(any::<u8>(), 0..6),

@@ -15,7 +15,7 @@ use super::{EVENT_BYTES_MAX, nesting, normalize, repair};
 
 /// Maximum length of a dedup key in characters.
 pub(super) const DEDUP_KEY_CHARS_MAX: usize = 255;
-/// Maximum length of the list of assumptions in characters.
+/// Maximum length, in characters, of the text that lists the assumptions made during parsing.
 const ASSUMED_CHARS_MAX: usize = 2_000;
 
 /// A successfully parsed event, ready to be accepted.
@@ -70,8 +70,8 @@ pub fn read(
 
 /// Finds the first routing key in a body without parsing the body.
 ///
-/// The result is only a guess and may not be the event's real key. It can be used to throttle an event early, but
-/// the event is only ever counted against the rate limit of its parsed key.
+/// The result is only a guess and may not be the event's real key. It can be used to throttle an event early.
+/// However, an event counts only against the rate limit of the key that full parsing finds.
 pub fn guess_routing_key(body: &[u8]) -> Option<RoutingKey> {
     const NAME: &[u8] = b"\"routing_key\"";
     const KEY_LEN: usize = 32;
@@ -81,8 +81,8 @@ pub fn guess_routing_key(body: &[u8]) -> Option<RoutingKey> {
     std::str::from_utf8(rest.get(..KEY_LEN)?).ok()?.parse().ok()
 }
 
-/// Parses an event strictly, returning `None` if it is invalid. Every release can read an event that passes this
-/// check.
+/// Parses an event strictly, returning `None` if it is invalid. Every release of `pd` can read an event that passes
+/// this check.
 fn read_valid(body: &[u8], key_given: bool) -> Option<ParsedEvent> {
     let text = std::str::from_utf8(body).ok()?;
     let event: Enqueue<'_> = serde_json::from_str(text).ok()?;

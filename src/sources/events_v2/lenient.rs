@@ -12,8 +12,8 @@ use serde_json::value::RawValue;
 use super::{EVENT_BYTES_MAX, event, nesting, normalize, repair, synonyms, truncate};
 use crate::events_v2::values;
 
-/// Maximum number of JSON values in a body. A body with more is truncated before it is parsed, because a parsed
-/// value takes many times its text size in memory.
+/// Maximum number of JSON values in a body. A body with more values is truncated before it is parsed, because a
+/// parsed value uses far more memory than its text.
 pub const VALUES_MAX: usize = 200_000;
 
 /// Parses JSON in any encoding, repairing it if necessary.
@@ -35,7 +35,7 @@ pub fn has_too_many_values(json: &[u8]) -> bool {
     json.len() > VALUES_MAX && memchr::memchr3_iter(b',', b'[', b'{', json).count() > VALUES_MAX
 }
 
-/// Returns the fields of an object, up to a limit, with their values unparsed.
+/// Returns the fields of an object without parsing their values. The number of fields is capped.
 pub fn raw_fields(json: &str) -> Option<BTreeMap<String, &RawValue>> {
     Some(truncate::fields(json)?.first)
 }
@@ -64,7 +64,8 @@ pub fn dedup_key(key: &str) -> DedupKey {
     DedupKey::new(normalize::shortened(key.to_owned()))
 }
 
-/// The fields of an object that most likely correspond to an event's fields. A field without a match is `null`.
+/// The fields of an arbitrary object that most likely correspond to an event's fields. A field is `null` if nothing
+/// in the object matches it.
 #[derive(Debug)]
 pub struct CommonFields<'a> {
     /// `None` if the object has no status, or has contradictory ones.

@@ -19,5 +19,6 @@ pub use size_limit::{EventSizeLimit, SHORTENED_BYTES};
 
 /// Maximum size of a stored event's body. This matches PagerDuty's 512 KB limit.
 pub const EVENT_BYTES_MAX: usize = 524_288;
-/// Maximum size of a request body that is read. A body that is too long to store is truncated in the middle.
+/// Maximum number of bytes that are read from a request body. A body that is too long to store is truncated in the
+/// middle.
 pub const EVENT_BYTES_READ: usize = 8 << 20;

@@ -1,5 +1,5 @@
-//! Rewrites events that are invalid but unambiguous as UTF-8 Events API v2, and records each assumption made. An
-//! alert is never rejected over a minor detail.
+//! Rewrites invalid but unambiguous events as valid Events API v2 in UTF-8, and records each assumption that it
+//! makes. An alert is never rejected over a minor detail.
 
 use std::collections::BTreeMap;
 
@@ -24,10 +24,12 @@ use crate::events_v2::values::{kind, parse_unix_timestamp, quote_truncated, raw_
 const LONG_KEPT: usize = 400_000;
 /// The number of characters to keep from the custom details if rewriting makes an event too large.
 const DETAILS_KEPT: usize = 60_000;
-/// The number of characters to keep from each other string if rewriting makes an event too large.
+/// The number of characters to keep from each string outside the custom details if rewriting makes an event too
+/// large.
 const TEXT_KEPT: usize = 4_000;
 
-/// Fields by name, as raw JSON, so that numbers keep their digits and objects keep their key order.
+/// An object's fields, keyed by name. The values are raw JSON, so that numbers keep their digits and objects keep
+/// their key order.
 type Object = BTreeMap<String, Box<RawValue>>;
 
 /// Rewrites an event as valid Events API v2, which every release can read.
@@ -57,7 +59,7 @@ struct Normalizer {
     errors: Vec<String>,
 }
 
-/// An object whose fields can be looked up regardless of how their names are spelled.
+/// An object whose fields can be looked up regardless of the case and punctuation of their names.
 #[derive(Default)]
 struct Fields {
     all: Object,
@@ -365,7 +367,8 @@ impl Normalizer {
         }
     }
 
-    /// Moves details that were sent under another name to `payload.custom_details`. They may be of any JSON type.
+    /// Moves details that were sent under another name to `payload.custom_details`. The details may be of any JSON
+    /// type.
     fn details(&mut self) {
         if !self.payload.all.contains_key("custom_details") {
             let found = [&self.payload, &self.event].into_iter().find_map(|fields| {
@@ -375,7 +378,8 @@ impl Normalizer {
             self.payload.all.extend(found.map(|raw| ("custom_details".to_owned(), raw)));
         }
         let mut was_flattened = false;
-        // Payload fields are already two levels deep (event, then payload), and event fields one.
+        // Payload fields are already nested two levels deep (in the event and in the payload). Event fields are one
+        // level deep.
         let fields = self.payload.all.values_mut().map(|raw| (raw, 2));
         for (raw, depth) in fields.chain(self.event.all.values_mut().map(|raw| (raw, 1))) {
             if let Some(text) = nesting::flatten(raw.get(), nesting::NESTED_MAX - depth) {

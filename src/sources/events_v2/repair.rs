@@ -1,4 +1,4 @@
-//! Repairs the almost-valid JSON that scripts and templates produce, where the intended meaning is clear.
+//! Repairs the almost-valid JSON that scripts and templates produce, as long as the intended meaning is clear.
 
 /// Whether `text` contains an unpaired surrogate escape. Such an escape is not a valid character, and most parsers
 /// reject it.
@@ -190,7 +190,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_malformed_json_is_changed_by_repair() {
+    fn repair_changes_only_malformed_json() {
         for (text, expected, expected_problems) in [
             (r#"{"a\"\\b\/\n\u00e9\ud83d\udd25": [1.5e3, -2, true, null, "//,}"]}"#, "", ""),
             (

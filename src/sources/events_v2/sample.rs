@@ -1,4 +1,4 @@
-//! Sample events for dry runs, which are never stored.
+//! Parses sample events for dry runs. Sample events are never stored.
 
 use pd_base::time::Timestamp;
 use pd_domain::event::{DedupKey, Event, EventAddress, RawBody};

@@ -1,13 +1,14 @@
 //! Alternative names that alert sources use for the fields, actions and severities of Events API v2.
 
-/// Accepted names of a field, with the canonical one first. Events API v1 uses different names than v2.
+/// The accepted names for the routing key. Here and in the lists below, the canonical name comes first. Events API
+/// v1 uses different names than v2.
 pub(super) const ROUTING_KEY: &[&str] = &["routing_key", "service_key", "integration_key"];
 pub(super) const EVENT_ACTION: &[&str] = &["event_action", "event_type", "action", "status", "state"];
 pub(super) const DEDUP_KEY: &[&str] = &["dedup_key", "incident_key", "deduplication_key"];
 pub(super) const SUMMARY: &[&str] =
     &["summary", "description", "title", "subject", "message", "text", "msg", "alertname", "name"];
-/// Names of a title field, which is preferred as a webhook's summary. A title identifies the problem, whereas a
-/// description changes as the problem develops.
+/// The accepted names for a title. A webhook's summary is taken from its title if possible, because a title
+/// identifies the problem, whereas a description changes as the problem develops.
 pub(super) const TITLE: &[&str] = &["summary", "title", "subject"];
 pub(super) const SOURCE: &[&str] =
     &["source", "host", "hostname", "instance", "node", "server", "device", "machine", "computername"];

@@ -61,7 +61,7 @@ fn valid_events_are_stored_unchanged() {
 }
 
 #[test]
-fn nonstandard_field_is_accepted_and_assumption_is_reported() {
+fn nonstandard_field_is_accepted_with_a_reported_assumption() {
     let disk = "Trigger - error db1 disk full";
     for (field, value, expected, assumed) in [
         ("event_action", json!(" Trigger."), disk, "'event_action' \" Trigger.\" was treated as trigger"),
@@ -193,7 +193,7 @@ fn common_json_mistakes_are_repaired() {
         body.replace("disk full", r"disk full \ud83d"),
         "malformed JSON was repaired: an unpaired surrogate",
     );
-    // The repair also covers custom details, which are not parsed at first.
+    // The repair also applies to custom details, even though the first pass does not parse them.
     let details = r#""custom_details":{"a":"\udd25"},"summary""#;
     check(body.replace("\"summary\"", details), "malformed JSON was repaired: an unpaired surrogate");
     check(body.replace('}', ",}"), "malformed JSON was repaired: a trailing comma");
@@ -236,7 +236,8 @@ fn invalid_event_is_rejected_with_specific_error() {
 
 #[test]
 fn event_too_large_after_transcoding_is_truncated() {
-    // The umlauts take one byte here but two in UTF-8, so transcoding pushes the event over the limit.
+    // Each umlaut takes one byte in this Latin-1 body but two in UTF-8, so transcoding pushes the event over the
+    // limit.
     let mut body = with("payload.custom_details", json!({"log": "@"})).to_string().into_bytes();
     let at = body.iter().position(|byte| *byte == b'@').unwrap();
     let log = b"Die K\xfchlung f\xfcr das Geb\xe4ude f\xe4llt aus. ".iter().copied().cycle();

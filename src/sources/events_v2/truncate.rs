@@ -9,9 +9,10 @@ use serde::Deserializer as _;
 use serde::de::{MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-/// Maximum number of fields in an object. An object with more fields is stored as a string.
+/// Maximum number of fields in an object. A nested object with more fields is stored as a string.
 const FIELDS_MAX: usize = 1_000;
-/// An object that must fit into fewer bytes than this is stored as a string.
+/// Minimum space for truncating an object field by field, in bytes. An object that has less room is stored as a
+/// string.
 const OBJECT_BYTES_MIN: usize = 1_000;
 /// Minimum number of bytes allotted to each name and value, so that short ones are never truncated.
 const SHARE_MIN: usize = 100;

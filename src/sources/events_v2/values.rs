@@ -1,4 +1,4 @@
-//! Converts and describes the JSON values in an event.
+//! Converts an event's JSON values, and describes them for use in messages.
 
 use pd_base::time::Timestamp;
 use serde::Serialize;

@@ -1,5 +1,5 @@
-//! Resolves the responders in an Opsgenie API request. A responder is identified by name, by its `pd` ID, or by its
-//! Opsgenie ID, which the import wrote into the object's description.
+//! Resolves the responders in an Opsgenie API request. A responder is identified by its name, its `pd` ID or its
+//! Opsgenie ID. The import stores the Opsgenie ID in each object's description.
 
 use std::sync::Arc;
 

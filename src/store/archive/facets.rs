@@ -20,8 +20,8 @@ pub struct Facets {
     pub resolved_at: Timestamp,
     /// Users who were assigned to the incident, acknowledged it or resolved it. Sorted and deduplicated.
     pub users: Vec<UserId>,
-    /// The incident key and the alerts' dedup keys, sorted and deduplicated. They are looked up in the store, so
-    /// they are not serialized with the other fields.
+    /// The incident key and the alerts' dedup keys, sorted and deduplicated. They are not serialized with the other
+    /// fields, because lookups by key go to the store instead.
     #[serde(skip)]
     pub keys: Vec<DedupKey>,
 }

@@ -32,7 +32,7 @@ pub(super) struct Entry {
     pub(super) created_at: i64,
     pub(super) resolved_at: i64,
     pub(super) service: u32,
-    /// The users involved; see [`UserSets`].
+    /// The number that [`UserSets`] assigned to the set of users involved in the incident.
     pub(super) user_set: u32,
     /// The incident number modulo [`CHUNK`].
     offset: u16,
@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entry_size_and_service_code_encoding_are_stable() {
+    fn index_entry_encoding_is_stable() {
         assert_eq!(size_of::<Entry>(), 32);
         let code = |text: &str| service_code(text.parse().unwrap());
         assert_eq!(code("P00000A"), 10);

@@ -28,8 +28,8 @@ pub struct Filter {
     pub urgencies: Vec<Urgency>,
     /// The incident key, or the dedup key of an alert.
     pub key: Option<DedupKey>,
-    /// Matches incidents that any of these users was assigned to, acknowledged or resolved. This differs from
-    /// PagerDuty, whose user filter matches only open incidents.
+    /// Matches incidents that were assigned to, acknowledged by or resolved by any of these users. This differs
+    /// from PagerDuty, whose user filter matches only open incidents.
     pub users: Vec<UserId>,
     /// Created at or after this time.
     pub since: Option<Timestamp>,
@@ -79,8 +79,8 @@ pub trait Archive: Send + Sync + 'static {
 
     fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>>;
 
-    /// Removes up to `max` incidents that were resolved before the cutoff `before`, and up to `max` events that
-    /// were accepted before the cutoff, oldest first. Returns the number of items removed, which is 0 once none
-    /// remain.
+    /// Removes up to `max` incidents and up to `max` events that are older than `before`, oldest first. Incidents
+    /// are dated by when they were resolved, and events by when they were accepted. Returns the number of items
+    /// removed, or 0 if nothing is left to expire.
     fn expire(&self, before: Timestamp, max: usize) -> BoxFuture<'_, Result<u64, Error>>;
 }

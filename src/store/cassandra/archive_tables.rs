@@ -25,7 +25,7 @@ use crate::shared::archive::{
 
 /// Maximum number of concurrent statements.
 const CONCURRENCY: usize = 16;
-/// Page size for reading the incidents that have a given key.
+/// Number of rows per page when reading the incidents that have a given key.
 const KEYED_PAGE: i32 = 500;
 
 pub(crate) struct CassandraArchiveTables {
@@ -94,7 +94,7 @@ where
     stream::iter(items).map(work).buffer_unordered(CONCURRENCY).try_collect().await
 }
 
-/// Returns the stored form of a key, which has a prefix so that it is never empty.
+/// Returns the stored form of a key. A prefix ensures that the stored key is never empty.
 fn stored_key(key: &DedupKey) -> String {
     format!("={key}")
 }
@@ -191,8 +191,8 @@ impl ArchiveTables for CassandraArchiveTables {
         Box::pin(async move {
             let writing = for_each(events, |event| async move {
                 let EventPosition { accepted_at, intake, seq, item } = event_position(&event);
-                // Write the by-day row first. Expiry finds events through that row, so an event stored without it
-                // would never expire.
+                // Write the by-day row first. Expiry finds events through that row, so an event without one would
+                // never expire.
                 let day_row = (self.namespace.0, day(accepted_at), accepted_at, intake, seq, item);
                 self.store.write(&self.put_day, day_row).await?;
                 let row = (self.namespace.0, intake, seq, item, accepted_at, pack(event.body.as_bytes()));

@@ -1,14 +1,14 @@
 //! The token bucket that limits retries and hedged requests.
 //!
 //! The bucket is sized to cover the time it takes the driver to detect a frozen node: 1 s of silence plus a 2 s
-//! keepalive timeout. During that time, each caller that hits the node spends one token and marks the node as slow,
-//! after which the node is no longer tried first. If two nodes in the preferred datacenter are frozen, each caller
-//! spends two tokens. A process has about a dozen concurrent callers (two intake journals, two stages, and the
-//! journals that they follow), so [`TOKENS_MAX`] is twice what they need.
+//! keepalive timeout. During that time, each caller that hits the node spends one token and marks the node as slow.
+//! A marked node is no longer tried first. If two nodes in the preferred datacenter are frozen, each caller spends
+//! two tokens. A process has about a dozen concurrent callers (two intake journals, two stages, and the journals
+//! that the stages follow). They need about 24 tokens in total, and [`TOKENS_MAX`] is twice that.
 //!
 //! When the whole cluster is slow, marking nodes does not help, and without a limit every statement would be
-//! hedged. In that case the bucket drains, after which at most a fraction [`PER_SUCCESS`] of successful statements
-//! are sent twice.
+//! hedged. In that case the bucket drains. From then on, the fraction of successful statements that are sent twice
+//! is at most [`PER_SUCCESS`].
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn budget_allows_burst_then_one_retry_per_ten_successes() {
+    fn budget_allows_one_retry_per_ten_successes_after_initial_burst() {
         let budget = Budget::new();
         assert_eq!((0..1000).filter(|_| budget.take()).count(), 48);
         let mut taken = 0;

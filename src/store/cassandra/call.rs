@@ -95,8 +95,8 @@ impl Caller {
     /// Calls `send`, with retries and hedging, until an attempt succeeds.
     ///
     /// # Errors
-    /// Returns an error if no attempt succeeds. For a write, its kind is `Unknown` if any attempt may have been
-    /// applied.
+    /// Returns an error if no attempt succeeds. For a write, the error's kind is `Unknown` if any attempt may have
+    /// been applied.
     pub(super) async fn call<'a, T: Send + 'a>(
         &'a self,
         kind: StatementKind,
@@ -134,7 +134,7 @@ impl Caller {
 struct Call<'a> {
     caller: &'a Caller,
     kind: StatementKind,
-    /// The node that each earlier attempt was first sent to.
+    /// The first node that was tried in each earlier attempt.
     tried: Vec<Uuid>,
     attempts: usize,
     /// Whether any failed attempt may have been applied.

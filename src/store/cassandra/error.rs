@@ -56,7 +56,7 @@ pub enum OpenError {
     Failed { store: String, failure: Failure },
 }
 
-/// Classifications: whether the statement may have been applied, and whether a retry may help.
+/// Each classification is a pair: whether the statement may have been applied, and whether a retry may help.
 const REJECTED: (FailureKind, bool) = (FailureKind::NotDone, false);
 const NOT_SENT: (FailureKind, bool) = (FailureKind::NotDone, true);
 const UNKNOWN: (FailureKind, bool) = (FailureKind::Unknown, true);
@@ -138,7 +138,7 @@ fn classify_attempt(attempt: &RequestAttemptError, v2: bool) -> (FailureKind, bo
         | RequestAttemptError::RepreparedIdChanged { .. }
         | RequestAttemptError::RepreparedIdMissingInBatch => REJECTED,
         RequestAttemptError::UnableToAllocStreamId => NOT_SENT,
-        // A node in another datacenter may be able to read the permissions.
+        // This node could not read the permissions, but a node in another datacenter may be able to.
         RequestAttemptError::DbError(DbError::Unauthorized, message)
             if message.contains(AUTH_UNAVAILABLE) =>
         {
@@ -166,10 +166,10 @@ fn classify_db_error(error: &DbError, v2: bool) -> (FailureKind, bool) {
         | DbError::ConfigError
         | DbError::ProtocolError
         | DbError::TruncateError => REJECTED,
-        // With Paxos v2, `Unavailable` is a definite failure: in every round of a conditional write, the
-        // coordinator counts the live replicas before contacting any of them, and a round whose proposal may have
-        // been accepted ends in a timeout instead. With v1, the coordinator counts the replicas again for the
-        // commit, so it can report `Unavailable` after the write has been accepted.
+        // With Paxos v2, `Unavailable` is a definite failure. In every round of a conditional write, the
+        // coordinator counts the live replicas before contacting any of them. If a round's proposal may have been
+        // accepted, that round ends in a timeout instead. With v1, the coordinator counts the replicas again for
+        // the commit, so it can report `Unavailable` after the write has been accepted.
         DbError::Unavailable { .. } if !v2 => UNKNOWN,
         DbError::Unavailable { .. } | DbError::IsBootstrapping | DbError::Unprepared { .. } => NOT_SENT,
         // A coordinator may report overload after it has sent the write to some replicas.

@@ -7,7 +7,8 @@ use std::time::Duration;
 use pd_base::mutex::Mutex;
 use uuid::Uuid;
 
-/// How long a node stays marked. This is long enough for the driver to detect a frozen node on its own.
+/// How long a node stays marked as unresponsive. This is long enough for the driver to detect a frozen node on its
+/// own.
 const MARK_TTL: Duration = Duration::from_secs(3);
 
 /// Maps the ID of each marked node to the monotonic time at which its mark expires.
@@ -37,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn node_is_marked_unresponsive_until_ttl_expires_or_it_responds() {
+    fn unresponsive_node_stays_marked_until_it_responds_or_mark_expires() {
         let health = Health::default();
         let at = Duration::from_secs;
         let a = Uuid::from_u128(1);

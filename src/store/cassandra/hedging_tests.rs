@@ -1,5 +1,5 @@
-//! A seeded, virtual-time simulation of many concurrent callers whose nodes freeze briefly and then work through a
-//! backlog. The callers' hedges and retries must not keep the nodes overloaded afterward.
+//! A seeded, virtual-time simulation of a cluster with many concurrent callers. The nodes freeze briefly and then
+//! work through a backlog. The callers' hedges and retries must not keep the nodes overloaded afterward.
 
 #![allow(clippy::unwrap_used, clippy::cast_precision_loss, reason = "tests")]
 
@@ -17,9 +17,9 @@ use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
 const NODES: usize = 5;
-/// Time that a node takes per statement. Together, the nodes handle 500 per second.
+/// How long a node takes to process one statement. Together, the nodes handle 500 statements per second.
 const SERVICE_TIME: Duration = Duration::from_millis(10);
-/// Interval between statements, which loads the cluster to 60% of its capacity.
+/// Interval between calls. This rate loads the cluster to 60% of its capacity.
 const INTERVAL: Duration = Duration::from_micros(3_333);
 /// Start and end of the period in which all nodes are frozen.
 const FROZEN: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(12));
@@ -51,7 +51,7 @@ struct Nodes {
 }
 
 impl Nodes {
-    /// Sends a statement to a node, which processes it even if the caller has stopped waiting.
+    /// Sends a statement to a node. The node processes the statement even if the caller has stopped waiting.
     async fn execute(&self, node: usize) -> Result<(), ExecutionError> {
         *self.statements.lock().unwrap() += 1;
         let now = self.clock.monotonic();

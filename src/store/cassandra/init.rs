@@ -14,7 +14,7 @@ use super::session::CONSISTENCY;
 
 /// Default number of replicas.
 const REPLICAS: usize = 5;
-/// Timeout for a schema change, which must propagate to every node.
+/// Timeout for a schema change. It is long because the change must propagate to every node.
 const CHANGE_MAX: Duration = Duration::from_secs(60);
 
 /// Number of replicas in each datacenter.
@@ -50,7 +50,7 @@ impl Replication {
         self.0.values().sum()
     }
 
-    /// Returns the number of replicas that must respond.
+    /// Returns the quorum size, which is a majority of all replicas.
     pub fn quorum(&self) -> usize {
         self.total() / 2 + 1
     }
@@ -150,8 +150,8 @@ pub struct Created {
     pub tables: Vec<&'static str>,
 }
 
-/// Creates the keyspace and its tables. Existing ones are left unchanged, so calling this again completes an
-/// interrupted call.
+/// Creates the keyspace and its tables. Anything that already exists is left unchanged, so an interrupted call can
+/// safely be repeated.
 ///
 /// # Errors
 /// Returns an error, without changing anything, if the keyspace or a table exists with a different definition. Also
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn replication_is_parsed_and_validated() {
+    fn only_valid_replication_strings_are_accepted() {
         for (text, expected) in [
             ("dc1=2,dc2=2,dc3=1", Ok("dc1 2, dc2 2, dc3 1")),
             ("eu-west=3", Ok("eu-west 3")),

@@ -21,7 +21,7 @@ use super::statement::prepare;
 /// Time limit for all queries to one node.
 const QUERIES_MAX: Duration = Duration::from_secs(5);
 
-/// The value of a setting that cannot be read.
+/// Placeholder for the value of a setting that cannot be read.
 const UNKNOWN: &str = "unknown";
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -37,7 +37,7 @@ pub struct Node {
 pub struct NodeInfo {
     /// The Cassandra version.
     pub version: String,
-    /// The `paxos_variant` setting. `v2` needs two fewer round trips.
+    /// The `paxos_variant` setting. `v2` needs two fewer round trips than `v1`.
     pub paxos: String,
     /// The `commitlog_sync` setting, or `unknown` if the role may not read the node's settings.
     pub commitlog_sync: String,
@@ -117,7 +117,7 @@ fn is_supported_version(version: &str) -> bool {
 pub struct Report {
     /// Sorted by datacenter and address.
     pub nodes: Vec<Node>,
-    /// `None` if the keyspace uses a different replication strategy.
+    /// The keyspace's replication, or `None` if the keyspace does not use `NetworkTopologyStrategy`.
     pub replication: Option<Replication>,
     /// Whether all responding nodes have the same schema.
     pub schema_agrees: bool,
@@ -205,7 +205,7 @@ async fn query_node(session: &Session, node: &Arc<Known>, clock: &dyn Clock) -> 
 }
 
 /// Reads a setting from one node. Returns `unknown` instead of an error if the node denies the query or lacks the
-/// setting. An error would make the node look down, which would postpone its safety check even though it is up.
+/// setting. An error would make a running node look down, and its safety check would be postponed.
 async fn setting(session: &Session, node: &Arc<Known>, name: &str) -> Result<String, QueryError> {
     // Do not prepare the statement, so that any error is known to come from this node.
     let mut statement =

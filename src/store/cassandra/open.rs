@@ -36,8 +36,9 @@ pub struct Store {
 }
 
 impl Store {
-    /// Connects to the cluster, and checks the tables and every node that responds. A node that is down only
-    /// reduces the failure margin, and is checked by [`watch_nodes`](Self::watch_nodes) once it is back up.
+    /// Connects to the cluster, then checks the tables and every node that responds. A node that is down is not an
+    /// error, although it reduces the failure margin. [`watch_nodes`](Self::watch_nodes) checks that node once it
+    /// is back up.
     ///
     /// # Errors
     /// Returns an error if the cluster is unreachable, lacks the expected tables, or has an unsafe node.
@@ -81,8 +82,8 @@ impl Store {
         })
     }
 
-    /// Queries the nodes every 30 seconds for as long as the future is polled. An unsafe node that has joined since
-    /// startup is logged and included in the report.
+    /// Queries the nodes every 30 seconds, or every 2 seconds while there is no quorum. Runs for as long as the
+    /// future is polled. An unsafe node that has joined since startup is logged and included in the report.
     pub fn watch_nodes(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             loop {

@@ -1,5 +1,5 @@
-//! Chooses the node order for one attempt. It is the driver's order, except that nodes to be avoided are moved to
-//! the end.
+//! Chooses the order in which an attempt tries the nodes. This is the driver's order, except that any nodes to
+//! avoid are moved to the end.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -11,7 +11,7 @@
 //!   read.
 //! - Read repair is blocking (the default), so a quorum read sees everything that an earlier quorum read saw.
 
-/// How long tombstones are kept.
+/// How long tombstones are kept, in seconds.
 const GRACE_S: u32 = 3 * 24 * 60 * 60;
 
 pub(super) struct Table {

@@ -32,7 +32,7 @@ const KEEPALIVE_MAX: Duration = Duration::from_secs(2);
 /// Time that it takes to detect an unresponsive node.
 pub(super) const SILENCE_MAX: Duration = KEEPALIVE_EVERY.saturating_add(KEEPALIVE_MAX);
 const CONNECTING_MAX: Duration = Duration::from_secs(3);
-/// Connections per node. With two, one stays free while the other carries a large body.
+/// Number of connections per node. There are two so that one stays free while the other carries a large body.
 const CONNECTIONS: std::num::NonZeroUsize = std::num::NonZeroUsize::new(2).expect("two is not zero");
 
 #[derive(Clone, Debug)]

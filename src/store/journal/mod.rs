@@ -116,7 +116,7 @@ pub enum ReadResult {
 /// A sealed snapshot.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Snapshot {
-    /// The state includes every entry below this slot.
+    /// The snapshot's position. The saved state includes every entry below this slot.
     pub at: Seq,
     /// ID of the entry before `at`, or nil if `at` is 0. It is used to detect that the store was restored from a
     /// backup.
@@ -135,7 +135,7 @@ pub struct Extent {
     pub first: Seq,
     /// The slot that the next append goes to.
     pub next: Seq,
-    /// Approximate size of all bodies.
+    /// Approximate total size of all bodies, in bytes.
     pub bytes: u64,
     pub closed: bool,
 }
@@ -212,8 +212,8 @@ pub trait JournalStore: Send + Sync + 'static {
         bytes_max: usize,
     ) -> BoxFuture<'a, Result<ReadResult, Error>>;
 
-    /// Like [`read`](Self::read), but for use while a client is waiting. It takes one round trip, even on a store
-    /// where `read` first uses a cheaper query to check for new entries.
+    /// Like [`read`](Self::read), but for use while a client is waiting. This method always takes a single round
+    /// trip, whereas on some stores `read` first runs a cheaper query to check for new entries.
     fn read_urgently<'a>(
         &'a self,
         log: &'a JournalName,
@@ -251,7 +251,7 @@ pub trait JournalStore: Send + Sync + 'static {
     /// journal is not closed. Idempotent.
     fn drop_closed<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<(), Error>>;
 
-    /// Stores one part of an unsealed snapshot, which may be up to [`ENTRY_BYTES_MAX`] bytes. Returns
+    /// Stores one part of an unsealed snapshot. A part may be up to [`ENTRY_BYTES_MAX`] bytes long. Returns
     /// [`Error::Invalid`] if this would change a part of a sealed snapshot. Idempotent.
     fn put_snapshot_part<'a>(
         &'a self,

@@ -11,7 +11,7 @@ const INCIDENTS: &str = "incidents";
 const NOTIFY: &str = "notify";
 const INTAKE_INDEX: &str = "door/index";
 
-/// The kind of journals that a store holds. One store may have several roles.
+/// Identifies a group of journals that a store can hold. One store may have several roles.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, strum::IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
 pub enum StoreRole {

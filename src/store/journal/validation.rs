@@ -1,8 +1,8 @@
-//! Validation shared by all journal stores, so that they return the same errors.
+//! Validation that all journal stores share. Sharing it ensures that they return the same errors.
 
 use super::{ENTRY_BYTES_MAX, Error, Extent, JournalName, SEGMENT_SLOTS, Seq, Snapshot};
 
-/// Checks the size of an entry or a snapshot part. `what` names it in the error message.
+/// Checks the size of an entry or a snapshot part. `what` is the noun to use in the error message.
 pub fn check_size(what: &str, bytes: usize) -> Result<(), Error> {
     if bytes <= ENTRY_BYTES_MAX {
         return Ok(());

@@ -27,7 +27,7 @@ const KEYED_PAGE: usize = 1024;
 pub(crate) struct PostgresArchiveTables(pub(crate) Arc<Store>);
 
 impl Statement {
-    /// Binds an array parameter that holds `value` for each item.
+    /// Binds an array parameter that holds the result of calling `value` on each item.
     fn with_each<T, V>(self, items: &[T], value: impl Fn(&T) -> V) -> Self
     where
         Vec<V>: Value,

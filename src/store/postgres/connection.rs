@@ -30,9 +30,9 @@ const CONNECT_MAX: Duration = Duration::from_secs(4);
 /// keeps the TCP connection alive.
 pub(super) const TRANSACTION_MAX: Duration = Duration::from_secs(5);
 
-/// Settings for each transaction, which override the role's and the server's defaults. The idle timeout is shorter
-/// than the lock timeout, so if a process freezes in a transaction, its locks are released before other processes
-/// time out waiting for them.
+/// Settings that each transaction applies, overriding the role's and the server's defaults. The idle timeout is
+/// shorter than the lock timeout. If a process freezes in a transaction, its locks are therefore released before
+/// other processes time out waiting for them.
 const SETTINGS: &str = "SET LOCAL synchronous_commit = on; SET LOCAL client_min_messages = warning; \
     SET LOCAL lock_timeout = '3s'; SET LOCAL statement_timeout = '10s'; \
     SET LOCAL idle_in_transaction_session_timeout = '2s'";
@@ -59,8 +59,8 @@ pub(super) struct Connector {
     pub(super) access: Access,
     pub(super) clock: SharedClock,
     tls: MakeRustlsConnect,
-    /// The SQL that begins a `READ COMMITTED` transaction, in which each statement sees everything committed before
-    /// it.
+    /// The SQL that begins a transaction. It uses `READ COMMITTED`, so each statement sees everything that was
+    /// committed before the statement started.
     begin: Arc<str>,
 }
 
@@ -159,7 +159,7 @@ impl Connection {
         self.exchange(Some(&script), &[], None).await.map(drop)
     }
 
-    /// Sends `before`, `statements` and `after`, in that order, before waiting for any response.
+    /// Sends `before`, `statements` and `after` in that order, and only then waits for the responses.
     pub(super) async fn exchange(
         &mut self,
         before: Option<&str>,

@@ -1,4 +1,4 @@
-//! Error types, and the classification of what each error implies about the transaction and the server.
+//! Error types, classified by what each error implies about the transaction and the server.
 
 use std::error::Error as _;
 

@@ -8,8 +8,8 @@ use uuid::Uuid;
 
 use crate::journal::{Entry, Extent, JournalName, ReadResult, Seq};
 
-/// Maximum size of each journal's cache of recently appended entries. The cache exists because this process's
-/// stages read those entries right after they are appended.
+/// Maximum size, in bytes, of each journal's cache of recently appended entries. The cache exists because this
+/// process's stages read those entries right after they are appended.
 const RECENT_BYTES_MAX: usize = 1 << 20;
 const RECENT_ENTRIES_MAX: usize = 64;
 
@@ -61,9 +61,9 @@ impl ProvenHeads {
         self.0.lock().get(log).map(|proven| proven.head).unwrap_or_default()
     }
 
-    /// Serves a read from the cache, or returns `None` if that is not possible. The entries must be cached, and the
-    /// head that `peek` observed in the database must equal the proven head, either as it was before the peek or as
-    /// it is now.
+    /// Serves a read from the cache, or returns `None` if that is not possible. The requested entries must be
+    /// cached. In addition, the head that `peek` observed in the database must equal either the current proven head
+    /// or the proven head from before the peek.
     pub(super) fn recall(
         &self,
         log: &JournalName,
@@ -113,8 +113,8 @@ impl ProvenHeads {
             return;
         }
         let mut heads = self.0.lock();
-        // Forget dropped journals. They need no tracking, and they would accumulate because every intake leaves
-        // some behind.
+        // Forget dropped journals, which need no tracking. Every intake eventually leaves dropped journals behind,
+        // so they would otherwise accumulate.
         if head.closed && head.first == head.next {
             heads.remove(log);
             return;
@@ -142,7 +142,7 @@ mod tests {
             (Head::default(), head(3, 3, false), None, false),
             (head(5, 5, false), head(5, 5, true), Some(id(5)), false),
             (head(5, 5, false), head(9, 9, false), Some(id(5)), false),
-            // Truncated while this process was suspended.
+            // The journal was truncated while this process was suspended.
             (head(5, 5, false), head(900, 9, false), None, false),
             (head(5, 5, false), Head::default(), None, true),
             (head(5, 5, false), head(4, 4, false), None, true),

@@ -1,4 +1,4 @@
-//! Creates the tables, and inspects each host without assuming that it is healthy.
+//! Creates the tables. Also inspects each host, without assuming that the host is healthy.
 
 use futures_util::future::{BoxFuture, join_all};
 use pd_base::clock::SharedClock;
@@ -12,7 +12,7 @@ use super::statement::{Statement, column};
 
 const SCHEMA: &str = include_str!("schema.sql");
 
-/// Creates the schema if it is missing, and all its tables, in one transaction. Returns the names of the new
+/// Creates all tables in one transaction, along with the schema if it is missing. Returns the names of the new
 /// tables.
 pub fn init(access: Access, clock: SharedClock) -> BoxFuture<'static, Result<Vec<String>, OpenError>> {
     Box::pin(async move {

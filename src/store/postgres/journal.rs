@@ -1,9 +1,10 @@
 //! Journals on PostgreSQL, with one row for each journal's head and one for each entry.
 //!
-//! An append advances the head only if the head still equals the proven head, which is checked by comparing the IDs
-//! of their last entries. If the append changes no row, a read determines why. Every read compares the stored head
-//! with the proven head, and commits a fence if they differ. If the stored head is not a continuation of the proven
-//! head, that counts as data loss, but only once the fence has committed.
+//! An append advances the stored head only if it still equals the proven head. The two heads are compared by the ID
+//! of their last entry. If the append changes no row, a read determines why.
+//!
+//! Every read compares the stored head with the proven head, and commits a fence if they differ. A stored head that
+//! is not a continuation of the proven head counts as data loss, but only once the fence has committed.
 //!
 //! Most reads find either nothing new or entries that this process just appended, so a read starts by fetching only
 //! the head.

@@ -19,8 +19,8 @@ const CONNECTIONS_MAX: usize = 8;
 pub(super) struct Pool {
     /// Index of the host in the URL.
     pub(super) host: usize,
-    /// Idle connections. They are used round-robin so that a stale connection is noticed when the host name starts
-    /// pointing to another server.
+    /// Idle connections. They are used round-robin so that each one is exercised regularly. This exposes a
+    /// connection that went stale because the host name now points to another server.
     idle: Mutex<VecDeque<Connection>>,
     permits: Semaphore,
     /// The current connection limit, which is lowered while the server has no free connections.

@@ -1,4 +1,4 @@
-//! Finds the primary among the hosts, and disconnects from it when it fails.
+//! Finds the primary among the hosts, and disconnects from a primary that has failed.
 //!
 //! The primary is the host that can commit a fence. All hosts are tried concurrently, so a dead or demoted one
 //! causes no delay. While no host is known to work, one caller searches and the others fail fast.
@@ -130,8 +130,8 @@ pub(super) async fn find(connector: &Connector, proof: &[Statement]) -> Result<(
     }
     failures.sort_by_key(|(host, _)| *host);
     let reasons: Vec<_> = failures.iter().map(|(_, failure)| failure.reason.as_str()).collect();
-    // Prefer a rejection by a primary as the cause, because it is more informative than a host that did not
-    // respond.
+    // If a primary rejected the statements, report that as the cause. A rejection is more informative than another
+    // host's failure to respond.
     let mut causes = failures.iter().map(|(_, failure)| failure.cause);
     let cause = causes.find(|cause| matches!(cause, Cause::NoTables | Cause::Rejected));
     Err(Failure::new(reasons.join("; "), NotDone, cause.unwrap_or(Cause::Disconnected)))

@@ -103,7 +103,8 @@ impl Report {
         warnings
     }
 
-    /// Describes which failures the installation survives, provided that there is no [`risk`](Self::risk).
+    /// Describes which failures the installation survives. The description assumes that there is no
+    /// [`risk`](Self::risk).
     pub fn survives(&self, declared: Replication) -> String {
         match declared {
             Replication::Standby if self.standbys.len() > 1 => format!(

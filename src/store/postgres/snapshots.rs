@@ -32,7 +32,7 @@ impl Snapshots<'_> {
         Statement::new(sql).with(self.key.clone())
     }
 
-    /// Creates a statement that also has a snapshot's position bound to `$2`.
+    /// Creates a statement with the journal's key bound to `$1` and a snapshot's position bound to `$2`.
     fn at(&self, sql: &'static str, at: Seq) -> Statement {
         self.statement(sql).with_slot(at)
     }

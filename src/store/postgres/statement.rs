@@ -54,7 +54,8 @@ impl Statement {
     }
 }
 
-/// A parameter that is sent with its type, which saves the round trip for preparing the statement.
+/// A parameter that is sent along with its type. Sending the type saves the round trip that preparing the statement
+/// would take.
 pub(super) trait Value: ToSql + Send + Sync + 'static {
     const TYPE: Type;
 }

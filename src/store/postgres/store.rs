@@ -36,10 +36,10 @@ const PROBE_EVERY: Duration = Duration::from_secs(2);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Purpose {
     Serving,
-    /// The store stays usable even when data loss has halted all other processes.
+    /// Repairs the store. The store stays usable even when data loss has halted all other processes.
     Repairing,
-    /// Reads a consistent snapshot, as of when the store was opened, on a single connection. The only write is a
-    /// fence during opening.
+    /// Reads a consistent snapshot over a single connection. The snapshot shows the data as it was when the store
+    /// was opened. The only write is a fence that is committed during opening.
     Reading,
 }
 
@@ -140,8 +140,8 @@ impl Store {
         Ok(self.transact(vec![statement], None).await?.swap_remove(0))
     }
 
-    /// Runs a small, schema-qualified read outside a transaction. Returns `None` for a store that was opened for
-    /// reading, where peeking would save nothing.
+    /// Runs a small, schema-qualified read outside a transaction. Returns `None` if the store was opened for
+    /// reading, because peeking would save nothing in that mode.
     pub(super) async fn peek(&self, statement: Statement) -> Result<Option<Vec<Row>>, Error> {
         self.check_running()?;
         if self.purpose == Purpose::Reading {

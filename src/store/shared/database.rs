@@ -57,7 +57,8 @@ impl OpenError {
     }
 }
 
-/// Checks that the password and certificate files for these stores can be read, in the same way as when connecting.
+/// Checks that the password and certificate files for these stores are readable. The files are read in the same way
+/// as when connecting.
 pub fn check_files(stores: &Stores) -> Result<(), FileError> {
     for (_, url) in stores.all() {
         let (password, tls, verify) = match url {

@@ -12,7 +12,8 @@ use pd_base::mutex::Mutex;
 use rusqlite::{Connection, ErrorCode, ffi};
 use tokio::sync::mpsc;
 
-/// Called with the reason when a commit failed and the state of the disk is unknown.
+/// A callback that is invoked when a failed commit leaves the disk in an unknown state. It receives the reason for
+/// the failure.
 pub type OnFatal = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// A query to run on a reader thread. The closure sends its own result to the caller.
@@ -31,8 +32,8 @@ pub(crate) fn run_queries(connection: &Connection, queries: &Queries) {
     }
 }
 
-/// Returns the reason if `error` means that the disk holding `folder` rejected a write. In that case, nothing was
-/// written.
+/// If `error` means that the disk holding `folder` rejected a write, returns the reason. Nothing was written in
+/// that case.
 pub(crate) fn rejection_reason(error: &rusqlite::Error, folder: &Path) -> Option<&'static str> {
     let sqlite_error = error.sqlite_error()?;
     match (sqlite_error.code, sqlite_error.extended_code) {

@@ -10,14 +10,14 @@ const INCREMENTAL: u64 = 2;
 /// Unused space up to this size is kept for future writes.
 const SLACK_BYTES: u64 = 1 << 20;
 
-/// Unused space is also kept if it is at most the used space divided by this number.
+/// A file also keeps unused space of up to `1 / SLACK_DIVISOR` of its used space.
 const SLACK_DIVISOR: u64 = 4;
 
 /// Space released per transaction. Releasing this much costs about the same as one large append.
 const STEP_BYTES: u64 = 1 << 20;
 
-/// A file with more data than this is not rewritten at startup, because no notifications can be sent during the
-/// rewrite.
+/// Maximum amount of data in a file that is rewritten at startup. The limit exists because no notifications can be
+/// sent during the rewrite.
 const REWRITE_BYTES: u64 = 256 << 20;
 
 fn pragma(connection: &Connection, name: &str) -> Result<u64, rusqlite::Error> {
@@ -90,8 +90,8 @@ pub(super) fn step(connection: &Connection) -> Result<bool, rusqlite::Error> {
     Ok((1..before).contains(&unused_bytes(connection)?))
 }
 
-/// Truncates the file and its write-ahead log after the last step. If a reader such as a backup blocks this, a
-/// later checkpoint truncates the file.
+/// Truncates the file and its write-ahead log after the last call to `step`. If a reader, such as a backup, blocks
+/// the truncation, a later checkpoint truncates the file instead.
 pub(super) fn finish(connection: &Connection) {
     if let Err(error) = checkpoint_without_waiting(connection) {
         tracing::warn!(%error, "WAL checkpoint failed");

@@ -40,7 +40,7 @@ pub enum Operation {
     RequestResponders {
         responders: Vec<Choice>,
         message: String,
-        /// The IDs of users who were already asked to help, and whom the server will not page again.
+        /// The IDs of users who have already been asked to help. The server will not page them again.
         already_asked: Vec<String>,
     },
     /// Reply to a responder request.
@@ -178,7 +178,7 @@ pub struct QueuedAction {
     /// this value.
     pub batch: u64,
     pub action: Operation,
-    /// Holds at most `TARGETS_MAX` incidents.
+    /// The incidents that the action applies to. There are at most `TARGETS_MAX`.
     pub targets: Vec<Target>,
     /// Idempotency key.
     pub key: String,
@@ -196,8 +196,8 @@ pub struct ActionQueue {
     pub sent: bool,
     /// Earliest time of the next attempt.
     pub not_before: Option<Timestamp>,
-    /// The results collected so far for an action that was split into several requests, so that it can be reported
-    /// as a whole.
+    /// The results collected so far for an action that was split into several requests. They are kept so that the
+    /// action's outcome can be reported once, as a whole.
     pub partial: Option<PartialResult>,
 }
 
@@ -263,7 +263,7 @@ impl ActionQueue {
         self.queue.pop_front()
     }
 
-    /// Schedules another attempt for the action with this ticket after it could not be sent.
+    /// Schedules a retry of the action with this ticket. Called when the action could not be sent.
     pub(crate) fn retry_later(&mut self, ticket: u64, now: Timestamp, pause: Duration) {
         if let Some(queued) = self.queue.front_mut().filter(|queued| queued.ticket == ticket) {
             queued.tries = queued.tries.saturating_add(1);

@@ -18,7 +18,7 @@ use crate::text::{clean, clean_lines};
 pub(crate) const INCIDENTS_MAX: usize = 50_000;
 /// Maximum number of resolved incidents kept in memory.
 pub(crate) const RESOLVED_MAX: usize = 500;
-/// Maximum number of log entries kept across all incidents.
+/// Maximum total number of log entries kept in memory for all incidents combined.
 pub(crate) const LOG_MAX: usize = 1000;
 /// Maximum length of the service list and of the on-call list.
 pub(crate) const LISTED_MAX: usize = 2000;
@@ -40,7 +40,7 @@ pub struct Data {
     pub resolved: VecDeque<u64>,
     /// Whether the recently resolved incidents need to be fetched from the server.
     pub wants_resolved: bool,
-    /// Open incidents with a responder request that the user has not replied to.
+    /// The numbers of the open incidents that have a responder request waiting for the user's reply.
     pub requests: BTreeSet<u64>,
     pub oncalls: Vec<OnCallEntry>,
     pub services: Vec<Service>,
@@ -227,7 +227,7 @@ impl Data {
         self.hello.as_ref()?.user_id()
     }
 
-    /// The oldest incident with a responder request that the user has not replied to.
+    /// Returns the oldest incident that has a responder request waiting for the user's reply.
     pub(crate) fn first_request(&self) -> Option<&Incident> {
         self.incidents.get(self.requests.first()?)
     }

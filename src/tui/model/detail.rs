@@ -177,7 +177,7 @@ pub struct Detail {
     pub is_unfolded: bool,
     /// When the alerts and the summary were last requested, and the incident's revision at that time.
     pub requested: Option<(Timestamp, Revision)>,
-    /// How many of the alerts and summary requests are still in flight.
+    /// Number of requests for the alerts or the summary that are still in flight.
     pub pending_requests: u8,
 }
 

@@ -33,7 +33,8 @@ enum Kind {
 /// A sequence of substrings that must appear in order, optionally anchored at the start or the end.
 #[derive(Clone, Debug)]
 struct Alternative {
-    /// One finder per substring. They are built once and reused, because every keystroke searches all incidents.
+    /// One finder per substring. The finders are built once and reused, because every keystroke triggers a search
+    /// of all incidents.
     parts: Vec<Finder<'static>>,
     from_start: bool,
     to_end: bool,

@@ -149,8 +149,8 @@ impl TextPurpose {
         }
     }
 
-    /// Returns the maximum input length. It does not exceed the server's limit, so the user cannot type a long
-    /// message only to have it rejected.
+    /// Returns the maximum input length in characters. This maximum never exceeds the server's limit, so the user
+    /// cannot type a long message only to have it rejected.
     pub(crate) fn chars_max(&self) -> usize {
         match self {
             Self::CoverNote(_) => 500,

@@ -78,12 +78,12 @@ pub struct Incident {
     pub hold: Option<String>,
     /// Whether the incident went through its entire escalation without reaching anyone.
     pub is_unreached: bool,
-    /// Scheduled automatic actions, soonest first.
+    /// The automatic actions that are scheduled for the incident, soonest first.
     pub pending: Vec<(String, Timestamp)>,
     pub html_url: String,
     pub key: Option<String>,
     pub merged_into: Option<String>,
-    /// The lowercase text that filters search.
+    /// The text that filters are matched against, in lowercase.
     pub search_text: String,
 }
 
@@ -253,8 +253,8 @@ impl Incident {
         Revision { alerts: self.alerts, open_alerts: self.open_alerts, is_open: self.status.is_open() }
     }
 
-    /// Returns the values that can be copied to the clipboard, with their names. Each name starts with a different
-    /// letter, which serves as its keyboard shortcut.
+    /// Returns the values that can be copied to the clipboard, with their names. The first letter of each name is
+    /// unique and serves as the value's keyboard shortcut.
     pub(crate) fn identifiers(&self) -> Vec<(&'static str, String)> {
         let mut all = vec![
             ("id", self.id.clone()),

@@ -73,8 +73,8 @@ pub struct List {
     /// The first visible row.
     pub offset: usize,
     pub selected: BTreeSet<u64>,
-    /// During a range selection, the number of the incident where the range started, and the selection as it was
-    /// before that.
+    /// The state of a range selection that is in progress: the number of the incident where the range started, and
+    /// the incidents that were already selected at that point.
     pub range: Option<(u64, BTreeSet<u64>)>,
     /// The changes held back while the list is frozen, or `None` if it is not frozen.
     pub frozen: Option<HiddenChanges>,
@@ -255,7 +255,7 @@ impl List {
             before.iter().chain(self.rows.iter().skip(from).take(to + 1 - from)).copied().collect();
     }
 
-    /// Selects all rows, or none if all are selected.
+    /// Selects all rows. If all rows are already selected, clears the selection instead.
     pub(crate) fn toggle_all(&mut self) {
         self.range = None;
         if self.selected.len() == self.rows.len() {

@@ -100,7 +100,7 @@ pub struct Notice {
 /// A line of the demo's story.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct StoryLine {
-    /// Seconds since the story began, in story time.
+    /// When the line occurs, in seconds of story time since the story began.
     pub second: u64,
     pub text: String,
 }
@@ -138,8 +138,8 @@ pub struct Model {
     pub story: Vec<StoryLine>,
     /// Whether the terminal has focus. Not all terminals report this.
     pub has_focus: bool,
-    /// A request to quit or switch contexts that is waiting for queued actions to be sent. Repeating the request
-    /// exits immediately.
+    /// A quit or context switch that is postponed until the queued actions have been sent. If the user repeats the
+    /// request, the UI exits immediately.
     pub pending_exit: Option<Command>,
     pub quit: bool,
 }

@@ -40,7 +40,8 @@ pub struct Schedule {
     pub id: String,
     pub name: String,
     pub zone: String,
-    /// The start of the earliest layer, before which the schedule did not exist, or `None` if there are no layers.
+    /// The start of the earliest layer, or `None` if there are no layers. The schedule did not exist before this
+    /// time.
     pub since: Option<Timestamp>,
     pub overrides: Vec<Shift>,
     /// The layers, highest precedence first.
@@ -181,7 +182,7 @@ pub enum ScheduleResult {
 pub struct OnCallResponse {
     pub schedules: Vec<ScheduleResult>,
     pub policies: Vec<Policy>,
-    /// Whether there are more schedules than were loaded.
+    /// Whether the server has more schedules than the ones that were loaded.
     pub more: bool,
 }
 
@@ -224,7 +225,7 @@ impl Zoom {
         }
     }
 
-    /// Returns the name in the form used before "view", as in "6-hour view".
+    /// Returns the name as an adjective, such as "6-hour" in "6-hour view".
     pub fn adjective(self) -> &'static str {
         match self {
             Self::Hours => "6-hour",

@@ -29,7 +29,8 @@ pub enum Overlay {
         picker: Picker<u64>,
     },
     Copy(Picker<String>),
-    /// Confirm an action. `repeat_key` is the key that requested it, and pressing that key again also confirms.
+    /// Confirm an action. `repeat_key` is the key that requested the action. Pressing it again counts as
+    /// confirmation.
     Confirm {
         operation: Operation,
         targets: Vec<Target>,

@@ -95,7 +95,8 @@ impl Overview {
         self.current_shifts.iter().filter_map(|shift| shift.handoff_note.as_ref())
     }
 
-    /// Returns the latest time at which a current shift began or its handoff note was written.
+    /// Returns the time of the latest handoff, which is the most recent start of a current shift or the most recent
+    /// handoff note, whichever is later.
     fn last_handoff_at(&self) -> Option<Timestamp> {
         let starts = self.current_shifts.iter().map(|shift| shift.start);
         starts.chain(self.handoff_notes().map(|note| note.at)).max()
@@ -149,7 +150,7 @@ pub struct OverviewData {
     requested_at: Option<Timestamp>,
     is_loading: bool,
     is_outdated: bool,
-    /// The [`Overview::last_handoff_at`] of the most recent handoff that the user has seen.
+    /// The value of [`Overview::last_handoff_at`] when the user last viewed the handoff.
     seen_handoff: Option<Timestamp>,
 }
 
@@ -165,7 +166,7 @@ impl OverviewData {
         self.is_outdated = true;
     }
 
-    /// Returns whether a request is due and, if so, records it as sent.
+    /// Returns whether a request is due. If it is, also records the request as sent.
     pub(crate) fn start_loading(&mut self, now: Timestamp) -> bool {
         let pause = if self.is_outdated { PAUSE_MIN } else { POLL_INTERVAL };
         if self.is_loading || self.requested_at.is_some_and(|at| now.since(at) < pause) {

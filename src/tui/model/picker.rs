@@ -1,4 +1,4 @@
-//! A list of choices that is filtered by typing. The command-line prompts also use it.
+//! A list of choices that the user filters by typing. The command-line prompts also use this list.
 
 use std::cmp::Reverse;
 

@@ -86,8 +86,8 @@ async fn perform(client: &Client, queued: &QueuedAction) -> Result<Receipt, Erro
         }
         Operation::Reply { joins } => {
             let reply = RequestReply { state: if *joins { "joined" } else { "declined" }.to_owned() };
-            // Ignore the response. It contains the incident's latest responder request, which may be someone
-            // else's.
+            // Ignore the response. It contains the incident's latest responder request, which is not necessarily
+            // the request that the user replied to.
             client
                 .call(&endpoints::REPLY_TO_RESPONDER_REQUEST.send_to(incident_id, reply).with_key(key))
                 .await?;
@@ -128,7 +128,7 @@ fn incident_update(operation: &Operation, target: &Target) -> IncidentUpdate {
     let mut update = IncidentUpdate {
         id: Some(target.id.clone()),
         kind: Some("incident_reference".to_owned()),
-        // Skip incidents that were resolved in the meantime instead of rejecting the whole request.
+        // Make the server skip incidents that were resolved in the meantime, rather than reject the whole request.
         if_open: matches!(operation, Operation::Acknowledge | Operation::Resolve),
         ..IncidentUpdate::default()
     };
@@ -218,7 +218,7 @@ async fn create_override(
     user_id: &str,
     length: Duration,
 ) -> Result<Receipt, Error> {
-    // Start at the time of the key press, so that every retry sends the same body.
+    // Start the override at the time of the key press, so that every retry sends the same body.
     let start = queued.requested_at;
     let end = start.plus(length);
     let user = ReferenceInput::new(Kind::User, user_id);

@@ -1,5 +1,5 @@
-//! Loads the data for the on-call screen with sequential requests: the policies, the schedules, and each schedule's
-//! shifts.
+//! Loads the data for the on-call screen. It requests the policies, the schedules and each schedule's shifts, one
+//! after another.
 
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ async fn load(client: &Client, window: TimeRange) -> Result<OnCallResponse, Erro
             Ok(response) => schedules.push(ScheduleResult::Loaded(Schedule::read(&response))),
             // The schedule was deleted after it was listed.
             Err(Error::NotFound { .. }) => {}
-            // The remaining requests would also fail.
+            // The server is unavailable, so the remaining requests would also fail.
             Err(error) if error.is_unavailable() => return Err(error),
             Err(error) => {
                 schedules.push(ScheduleResult::Failed { schedule, reason: clean(&error.to_string()) });

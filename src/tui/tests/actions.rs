@@ -13,7 +13,7 @@ fn respond(tui: &mut Harness, action: &QueuedAction, outcome: Outcome) {
 }
 
 #[test]
-fn acknowledging_one_incident_sends_request_immediately_and_shows_spinner() {
+fn acknowledging_a_single_incident_needs_no_confirmation() {
     let mut tui = Harness::new(80, 24);
     tui.press("ja");
     let actions = tui.actions();
@@ -212,7 +212,7 @@ fn read_only_mode_disables_all_actions() {
 }
 
 #[test]
-fn failed_action_shows_error_and_clears_spinner() {
+fn failed_action_replaces_spinner_with_error() {
     let mut tui = Harness::new(80, 24);
     tui.press("ee");
     let action = tui.actions().remove(0);
@@ -224,7 +224,7 @@ fn failed_action_shows_error_and_clears_spinner() {
 }
 
 #[test]
-fn shortcut_copies_incident_identifier_or_opens_browser() {
+fn shortcuts_can_copy_an_identifier_or_open_the_browser() {
     for (keys, text) in [
         ("yi", "Q0000000000005"),
         ("yn", "5"),

@@ -48,7 +48,7 @@ fn navigation_keys_move_cursor() {
 }
 
 #[test]
-fn filters_apply_while_typing() {
+fn filter_is_applied_as_the_user_types() {
     for (filter, expected) in [
         ("disk", vec![1]),
         ("DISK", vec![1]),
@@ -108,7 +108,7 @@ fn each_screen_has_its_own_filter() {
 }
 
 #[test]
-fn changed_incident_enters_or_leaves_filtered_list() {
+fn filtered_list_is_updated_when_an_incident_changes() {
     let mut tui = Harness::new(80, 24);
     tui.press("/-l status=trig<enter>");
     assert_eq!(tui.listed(), [5, 4, 1, 3]);
@@ -141,7 +141,7 @@ fn selection_supports_single_rows_ranges_and_select_all() {
 }
 
 #[test]
-fn frozen_list_keeps_its_rows_and_shows_new_incident_count() {
+fn frozen_list_counts_new_incidents_without_changing_its_rows() {
     let mut tui = Harness::new(80, 24);
     tui.press("f");
     tui.change(event("incident", &incident(6, "triggered", "high", "new", "web", "ann", 0)));
@@ -157,7 +157,7 @@ fn frozen_list_keeps_its_rows_and_shows_new_incident_count() {
 }
 
 #[test]
-fn list_can_be_sorted_and_can_include_resolved_incidents() {
+fn list_follows_the_sort_order_and_resolved_toggle() {
     let mut tui = Harness::new(80, 24);
     for expected in [[5, 4, 3, 2, 1], [1, 2, 3, 4, 5], [2, 1, 5, 4, 3], [5, 3, 1, 2, 4]] {
         tui.press("S");
@@ -185,7 +185,7 @@ fn incidents_missing_from_full_sync_are_removed() {
 }
 
 #[test]
-fn number_of_resolved_incidents_and_log_entries_is_capped() {
+fn resolved_incidents_and_log_entries_are_capped() {
     let mut tui = Harness::empty(80, 24);
     tui.send_hello(false);
     for number in 1..=1200 {
@@ -199,7 +199,7 @@ fn number_of_resolved_incidents_and_log_entries_is_capped() {
 }
 
 #[test]
-fn palette_opens_screens_and_runs_actions() {
+fn palette_entries_can_be_selected_by_typing() {
     for (typed, screen) in [
         ("services", Screen::Services),
         ("svc", Screen::Services),

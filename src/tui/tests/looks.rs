@@ -71,7 +71,7 @@ fn long_service_name_does_not_crowd_out_titles() {
 }
 
 #[test]
-fn multiline_details_keep_line_breaks_and_are_fully_scrollable() {
+fn multiline_details_can_be_scrolled_with_line_breaks_intact() {
     let mut tui = Harness::new(60, 24);
     tui.press("x");
     let output: String = (1..=40).map(|n| format!("Labels:\n - node = node-{n}\r\n")).collect();

@@ -30,7 +30,7 @@ pub(crate) use super::testing::{row, script};
 use super::update::update;
 use super::view::view;
 
-/// 2026-01-05T12:01:00Z
+/// The time at which each test starts, 2026-01-05T12:01:00Z.
 const NOW: Timestamp = Timestamp::from_millis(1_767_614_460_000);
 
 /// A simulated user session.

@@ -81,7 +81,7 @@ fn undo_cancels_only_actions_that_were_never_sent() {
 }
 
 #[test]
-fn quit_waits_for_in_flight_action_and_asks_before_discarding_queue() {
+fn quitting_does_not_silently_discard_pending_actions() {
     let mut tui = Harness::new(100, 24);
     disconnect(&mut tui);
     tui.press("aq");

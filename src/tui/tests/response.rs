@@ -58,7 +58,7 @@ fn handoff() -> Message {
 }
 
 #[test]
-fn p1_incident_is_listed_first_and_marked() {
+fn p1_incident_stands_out_at_the_top_of_the_list() {
     let tui = storm(80, 24);
     assert_eq!(tui.listed()[..3], [1, 15, 12]);
     insta::assert_snapshot!("storm_80x24", tui.screen());
@@ -124,7 +124,7 @@ fn incident_row_shows_alert_count_and_snooze_time() {
 }
 
 #[test]
-fn my_incidents_filter_includes_responder_requests_and_handoffs() {
+fn filter_for_my_incidents_includes_responder_requests_and_handoffs() {
     for keys in ["M", "/-l assignee=me<enter>"] {
         let mut tui = storm(80, 24);
         assert!(tui.press(keys).listed().is_empty());
@@ -153,7 +153,7 @@ fn handoff_is_announced_until_it_is_read() {
 }
 
 #[test]
-fn overview_load_error_appears_only_on_personal_screen() {
+fn failure_to_load_overview_is_shown_only_on_personal_screen() {
     let mut tui = storm(80, 24);
     let requests =
         |tui: &Harness| tui.commands.iter().filter(|command| **command == Command::Overview).count();
@@ -176,7 +176,7 @@ fn load_alerts(tui: &mut Harness) {
 }
 
 #[test]
-fn detail_view_starts_with_summary_and_collapses_alerts() {
+fn detail_view_shows_summary_with_alerts_folded() {
     let mut tui = storm(80, 24);
     tui.press("<enter>");
     let hosts: Vec<_> = (1..=40).map(|host| json!({"source": format!("web-{host}")})).collect();

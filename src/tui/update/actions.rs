@@ -62,8 +62,8 @@ fn is_open(incident: &Incident) -> bool {
 }
 
 pub(super) fn acknowledge(model: &mut Model, key: Option<Key>) {
-    // A user with a pending responder request joins by acknowledging, so allow it even if someone else has already
-    // acknowledged the incident.
+    // Acknowledging is how a user accepts a pending responder request. Allow such a user to acknowledge even if
+    // someone else already has.
     let me = model.data.me().map(str::to_owned);
     let is_eligible = |incident: &Incident| {
         let is_requested = incident.responder(me.as_deref()).is_some_and(Responder::is_pending);
@@ -184,7 +184,7 @@ pub(super) fn confirm(
     model.overlay = Some(Overlay::Confirm { operation, targets, repeat_key });
 }
 
-/// Adds an action to the queue. It is sent immediately if the server is connected.
+/// Adds an action to the queue. While the UI is connected to the server, queued actions are sent without delay.
 pub(super) fn queue(model: &mut Model, operation: &Operation, targets: &[Target]) {
     if !model.actions.add(operation, targets, model.now) {
         return model.show_error(format!("the action queue is full ({QUEUED_ACTIONS_MAX} actions)"));
@@ -197,7 +197,7 @@ pub(super) fn queue(model: &mut Model, operation: &Operation, targets: &[Target]
     }
 }
 
-/// Cancels the last action if it has not been sent yet, or else asks the server to undo it.
+/// Cancels the last action if it has not been sent yet. Otherwise, asks the server to undo it.
 pub(super) fn undo(model: &mut Model) {
     if !may_act(model) {
         return;
@@ -241,7 +241,8 @@ fn reload_affected(model: &mut Model, queued: &QueuedAction) {
     }
     if matches!(queued.action, Operation::Note(_) | Operation::StatusUpdate(_)) {
         for target in &queued.targets {
-            // A resolved incident may be archived, and the stream carries no entries for archived incidents.
+            // A resolved incident may have been archived, and the stream carries no timeline entries for archived
+            // incidents.
             if model.data.incidents.get(&target.number).is_some_and(|incident| !is_open(incident)) {
                 model.timelines.reload(target.number);
             }

@@ -9,7 +9,8 @@ use crate::model::picker::Picker;
 use crate::model::summary::Summary;
 use crate::model::{ConnectionState, Model, Overlay, Screen};
 
-/// Minimum time between reloads, so that an incident that gains many alerts does not cause one request per alert.
+/// Minimum time between reloads of the details. Without this limit, an incident that gains many alerts would cause
+/// one request per alert.
 const RELOAD_PAUSE: Duration = Duration::from_secs(2);
 
 /// Opens the details of the incident under the cursor. If the details are already open, unfolds or folds them.
@@ -40,7 +41,7 @@ pub(super) fn unfold(model: &mut Model) {
     }
 }
 
-/// Requests the alerts and the summary when the details open, and again when the alerts have changed.
+/// Requests the alerts and the summary when the detail view opens, and again whenever the alerts change.
 pub(super) fn load_details(model: &mut Model, commands: &mut Vec<Command>) {
     let Some(detail) = &mut model.detail else { return };
     let Some(incident) = model.data.incidents.get(&detail.number) else { return };

@@ -46,7 +46,8 @@ pub(super) fn status_update(model: &mut Model, commands: &mut Vec<Command>) {
     forms::prompt(model, purpose, "", "Sent to subscribers and team channels.");
 }
 
-/// Replies to the current incident's responder request, or else to the request announced above the list.
+/// Replies to the current incident's responder request. If that incident has none, replies to the request that is
+/// announced above the list.
 pub(super) fn reply(model: &mut Model, joins: bool) {
     if !actions::may_act(model) {
         return;
@@ -56,7 +57,7 @@ pub(super) fn reply(model: &mut Model, joins: bool) {
     let current_request =
         current.filter(|incident| incident.status.is_open() && incident.responder(me).is_some());
     let announced = model.data.first_request().filter(|_| model.shows_list());
-    // Prefer a request that is still pending over changing an earlier reply.
+    // Prefer replying to a pending request rather than changing an earlier reply.
     let pending = current_request.filter(|incident| model.data.requests.contains(&incident.number));
     match pending.or(announced).or(current_request).map(Target::of) {
         Some(target) => actions::queue(model, &Operation::Reply { joins }, &[target]),

@@ -129,8 +129,8 @@ fn press_in_overlay(
     true
 }
 
-/// Returns the typed duration, or else the selected one, in seconds. Returns `None` if there is no duration or it
-/// is out of range.
+/// Returns the duration in seconds. A typed duration takes precedence over the selected one. Returns `None` if
+/// there is no duration or it is out of range.
 fn duration(picker: &Picker<u64>) -> Option<u64> {
     let typed = picker.input.value().trim();
     let seconds = match pd_base::time::parse::length(typed) {

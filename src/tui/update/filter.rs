@@ -9,7 +9,7 @@ use crate::model::{Filter, Model, Overlay};
 pub(super) fn open(model: &mut Model) {
     model.detail = None;
     let before = model.filter().clone();
-    // Start with an empty input, so that typing replaces the previous filter. Esc restores it.
+    // Start with an empty input, so that typing replaces the previous filter. Esc restores that filter.
     model.overlay = Some(Overlay::Filter { input: Input::default(), before, problem: None });
 }
 

@@ -171,7 +171,8 @@ pub(super) fn prompt(model: &mut Model, purpose: TextPurpose, text: &str, hint: 
     }));
 }
 
-/// Reopens the prompt with the text of an action that the server rejected, unless another dialog is open.
+/// Reopens the prompt after the server has rejected an action, and restores the text that the user entered. Does
+/// nothing if another dialog is open.
 pub(super) fn reopen_rejected(model: &mut Model, queued: QueuedAction, reason: &str) {
     let (purpose, text) = match (queued.action, queued.targets.into_iter().next()) {
         (Operation::StatusUpdate(text), Some(target)) => (TextPurpose::StatusUpdate(target), text),

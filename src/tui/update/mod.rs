@@ -118,8 +118,8 @@ fn refresh(model: &mut Model, commands: &mut Vec<Command>) {
     screens::refresh(model, commands);
 }
 
-/// Moves the cursor back to the top of the list when the user is idle. New incidents push the cursor down, and
-/// scrolling to follow the cursor would move the most important incidents out of view.
+/// Moves the cursor back to the top of the list when the user is idle. New incidents push the cursor down, so the
+/// list would otherwise scroll to follow it and hide the most important incidents.
 fn keep_top_visible(model: &mut Model, height: usize) {
     let is_idle = model.last_input_at.is_none_or(|at| model.now.since(at) >= IDLE_AFTER);
     let is_in_use = model.detail.is_some() || model.overlay.is_some() || !model.list.selected.is_empty();

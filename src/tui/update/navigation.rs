@@ -77,7 +77,7 @@ fn detail_scroll_positions(model: &Model) -> usize {
     (lines + 1).saturating_sub(usize::from(body.height)).max(1)
 }
 
-/// Keeps the end of the details visible when lines are added, if it was visible before.
+/// Keeps the detail view scrolled to the end as lines are added, if it was at the end already.
 pub(super) fn stay_at_end(model: &mut Model) {
     if model.detail.as_ref().is_some_and(|detail| detail.at_end) {
         let last = detail_scroll_positions(model) - 1;

@@ -28,7 +28,8 @@ fn entries(model: &Model) -> Vec<(String, PaletteEntry)> {
     screens.chain(actions).chain(contexts).chain(themes).collect()
 }
 
-/// Returns the entry whose name or alias matches the input exactly, or else the one under the cursor.
+/// Returns the entry whose name or alias matches the input exactly. If there is none, returns the entry under the
+/// cursor.
 fn selected_entry(picker: &Picker<PaletteEntry>) -> Option<PaletteEntry> {
     let typed = picker.input.value().trim();
     if let Some(screen) = Screen::ALL.iter().find(|screen| screen.aliases().contains(&typed)) {

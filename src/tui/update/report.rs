@@ -1,4 +1,5 @@
-//! Builds the message shown after an action. It is based on the server's response, not on what was requested.
+//! Builds the message that is shown after an action. The message is based on the server's response, not on what was
+//! requested.
 
 use pd_base::text::count_of;
 use pd_base::time::Timestamp;
@@ -177,7 +178,7 @@ fn merged(sources: &[Target], into: &Incident) -> Report {
 fn new_lead(incident: &Incident, requested: Option<&Reference>) -> Report {
     let number = incident.number;
     match &incident.lead {
-        // An older server ignores the field.
+        // Older servers ignore the request's `lead` field.
         None if requested.is_some() => Report::unchanged(format!("#{number} has no lead"))
             .warn_if(true, "this server does not support incident leads; upgrade it to 0.4.0"),
         None => Report::done(format!("#{number} has no lead")),

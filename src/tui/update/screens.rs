@@ -34,7 +34,8 @@ fn zoom(model: &mut Model, delta: isize) {
     model.show_message(format!("showing {}", model.oncall_data.zoom.name()));
 }
 
-/// Closes the open schedule, or else scrolls back to the current time. Returns whether it did either.
+/// Closes the open schedule or, if none is open, scrolls back to the current time. Returns whether anything
+/// changed.
 fn back(model: &mut Model) -> bool {
     if let Some(id) = model.oncall_data.open.take() {
         model.oncall.at = 0;
@@ -116,7 +117,7 @@ fn freeze(model: &mut Model) {
     model.notifications.frozen = Some(Frozen { lines, new: 0 });
 }
 
-/// Keeps the cursor on the same row after a change, and requests any data that the screen needs.
+/// Keeps the cursor on the same entry after a change, and requests any data that the screen needs.
 pub(super) fn refresh(model: &mut Model, commands: &mut Vec<Command>) {
     if model.screen == Screen::Incidents {
         return;

@@ -9,7 +9,7 @@ use crate::model::{ConnectionState, Model, Overlay, Screen};
 use crate::text::clean;
 use crate::view::oncall;
 
-/// Starts a shift task, asking which schedule it applies to only if that is not obvious.
+/// Starts a shift task. Asks the user to choose a schedule unless it is obvious which one is meant.
 pub(super) fn start(model: &mut Model, task: ShiftTask, commands: &mut Vec<Command>) {
     if !super::actions::may_act(model) {
         return;

@@ -1,4 +1,4 @@
-//! Applies changes from the server and connection state changes to the model.
+//! Updates the model when the server sends a change or the connection state changes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

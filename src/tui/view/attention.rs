@@ -68,7 +68,7 @@ pub(super) fn reply_keys(model: &Model) -> String {
     format!("{join}, {}", key_hint(&model.settings, Action::Decline, "decline"))
 }
 
-/// Announces a handoff until the user has opened the "me" screen, which shows it in full.
+/// Announces a handoff until the user has opened the "me" screen, where the handoff is shown in full.
 fn handoff(model: &Model) -> Option<Announcement> {
     let overview = model.overview.get().filter(|_| model.overview.has_unseen_handoff())?;
     let mut parts = Vec::new();

@@ -16,8 +16,8 @@ use crate::text::{age, paragraphs};
 
 /// Maximum number of alerts or alert groups listed while the details are folded.
 const FOLDED_ALERTS_MAX: usize = 5;
-/// Maximum number of lines shown for the alert of a single-alert incident while the details are folded. The alert's
-/// links come first.
+/// Maximum number of lines shown for an incident's only alert while the details are folded. The alert's links are
+/// shown first.
 const FOLDED_LINES_MAX: usize = 6;
 
 pub(crate) fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {

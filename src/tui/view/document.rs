@@ -1,4 +1,4 @@
-//! A scrollable box that may fill the screen, for the help and the postmortem draft.
+//! A scrollable box that shows the help or the postmortem draft. The box can grow to fill the screen.
 
 use ratatui::Frame;
 use ratatui::layout::Rect;
@@ -49,7 +49,7 @@ pub(super) fn draw(
         title.to_owned()
     };
     let mut area = centered(Rect::new(0, 0, model.width, model.height), width(model), lines.len());
-    // Keep the status line visible for messages such as where a draft was saved.
+    // Keep the status line visible, because it shows messages such as the path of a saved draft.
     area.y = area.y.min(model.height.saturating_sub(area.height + 2));
     let inner = boxed(model, frame, area, &title);
     put_lines(frame.buffer_mut(), inner, lines.iter().skip(offset));

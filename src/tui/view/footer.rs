@@ -1,4 +1,4 @@
-//! The footer, which shows messages or the input line, and the available keys.
+//! The footer, which shows the available keys along with either a message or the input line.
 
 use pd_base::text::count_of;
 use ratatui::Frame;
@@ -86,7 +86,8 @@ fn status(model: &Model, frame: &mut Frame<'_>, area: Rect) {
     put(frame.buffer_mut(), area, 0, &Line::from(Span::styled(text, theme.faint)));
 }
 
-/// Draws a message. A long message grows upward, so that the recipients or a warning at its end are not cut off.
+/// Draws a message. A long message expands upward so that its end, which may hold the recipients or a warning, is
+/// not cut off.
 fn message(frame: &mut Frame<'_>, status: Rect, text: &str, style: Style) {
     let lines_max = MESSAGE_LINES_MAX.min(usize::from(status.y).max(1));
     let lines = excerpt(text, usize::from(status.width).saturating_sub(1), lines_max);

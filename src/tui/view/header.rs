@@ -1,4 +1,4 @@
-//! The header, which shows the server, incident counts, the connection state, and banners for important conditions.
+//! The header. It shows the server, the incident counts, the connection state and any banners.
 
 use std::ops::RangeInclusive;
 
@@ -82,7 +82,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
         let room = columns.saturating_sub(left.width() + right.width() + 2);
         right.spans.splice(0..0, own_oncall_status(model, room).spans);
     }
-    // The sparkline gets only the room that is left, with two spaces on each side.
+    // The sparkline uses the remaining space, with two spaces of padding on each side.
     let room = columns.saturating_sub(left.width() + right.width() + 4).min(*SPARK_COLUMNS.end());
     if layout.area.width >= 100
         && SPARK_COLUMNS.contains(&room)

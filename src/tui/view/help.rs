@@ -1,5 +1,5 @@
-//! The help dialog, which reflects the user's key bindings. It shows the current screen's keys in columns, and can
-//! be expanded to show all keys.
+//! The help dialog. It lists the user's key bindings for the current screen in columns, and can be expanded to show
+//! all keys.
 
 use ratatui::text::{Line, Span};
 
@@ -10,7 +10,7 @@ use crate::model::{Model, Screen};
 use crate::screen_keys::{SCREEN_KEYS, first_keys};
 use crate::text::{fit, width, wrap};
 
-/// Width of one column. Three fit in an 80-column terminal.
+/// Width of one help column. Three columns fit in an 80-column terminal.
 const COLUMN_WIDTH: usize = 26;
 
 /// A section title and its actions, each with a short label.

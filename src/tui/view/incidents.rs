@@ -207,7 +207,8 @@ fn draw_row(
             if model.focus == Focus::List && model.has_focus { theme.cursor } else { theme.cursor_unfocused };
         buffer.set_style(row_area, style);
     }
-    // Reapply the priority style, so that the cursor and selection backgrounds do not hide a P1's background.
+    // Reapply the priority style. Otherwise, the cursor or selection highlight would hide the background color of a
+    // P1.
     if let Some(incident) = model.data.incidents.get(&number) {
         let cell = Rect { x: row_area.x + BEFORE_PRIORITY, width: 3, ..row_area };
         buffer.set_style(cell.intersection(row_area), priority(theme, incident).style);

@@ -9,7 +9,7 @@ use crate::model::{Expanded, Focus, Model, Screen};
 pub(crate) enum SizeClass {
     /// At least 60x15.
     Full,
-    /// Has room only for the list.
+    /// Smaller than `Full`, but at least 20x5. Has room only for the list.
     Small,
     /// Smaller than 20x5. Shows a single line with the incident counts.
     Line,
@@ -22,8 +22,8 @@ pub(crate) struct Layout {
     pub header: Rect,
     /// One line for each active banner, such as offline, read-only or token rejected.
     pub banner: Rect,
-    /// One line for each announcement: a database outage and its alerts, a responder request, a handoff or a cover
-    /// request.
+    /// One line for each announcement, such as a database outage and its alerts, a responder request, a handoff or
+    /// a cover request.
     pub attention: Rect,
     /// The line that shows who is on call.
     pub oncall: Option<Rect>,
@@ -36,7 +36,7 @@ pub(crate) struct Layout {
     /// The line for messages and input. On a small screen, it covers the footer.
     pub status: Rect,
     pub footer: Rect,
-    /// Whether the first row of the body is a time axis, which is shown however small the screen is.
+    /// Whether the first row of the body is a time axis. Unlike headings, the axis is also shown on small screens.
     pub axis: bool,
 }
 
@@ -109,7 +109,8 @@ fn split_off_story(model: &Model, class: SizeClass, wide: bool, body: Rect) -> (
         return (None, body);
     }
     let story = Rect { height, ..area };
-    // In the wide layout, only the right side gets shorter, which `split` handles.
+    // In the wide layout, the story shortens only the right side. `split` takes care of that, so return the whole
+    // body.
     let rest = Rect { y: body.y + height, height: body.height - height, ..body };
     (Some(story), if wide { body } else { rest })
 }

@@ -79,12 +79,12 @@ fn body(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     }
 }
 
-/// Returns the number of rows on the current screen, or 0 on the incidents screen.
+/// Returns the number of rows on the current screen, or 0 on the incidents and rate screens.
 pub fn rows(model: &Model) -> usize {
     ids(model).len()
 }
 
-/// Returns the IDs of the rows on the current screen, or an empty list on the incidents screen.
+/// Returns the IDs of the rows on the current screen, or an empty list on the incidents and rate screens.
 pub fn ids(model: &Model) -> Vec<String> {
     match model.screen {
         Screen::Incidents | Screen::Rate => Vec::new(),
@@ -98,7 +98,8 @@ pub fn ids(model: &Model) -> Vec<String> {
     }
 }
 
-/// Returns the screen-specific status text. The footer builds the text for the incidents screen itself.
+/// Returns the current screen's status text, if it has any. The incidents screen has none here, because the footer
+/// builds that text.
 fn status_text(model: &Model) -> Option<String> {
     match model.screen {
         Screen::Oncall => Some(oncall::status_text(model)),

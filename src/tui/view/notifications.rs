@@ -31,8 +31,7 @@ pub(crate) fn is_notification_entry(line: &LogLine) -> bool {
 
 fn reached_nobody(line: &LogLine) -> bool {
     matches!(line.kind.as_str(), "exhaust_escalation_path" | "nobody_reached")
-        // Older servers report "nobody was reached" as a plain annotation, so it can be recognized only by its
-        // text.
+        // Older servers log "reached nobody" as a plain annotation, so match on the annotation's text.
         || line.kind == "annotate" && line.note.is_none() && line.summary.contains("reached nobody")
 }
 
@@ -190,7 +189,7 @@ impl Columns {
     }
 
     /// Sizes each column to its content. The incident and reason columns share the remaining width, and the
-    /// incident gets any space that the reasons do not need.
+    /// incident column gets whatever the reason column does not need.
     fn wide(model: &Model, lines: &[&LogLine], width: usize) -> Self {
         let longest = |text: &dyn Fn(&LogLine) -> String, heading: &str, max_width: usize| {
             let widths = lines.iter().take(MEASURED_ROWS).map(|line| text_width(&text(line)));

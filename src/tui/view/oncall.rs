@@ -40,7 +40,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
 /// An escalation level and the names of the users on call for it.
 type Level = (u64, Vec<String>);
 
-/// Users on call by policy and level.
+/// Returns the on-call users, grouped by escalation policy and level.
 fn by_policy(model: &Model) -> Vec<(String, Vec<Level>)> {
     let mut policies: BTreeMap<&str, BTreeMap<u64, Vec<String>>> = BTreeMap::new();
     for entry in &model.data.oncalls {

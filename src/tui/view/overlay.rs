@@ -76,7 +76,8 @@ fn plain_label<T>(name: &str, _: &T) -> String {
     name.to_owned()
 }
 
-/// Returns a palette entry's label, including its key and description so that users can discover the key bindings.
+/// Returns a palette entry's label. The label includes the key and the description, so that users can discover the
+/// key bindings.
 fn palette_label(model: &Model, name: &str, entry: &PaletteEntry) -> String {
     let action = match entry {
         PaletteEntry::Perform(action) => Some(*action),
@@ -120,8 +121,8 @@ pub(super) fn boxed(model: &Model, frame: &mut Frame<'_>, area: Rect, title: &st
     inner
 }
 
-/// Erases any wide character whose second half the box would cover, because the terminal would draw it over the
-/// border.
+/// Erases any wide character whose second half is under the box. Otherwise, the terminal would draw that character
+/// over the border.
 fn erase_overlapped_wide_chars(buffer: &mut Buffer, area: Rect) {
     let Some(x) = area.x.checked_sub(1) else { return };
     for y in area.y..area.bottom() {

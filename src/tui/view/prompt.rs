@@ -44,8 +44,8 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout, prompt
     frame.set_cursor_position((inner.x + x, inner.y + u16::try_from(cursor_line - first).unwrap_or(0)));
 }
 
-/// Wraps `text`, breaking after spaces where possible. Unlike `text::wrap`, this keeps every character, so that the
-/// cursor can be located.
+/// Wraps `text`, breaking after spaces where possible. Unlike `text::wrap`, this keeps every character, so a cursor
+/// offset can be mapped to a row and column.
 fn split_into_rows(text: &str, columns: usize) -> Vec<String> {
     let mut rows = Vec::new();
     let mut row = String::new();
@@ -60,7 +60,7 @@ fn split_into_rows(text: &str, columns: usize) -> Vec<String> {
     rows
 }
 
-/// Returns the row and column of a cursor that is `characters` characters into the text.
+/// Converts a cursor offset, in characters, to a row and column.
 fn locate(rows: &[String], mut characters: usize) -> (usize, usize) {
     for (index, row) in rows.iter().enumerate() {
         let length = row.chars().count();

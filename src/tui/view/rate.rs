@@ -41,8 +41,8 @@ impl Scale {
         MINUTES / self.minutes_per_bar
     }
 
-    /// Returns the minutes that a bar covers, as indices into the hour. If the hour does not divide evenly into
-    /// bars, the oldest minutes are omitted.
+    /// Returns the minutes that a bar covers, as indices into the last hour's per-minute counts. If the hour does
+    /// not divide evenly into bars, the oldest minutes are omitted.
     fn minutes_of(self, bar: usize) -> std::ops::Range<usize> {
         let first = MINUTES - self.bars() * self.minutes_per_bar + bar * self.minutes_per_bar;
         first..first + self.minutes_per_bar

@@ -35,7 +35,7 @@ pub(crate) fn sorted(model: &Model) -> Vec<&Service> {
     shown.sort_by_cached_key(|service| {
         let open = model.data.service_counts.get(&service.id);
         let counts = open.map_or((0, 0), |open| (open.triggered(), open.acknowledged));
-        // Break ties by the longest-waiting incident, then by name.
+        // Break ties by the age of the service's oldest unacknowledged incident, then by name.
         let waiting_since = open.and_then(|open| open.waiting_since()).unwrap_or(Timestamp::MAX);
         (rank(service), std::cmp::Reverse(counts), waiting_since, service.name.clone())
     });

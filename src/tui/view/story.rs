@@ -1,4 +1,4 @@
-//! The demo's narration, shown beside the list with the newest line at the bottom.
+//! The demo's story: a running narration shown next to the incident list, with the newest line at the bottom.
 
 use ratatui::Frame;
 use ratatui::layout::Rect;

@@ -11,8 +11,8 @@ use crate::model::read::names;
 use crate::model::{Detail, Incident, Model, Status};
 use crate::text::age;
 
-/// Maximum number of lines for the title. Together with `FIELD_LINES_MAX`, it keeps the lead, the bridge and the
-/// latest update visible without scrolling at 80x24.
+/// Maximum number of lines for the title. This limit and `FIELD_LINES_MAX` keep the incident lead, the conference
+/// bridge and the latest status update visible at 80x24 without scrolling.
 const TITLE_LINES_MAX: usize = 2;
 const FIELD_LINES_MAX: usize = 4;
 /// Width of a field's label, including its padding.
@@ -46,7 +46,7 @@ pub(super) fn lines(model: &Model, incident: &Incident, detail: &Detail, width: 
     lines
 }
 
-/// Renders the lead, the bridge and the latest update, skipping any that the incident does not have.
+/// Renders the incident lead, the conference bridge and the latest status update, skipping any that are not set.
 pub(super) fn briefing(
     model: &Model,
     incident: &Incident,
@@ -71,7 +71,7 @@ pub(super) fn briefing(
     lines
 }
 
-/// Returns the current user's role in the incident, or `None` if the incident is not theirs.
+/// Returns the current user's role in the incident, or `None` if the user is not involved in it.
 pub(super) fn own_role(model: &Model, incident: &Incident) -> Option<&'static str> {
     let me = model.data.me();
     if !incident.is_mine() {

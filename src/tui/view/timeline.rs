@@ -12,7 +12,7 @@ use crate::model::{Focus, Model};
 use crate::text::paragraphs;
 use crate::theme::Theme;
 
-/// Maximum number of consecutive similar entries to show before folding them.
+/// Maximum number of consecutive similar entries that are shown in full. A longer run is folded.
 const RUN_MAX: usize = 4;
 
 /// Returns all lines of the timeline, wrapped to `width`.
@@ -44,8 +44,8 @@ pub(crate) fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
     }
 }
 
-/// Whether the entries can be folded together: both are triggers or event rule actions, or both are alert
-/// resolutions.
+/// Whether two entries can be folded together. Triggers and event rule actions form one group, and alert
+/// resolutions form another.
 fn are_alike(first: &LogLine, second: &LogLine) -> bool {
     let is_trigger = |line: &LogLine| matches!(line.kind.as_str(), "trigger" | "event_rule_action");
     let is_recovery = |line: &LogLine| line.kind == "alert_resolve";
@@ -91,8 +91,8 @@ pub(super) fn style(theme: &Theme, line: &LogLine) -> Style {
     }
 }
 
-/// Returns the lines pinned above the timeline: the lead, the bridge and the latest update. They use at most about
-/// half of `area`.
+/// Returns the lines pinned above the timeline: the incident lead, the conference bridge and the latest status
+/// update. These lines fill no more than about half of `area`.
 fn pinned(model: &Model, area: Rect) -> Vec<Line<'static>> {
     let Some(incident) = model.current() else { return Vec::new() };
     let room = usize::from(area.height / 2);

@@ -81,8 +81,8 @@ pub const RATE_INCIDENT: Endpoint<Id, One<Rating>, One<Rating>> =
     extension("PUT /incidents/{id}/rating", Respond, "Rate an incident").or_self(IS_INVOLVED);
 pub const EXPLAIN_INCIDENT: Endpoint<Id, (), One<Explanation>> =
     extension("GET /incidents/{id}/explanation", Observe, "Explain who was paged").query(&[TIME_ZONE]).slow();
-/// Previews an incident's notifications. It requires `Respond`, because the links in a preview act on the caller's
-/// behalf, just like the links in a real notification.
+/// Previews an incident's notifications. This requires `Respond` access, because a preview contains working links
+/// that act on the caller's behalf, as a real notification does.
 pub const PREVIEW_MESSAGES: Endpoint<Id, (), Many<MessagePreview>> =
     extension("GET /incidents/{id}/message_preview", Respond, "Preview notifications")
         .query(&[CHANNEL])

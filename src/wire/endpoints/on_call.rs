@@ -94,7 +94,7 @@ pub const DELETE_OVERRIDE: Endpoint<Ids, (), Option<One<Override>>> =
 pub const SWAP_SHIFTS: Endpoint<Id, OverridesCreate, ()> =
     extension("POST /schedules/{id}/swaps", Respond, "Swap shifts").limit(Document);
 /// Previews the effect of an override or a swap. This is a separate endpoint rather than a dry-run parameter,
-/// because a server that ignored the parameter would apply the change.
+/// because a server that did not know the parameter would ignore it and apply the change.
 pub const PREVIEW_OVERRIDES: Endpoint<Id, OverridesCreate, One<Effect>> =
     extension("POST /schedules/{id}/override_previews", Respond, "Preview an override or a swap")
         .limit(Document)

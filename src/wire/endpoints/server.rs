@@ -39,15 +39,16 @@ pub const LIST_AUDIT_RECORDS: Endpoint<(), (), Records> =
     ]);
 pub const LIST_EMAIL_RELAYS: Endpoint<(), (), Many<MailRelay>> =
     extension("GET /mail_relays", Observe, "List mail relays");
-/// Tests the SMTP relays. It is restricted to admins, because it opens connections and reveals how email is sent.
+/// Tests the SMTP relays. Only admins may call this, because the test opens connections and reveals the email
+/// configuration.
 pub const TEST_EMAIL_RELAYS: Endpoint<(), (), Many<MailRelay>> =
     extension("POST /mail_relays/test", Administer, "Test mail relays");
 
 pub const EXPORT_CONFIGURATION: Endpoint<(), (), One<Configuration>> =
     extension("GET /configuration", Observe, "Export the configuration").slow();
-/// Checks whether an object can be deleted, failing with the same error as the deletion would. This is a separate
-/// endpoint rather than a dry-run parameter of `DELETE`, because a server that ignored the parameter would delete
-/// the object.
+/// Checks whether an object can be deleted, and fails with the same error as the deletion would. This is a separate
+/// endpoint rather than a dry-run parameter of `DELETE`, because a server that did not know the parameter would
+/// ignore it and delete the object.
 pub const CHECK_DELETION: Endpoint<Ids, (), ()> =
     extension("GET /deletion_checks/{collection}/{id}", Observe, "Check that an object can be deleted")
         .slow();

@@ -83,8 +83,8 @@ pub const CREATE_SIGN_IN_CODE: Endpoint<Id, (), One<SignInCode>> =
         .or_self(OWN_ACCOUNT);
 pub const INVITE_USER: Endpoint<Id, (), One<SignInCode>> =
     extension("POST /users/{id}/invitations", Administer, "Invite a user").query(&[PRINT]).status(201);
-/// Creates and invites a user. A caller who is not an admin needs a signed-in session and can only grant roles
-/// below manager. For such a caller, the invitation link is emailed but not included in the response.
+/// Creates and invites a user. Callers other than admins must use a signed-in session, and can grant only roles
+/// below manager. Their response does not include the invitation link, which is only sent by email.
 pub const INVITE_NEW_USER: Endpoint<(), One<UserUpdate>, One<Invitation>> =
     extension("POST /invitations", Configure, "Create and invite a user").status(201);
 pub const REVOKE_DEVICES: Endpoint<Id, (), One<Revocation>> =

@@ -34,8 +34,8 @@ macro_rules! named {
 }
 pub(crate) use named;
 
-/// A single object: `{"incident": …}`. It has exactly one key, because some clients parse the body as a map with
-/// one value type.
+/// A single object: `{"incident": …}`. The envelope has exactly one key, because some clients parse the body as a
+/// map whose values all have the same type.
 #[derive(Clone, PartialEq, Debug)]
 pub struct One<T>(pub T);
 
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn envelope_requires_resource_field_and_ignores_extra_fields() {
+    fn envelope_needs_only_the_resource_field_to_parse() {
         let one: One<Thing> =
             serde_json::from_str(r#"{"x":[1],"limit":"a","thing":{"name":"b","y":2}}"#).unwrap();
         assert_eq!(one.0.name, "b");

@@ -3,9 +3,11 @@
 //! Clients use the same types, and parse responses with [`tolerant`](super::tolerant). Times are ISO 8601 strings
 //! in UTC. Unknown fields are ignored.
 //!
-//! In a request, `None` means that the field is omitted and stays unchanged. If null means something different from
-//! an omitted field, the type is `Option<Option<_>>`. A type named `…Update` is the request body for updating an
-//! object. It is also used to create the object, unless there is a separate `…Create` type.
+//! In a request, `None` means that the field was omitted, so its value stays unchanged. If null means something
+//! different from an omitted field, the field's type is `Option<Option<_>>`.
+//!
+//! A type named `…Update` is the request body for updating an object. It is also used to create the object, unless
+//! there is a separate `…Create` type.
 
 pub mod alert;
 pub mod analysis;

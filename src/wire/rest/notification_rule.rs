@@ -1,4 +1,4 @@
-//! Notification rules, which determine which contact method is notified and after what delay.
+//! Notification rules. Each rule says which contact method to notify, and after what delay.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! The caller's own on-call status; a `pd` extension.
+//! The caller's own on-call status. This is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

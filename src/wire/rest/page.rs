@@ -1,4 +1,4 @@
-//! Manual pages; a `pd` extension.
+//! Pages that a user sends manually. This is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

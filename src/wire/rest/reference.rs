@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::tolerant;
 
-/// The fields of a [`Reference`] in JSON.
+/// The names of the JSON fields of a [`Reference`].
 pub(crate) const HEAD: [&str; 5] = ["id", "type", "summary", "self", "html_url"];
 
 /// A reference to another object, whose `type` ends in `_reference`. Full objects contain the same fields.
@@ -34,7 +34,7 @@ impl Reference {
     }
 }
 
-/// The fields that can name an object, for use when its kind is not known.
+/// An object of unknown kind, reduced to the fields that can hold its name.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct AnyObject {
@@ -100,13 +100,13 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Linked<T> {
     }
 }
 
-/// Whether `json` has only the fields of a reference. The `type` field is not a reliable indicator, because the
-/// type of a notification rule's contact method reference lacks the `_reference` suffix.
+/// Whether `json` has only the fields of a reference. Checking `type` for a `_reference` suffix would not work: in
+/// a notification rule, the reference to the contact method has no such suffix.
 pub(super) fn is_reference(json: &Value) -> bool {
     json.as_object().into_iter().flatten().all(|(field, _)| HEAD.contains(&field.as_str()))
 }
 
-/// Implements `AsRef<Reference>` for types with a `head` field, so that [`Linked`] can dereference to it.
+/// Implements `AsRef<Reference>` for types with a `head` field, so that [`Linked`] can dereference to that field.
 macro_rules! headed {
     ($($type:ty),+ $(,)?) => {$(
         impl AsRef<$crate::rest::reference::Reference> for $type {

@@ -7,7 +7,7 @@ use super::envelope::named;
 use super::schedule::OverrideCreate;
 use super::shifts::Effect;
 
-/// Maximum number of shifts in one import, so that it fits into one journal entry.
+/// Maximum number of shifts in one import. The limit ensures that an import fits in one journal entry.
 pub const SHIFTS_MAX: usize = 2_000;
 /// Maximum number of schedules in one import.
 pub const SCHEDULES_MAX: usize = 50;

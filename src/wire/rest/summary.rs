@@ -1,4 +1,4 @@
-//! Incident summaries and postmortem drafts; `pd` extensions.
+//! Incident summaries and postmortem drafts. These are `pd` extensions.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Team channels, which are shared destinations that escalation levels post to. This is a `pd` extension.
+//! Team channels: shared destinations that an escalation level can post to. This is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -47,7 +47,8 @@ fn admin_token_command_recovers_lost_access() {
     let record = &audited["records"][0];
     assert_eq!(record["root_resource"]["summary"], "pd admin token", "{audited}");
 
-    // A token created while the server is stopped works after the next start, and is unchanged by later starts.
+    // A token that is created while the server is stopped takes effect at the next start. The server then deletes
+    // the request, so later starts do not apply it again.
     assert_eq!(rig.term(), Some(0));
     let later = rig.pd(&["admin", "token", "--data", &data, "--label", "after a fire"]);
     let message = String::from_utf8(later.stderr).unwrap();

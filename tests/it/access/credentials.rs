@@ -15,8 +15,8 @@ fn request_code_by_phone(office: &Office, name: &str) {
     browser.press(&page, "Send code to my phone", &[("email", &format!("{name}@example.org"))]);
 }
 
-/// Adds an ntfy topic for Bob and verifies it, using the credential that `options` selects. Returns the
-/// verification code.
+/// Adds an ntfy topic for Bob, verifies it, and returns the verification code. `options` holds the CLI flags that
+/// select the credential to use.
 fn add_phone(office: &Office, phones: &ntfy::Server, topic: &str, options: &str) -> String {
     let before = phones.published().len();
     office.run(&format!(
@@ -205,7 +205,7 @@ fn stale_cli_session_cannot_create_api_tokens() {
 }
 
 #[test]
-fn offboarding_revokes_links_created_by_user_but_keeps_account_tokens() {
+fn offboarding_revokes_links_the_user_created_but_keeps_account_tokens() {
     let office = office();
     office.add_signed_in_user("eve", "--role admin");
     let urls = office.run(

@@ -1,4 +1,4 @@
-//! SSO with OpenID Connect: the token formats of the major identity providers, and invalid tokens.
+//! Tests SSO with OpenID Connect, using invalid tokens and the token formats of the major identity providers.
 
 use std::time::Duration;
 
@@ -69,8 +69,8 @@ fn entra_sign_in_succeeds_without_email_verified_or_groups_claim() {
     let account = json!({"sub": "a", "oid": "o-1", "preferred_username": "Bob@example.org", "groups": ["ops", "other"]});
     company.sign_in(account).shows(200, &["Bob"]);
     assert_eq!(company.role("bob"), "user");
-    // Sign in with the same account after the application was registered again. The account now has a new email
-    // address and more than 200 groups.
+    // Simulate registering the application again, which changes the account's `sub` claim. The account also has a
+    // new email address and more than 200 groups.
     let overage =
         json!({"sub": "b", "oid": "o-1", "email": "robert@example.org", "_claim_names": {"groups": "src1"}});
     company.provider.replace_key();
@@ -259,7 +259,7 @@ fn sso_denies_users_who_were_removed_from_groups_or_offboarded() {
 }
 
 #[test]
-fn user_is_notified_of_linked_sso_account_and_can_unlink_it() {
+fn user_can_unlink_sso_account_after_being_notified_of_link() {
     let company = Company::new("", "");
     company.sign_in(bob(&json!({}))).shows(200, &["Bob"]);
     company.office.wait_for_email("bob", "An SSO account was linked");

@@ -1,5 +1,5 @@
-//! Tests for leaks of private data by storing a routing key, a password and a reason for time off, and then
-//! searching for them in the output that each role can see.
+//! Tests for leaks of private data. The tests store a routing key, a password and a reason for time off, and then
+//! search for these values in the output that each role can see.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -16,7 +16,8 @@ const FEED: &str = "BEGIN:VCALENDAR\r\nBEGIN:VEVENT\r\nSUMMARY:dan - sick leave,
 const INCLUDES: &str =
     "include[]=integrations&include[]=services&include[]=contact_methods&include[]=channels";
 
-/// Returns the concatenated responses of every GET route for which an object exists.
+/// Requests every GET route and concatenates the responses. Path parameters are filled in with the IDs of existing
+/// objects.
 fn api_responses(office: &Office, token: &str) -> String {
     let get = |token: &str, path: &str| {
         let mut connection = Connection::open(&office.rig.context().address).unwrap();
@@ -133,7 +134,8 @@ fn private_data_is_hidden_from_unauthorized_roles() {
         assert!(!search.contains("failed"), "{search}");
     }
 
-    // Filtering is restricted too, because a filter would reveal who is sick even though event titles stay hidden.
+    // Filtering is also restricted. Even with event titles hidden, a filter such as `--only sick` would reveal who
+    // is sick.
     for command in
         ["preview leave --only sick", "set leave --exclude sick --dry-run", "set leave --events all --yes"]
     {

@@ -86,7 +86,8 @@ fn files_are_accessible_only_to_owner_regardless_of_umask() {
         );
     }
 
-    // A file that other users can read causes a warning that includes the fix, but the server still runs.
+    // If other users can read a file, the server still runs, but it logs a warning with the command that fixes the
+    // permissions.
     let key = rig.data().join("key");
     chmod(rig.data(), 0o755);
     chmod(&key, 0o644);
@@ -177,7 +178,7 @@ fn links_are_invalidated_by_revocation_but_not_key_rotation() {
     rig.wait_until("the incident is opened", SOON, || rig.get("/incidents/1").status == 200);
     let first = page_path(&rig);
     assert_eq!(get_without_token(&rig, &first).status, 200);
-    // This command needs a newer store format, which is activated soon after the first start.
+    // Retry, because this command needs a newer store format that is only activated shortly after the first start.
     rig.wait_until("the links are revoked", SOON, || rig.pd(&["key", "revoke-links"]).status.success());
     let revoked = get_without_token(&rig, &first);
     assert_eq!(revoked.status, 410, "{revoked}");
@@ -231,7 +232,7 @@ fn links_are_invalidated_by_revocation_but_not_key_rotation() {
 }
 
 #[test]
-fn restore_lists_reinstated_tokens_and_optionally_revokes_them() {
+fn restore_can_revoke_the_tokens_it_reinstates() {
     let mut rig = Rig::start_alone("");
     let token = |label: &str| {
         let created = rig.rest("POST", "/tokens", Some(&json!({"token": {"label": label}})));

@@ -108,7 +108,7 @@ fn distributed_brute_force_does_not_flood_journal_or_block_paging() {
     office.wait_for_email("bob", "disk full");
     let after = entries();
     assert!(after - before < 60, "{before} to {after} entries");
-    // Bob gets only one more code and one warning.
+    // Despite all the attempts, Bob receives only two more emails: one code and one warning.
     assert_eq!(office.unread_subjects().len(), 2, "{:#?}", office.unread_subjects());
 }
 
@@ -189,7 +189,7 @@ fn session_cookie_alone_does_not_authorize_api_calls_or_sensitive_changes() {
 }
 
 #[test]
-fn every_web_page_requires_session_and_enforces_its_access_level() {
+fn every_web_page_enforces_its_access_level() {
     let office = office("");
     office.run("pd user set bob --role observer");
     let cookie = format!("cookie: pd={}\r\n", signed_in(&office, "bob").cookies["pd"]);
@@ -216,7 +216,7 @@ fn every_web_page_requires_session_and_enforces_its_access_level() {
 }
 
 #[test]
-fn cli_logs_in_via_browser_and_logout_revokes_session() {
+fn cli_session_lasts_from_browser_login_until_logout() {
     let office = office("");
     let home = office.rig.home().join("homes/bob");
     let arguments = ["login", &office.rig.url(), "--no-browser"];

@@ -1,11 +1,11 @@
-//! Commands that change incidents, tested against both the mock server and a real one.
+//! Tests the commands that change incidents, against both the mock server and a real server.
 
 use super::machine::Machine;
 use super::mock_server::MockServer;
 use pd_kit::rig::Rig;
 
 #[tokio::test]
-async fn ack_all_counts_failures_and_retries_only_those_on_rerun() {
+async fn rerunning_ack_all_retries_only_failed_incidents() {
     let fake = MockServer::start().await;
     fake.add_incidents(300);
     fake.change_incident(399, |incident| incident["locked"] = true.into());

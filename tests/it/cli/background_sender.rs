@@ -31,8 +31,8 @@ async fn wait_for<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T
 async fn trigger_exits_without_waiting_for_background_sender() {
     let mut fake = MockServer::stopped();
     let machine = Machine::with(&fake).env("PD_NO_BACKGROUND", "");
-    // Cron and `$(…)` read until every writer has closed the pipe, so the background process must not keep a copy
-    // of the pipe, even on an unusual file descriptor.
+    // Cron and `$(…)` read until every writer has closed the pipe. The background process must therefore close
+    // every inherited copy of the pipe, including those on unusual file descriptors.
     let script = "out=$(pd trigger one -k a 7>&1 31>&1 2>&1); code=$?; echo \"$out\"; exit $code";
     let pd = std::path::Path::new(env!("CARGO_BIN_EXE_pd")).parent().unwrap();
     let mut command: Command = machine.command("");
@@ -61,14 +61,14 @@ async fn trigger_exits_without_waiting_for_background_sender() {
         let open = std::fs::read_dir(format!("/proc/{pid}/fd")).unwrap().map(|entry| entry.unwrap().path());
         let open: Vec<_> = open.filter_map(|link| std::fs::read_link(link).ok()).collect();
         assert!(!open.iter().any(|target| target.to_string_lossy().starts_with("pipe:")), "{open:?}");
-        // The background process has its own session, so it survives the terminal being closed.
+        // The background process runs in its own session, so closing the terminal does not kill it.
         let session = |pid: u32| {
             let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
             stat.rsplit(')').next().unwrap().split_whitespace().nth(3).unwrap().to_owned()
         };
         assert_ne!(session(pid), session(std::process::id()));
     }
-    // The background process also sends the second event.
+    // A second event is left to the background process that is already running.
     assert_eq!(machine.pd("trigger two -k b").await.code, 8);
     assert!(
         machine.pd("spool retry").await.stderr.contains("another process is already sending queued events")

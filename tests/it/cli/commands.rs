@@ -1,4 +1,4 @@
-//! Typical uses of the event, incident, context and API commands.
+//! Tests typical uses of the event, incident, context and API commands.
 
 use insta::assert_snapshot;
 use serde_json::json;
@@ -42,7 +42,7 @@ async fn trigger_sends_all_options_in_event() {
 }
 
 #[tokio::test]
-async fn trigger_reads_stdin_and_generates_dedup_key() {
+async fn trigger_builds_event_from_stdin() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     let result = machine.pd_with_stdin("trigger - -q", "\nbackup failed\nline two\n").await;
@@ -199,7 +199,7 @@ async fn show_command_prints_alerts_events_and_timeline() {
 }
 
 #[tokio::test]
-async fn log_command_prints_timeline_and_note_command_adds_note() {
+async fn timeline_can_be_viewed_and_annotated() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
     assert_snapshot!(machine.pd("log 12").await.snapshot_text(), @r"

@@ -1,4 +1,4 @@
-//! Shell completion.
+//! Tests shell completion.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -13,7 +13,8 @@ use super::mock_server::MockServer;
 /// busy machine.
 const BOUND: Duration = Duration::from_secs(2);
 
-/// An environment variable that makes completion wait for the server's response, even on a busy machine.
+/// The name and value of an environment variable that raises the completion timeout to 60 seconds, so that tests do
+/// not time out on a busy machine.
 const PATIENT: (&str, &str) = ("PD_TEST_COMPLETION_MS", "60000");
 
 fn patient_machine(server: &MockServer) -> Machine {
@@ -35,7 +36,8 @@ async fn completions(machine: &Machine, shell: &str, line: &str) -> Vec<String> 
     String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect()
 }
 
-/// Returns the completions for `line`, excluding the command-line options that are offered when there are no names.
+/// Returns the completions for `line`, without command-line options. The CLI offers options when it has no names to
+/// offer.
 async fn completed_names(machine: &Machine, line: &str) -> Vec<String> {
     let mut names = completions(machine, "bash", line).await;
     names.retain(|name| !name.starts_with('-'));
@@ -111,7 +113,7 @@ async fn completion_falls_back_to_cache_when_server_is_down() {
         [""; 0],
         "names that were never cached should not be offered offline"
     );
-    // Names cached from a server at a different address are not offered.
+    // After the context's URL changes, names that were cached from the old server are not offered.
     let config = std::fs::read_to_string(machine.config()).unwrap().replace(&first, &second);
     machine.write_config(&config);
     assert_eq!(completed_names(&machine, "pd ack ''").await, [""; 0]);

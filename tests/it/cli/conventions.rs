@@ -1,4 +1,4 @@
-//! ID prefixes, hints, dry runs, compatibility with the PagerDuty community CLI, help, and exit codes.
+//! Tests ID prefixes, hints, dry runs, help, exit codes, and compatibility with the PagerDuty community CLI.
 
 use insta::assert_snapshot;
 

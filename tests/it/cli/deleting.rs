@@ -1,4 +1,4 @@
-//! Delete commands: confirmation prompts, `--yes`, and dry runs.
+//! Tests confirmation prompts, `--yes` and dry runs for the delete commands.
 
 use pd_kit::office::{assert_contains_all, office};
 use pd_kit::rig::screen::Screen;

@@ -40,7 +40,7 @@ fn wait(child: &mut Child) -> Option<i32> {
 }
 
 #[test]
-fn demo_runs_scenario_and_cleans_up_on_interrupt() {
+fn demo_cleans_up_when_interrupted_after_scenario() {
     let rig = Rig::prepare("");
     let mut child = demo(&rig, &["--no-tui", "--speed", "20"]).spawn().unwrap();
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
@@ -129,7 +129,7 @@ fn demo_narrates_scenario_in_the_tui() {
 }
 
 #[test]
-fn demo_with_exit_flag_prints_json_steps_and_exits() {
+fn demo_with_exit_flag_exits_after_printing_json_steps() {
     let rig = Rig::prepare("");
     let output = demo(&rig, &["--speed", "50", "--exit", "-o", "jsonl"]).output().unwrap();
     assert!(output.status.success(), "{output:?}");
@@ -154,7 +154,7 @@ fn demo_shows_server_error_when_startup_fails() {
 }
 
 #[test]
-fn demo_exits_and_cleans_up_on_sighup() {
+fn demo_shuts_down_cleanly_on_sighup() {
     let rig = Rig::prepare("");
     let mut child = demo(&rig, &["--no-tui"]).spawn().unwrap();
     let mut stdout = child.stdout.take().unwrap();

@@ -1,4 +1,4 @@
-//! Error messages and exit codes of CLI commands.
+//! Tests the error messages and exit codes of CLI commands.
 
 use insta::assert_snapshot;
 

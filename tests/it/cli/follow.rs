@@ -1,4 +1,4 @@
-//! Tests commands that watch for changes against a server without an event stream, such as PagerDuty.
+//! Tests how commands watch for changes when the server has no event stream, as is the case with PagerDuty.
 
 use std::process::Stdio;
 

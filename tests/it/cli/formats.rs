@@ -1,4 +1,4 @@
-//! Output formats: columns, sorting, filters, templates, and JSON keys.
+//! Tests output formats: columns, sorting, filters, templates, and JSON keys.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Alternative command syntax that users type out of habit, tested against a real server.
+//! Tests alternative command syntax that users may type out of habit. These tests use a real server.
 
 use pd_kit::office::{Office, assert_contains_all, office, status};
 use serde_json::json;
@@ -72,7 +72,7 @@ fn numeric_range_selects_incidents_unless_it_matches_a_dedup_key() {
 }
 
 #[test]
-fn snooze_accepts_positional_duration_and_rejects_invalid_ones() {
+fn snooze_accepts_only_valid_positional_durations() {
     let office = office_with_incidents(2);
     for (mistake, error) in [
         ("8x", "`8x` is neither an incident nor a duration"),

@@ -1,4 +1,4 @@
-//! Importing a PagerDuty account.
+//! Tests importing a PagerDuty account.
 
 use std::fs;
 use std::time::Duration;

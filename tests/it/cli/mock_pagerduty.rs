@@ -1,6 +1,6 @@
-//! A mock server that is as strict as PagerDuty. It requires an account token, and a `From` header on every change.
-//! It rejects unknown keys in queries and bodies, returns at most 100 items per page, and has none of pd's
-//! extensions.
+//! A mock server that is as strict as PagerDuty. It requires an account token, and write requests must also have a
+//! `From` header. It rejects unknown keys in queries and bodies, returns at most 100 items per page, and has none
+//! of pd's extensions.
 
 use std::sync::{Arc, Mutex};
 

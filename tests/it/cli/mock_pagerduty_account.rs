@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 pub(super) const ORCHESTRATION_KEY: &str = "R0123456789ABCDEFGHIJKLMNOPQRSTU";
 const MONTH: Duration = Duration::from_secs(30 * 86_400);
 
-/// A response from the mock account, such as a single object, or a paginated list along with the query parameters
-/// that its endpoint accepts.
+/// A response from the mock account. `One` is a single object. `Pages` is a paginated list, and also holds the
+/// query parameters that the endpoint accepts.
 pub(super) enum AccountResponse {
     One(&'static str, Value),
     Pages(&'static str, Vec<Value>, &'static [&'static str]),
@@ -192,8 +192,8 @@ pub(super) fn respond(parts: &[&str], query: &[(String, String)]) -> Option<Acco
     })
 }
 
-/// Returns the response for the routing endpoints. They describe an event orchestration that routes to `shop`, that
-/// service's own rules, and two incidents that were routed to the service.
+/// Returns the response for a routing endpoint. Together, these endpoints describe an event orchestration that
+/// routes to the `shop` service, the rules of that service, and two incidents that were routed to it.
 fn routing(parts: &[&str]) -> Option<AccountResponse> {
     let rules = |rules: &[(&str, Value)], otherwise: Value| {
         let rule = |(when, actions): &(&str, Value)| json!({"conditions": [{"expression": when}], "actions": actions});

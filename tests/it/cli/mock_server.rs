@@ -51,8 +51,8 @@ enum ListenerState {
 fn reserve_port(address: SocketAddr) -> TcpSocket {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_reuseaddr(true).unwrap();
-    // Retry, because a child process that another test is spawning holds the old listener open until the child
-    // calls `exec`.
+    // The port may still be in use, so retry. If another test is spawning a child process, the child holds a copy
+    // of the old listener until it calls `exec`.
     assert!(poll(Duration::from_secs(30), || socket.bind(address).is_ok()), "cannot bind {address}");
     socket
 }

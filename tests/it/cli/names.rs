@@ -1,4 +1,4 @@
-//! Name resolution in every command that accepts a name, and the errors for objects that are in use.
+//! Tests how commands resolve names, and the errors they report when an object is still in use.
 
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
@@ -106,7 +106,7 @@ fn service_can_be_specified_by_name_even_while_server_is_down() {
 }
 
 #[test]
-fn deleting_referenced_object_fails_with_error_naming_its_dependents() {
+fn error_for_deleting_referenced_object_names_its_dependents() {
     let rig = server_with_users();
     let schedule = pd(&rig, "schedule list -q").trim().to_owned();
     let me = pd(&rig, "user show me -q").trim().to_owned();

@@ -1,4 +1,4 @@
-//! Color, control characters, and the short help.
+//! Tests colored output, the escaping of control characters, and the short help.
 
 use insta::assert_snapshot;
 

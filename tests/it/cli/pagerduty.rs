@@ -1,4 +1,4 @@
-//! Using the CLI against PagerDuty's own API.
+//! Tests the CLI against a mock of PagerDuty's API.
 
 use insta::assert_snapshot;
 

@@ -1,4 +1,4 @@
-//! The interactive incident picker, run on a pseudo-terminal.
+//! Tests the interactive incident picker on a pseudo-terminal.
 
 use super::machine::Machine;
 use super::mock_server::MockServer;

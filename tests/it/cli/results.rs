@@ -5,7 +5,7 @@ use pd_kit::office::{assert_contains_all, office};
 use super::grammar::office_with_incidents;
 
 #[test]
-fn incident_command_prints_who_is_paged_or_that_nothing_changed() {
+fn incident_commands_report_their_actual_effect() {
     let office = office_with_incidents(1);
     assert_eq!(
         office.run("pd escalate 1"),

@@ -1,4 +1,4 @@
-//! Events that are spooled while the server is unavailable.
+//! Tests how events are spooled while the server is unavailable.
 
 use insta::assert_snapshot;
 use serde_json::{Value, json};
@@ -178,7 +178,7 @@ async fn only_one_process_flushes_the_spool_at_a_time() {
     fake.listen();
     let lock = std::fs::File::create(machine.spool().join("send.lock")).unwrap();
     rustix::fs::flock(&lock, rustix::fs::FlockOperation::LockExclusive).unwrap();
-    // While another process is sending, a new event is spooled behind the others.
+    // While another process holds the send lock, a new event is queued behind the events that are already spooled.
     assert_eq!(machine.pd("trigger two -k b").await.code, 8);
     assert_eq!(fake.event_lines(), Vec::<String>::new());
     drop(lock);

@@ -1,5 +1,5 @@
-//! Tests commands that watch for changes by running the real binary while incidents change and while the server is
-//! unavailable.
+//! Tests the commands that watch for changes. The real binary keeps running while incidents change and while the
+//! server is down.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Stdio};
@@ -47,8 +47,7 @@ impl RunningCommand {
         self.err.lock().unwrap().join("\n")
     }
 
-    /// Waits until `text` appears in `count` lines of the output, then asserts that it appears in exactly that
-    /// many.
+    /// Waits until at least `count` lines of output contain `text`, then asserts that exactly `count` lines do.
     fn wait_for_lines(&self, text: &str, count: usize) {
         let found = || self.out().iter().filter(|line| line.contains(text)).count();
         let appeared = poll(LIMIT, || found() >= count);
@@ -247,8 +246,8 @@ fn watch_filters_by_service_and_urgency() {
     let all = RunningCommand::start(&rig, &["watch"]);
     let low = RunningCommand::start(&rig, &["list", "-w", "--urgency", "low", "-q"]);
     all.wait_for_error_text("watching for changes; 0 open incidents");
-    // Some of these commands print nothing when they connect. Start one more command and wait for it to connect, by
-    // which time the earlier commands have connected as well.
+    // Some of these commands print nothing when they connect. Start one more command and wait for it to connect. By
+    // then, the earlier commands have connected as well.
     RunningCommand::start(&rig, &["watch"]).wait_for_error_text("watching for changes; 0 open incidents");
     let first = trigger(&rig, "k");
     let id = first["id"].as_str().unwrap();

@@ -1,4 +1,4 @@
-//! Parsing and printing of times in the CLI, including which time zone applies, against a real server.
+//! Tests how the CLI parses and prints times, and which time zone it uses. These tests run against a real server.
 
 use base64::Engine as _;
 use jiff::Timestamp;

@@ -1,4 +1,4 @@
-//! Configuration as code and account import, with the real binary and real servers.
+//! Tests configuration as code and account imports against real servers.
 
 use std::fs;
 use std::time::Duration;

@@ -15,7 +15,7 @@ fn every_object_kind_supports_set_rename_edit_and_delete() {
          pd webhook create http://127.0.0.1:9/hook --description tickets
          pd forward create shop alertmanager http://127.0.0.1:9 --name copy",
     );
-    // The cases are ordered so that no other object still refers to an object when it is deleted.
+    // The cases are ordered so that each object is deleted only after the objects that refer to it.
     for (kind, name, options, in_file) in [
         ("forward", "copy", "--address http://127.0.0.1:19", "127.0.0.1:19"),
         ("webhook", "tickets", "--event resolved --service shop", "[\"incident.resolved\"]"),
@@ -81,7 +81,7 @@ fn policy_levels_team_members_and_layers_are_editable_via_cli() {
 }
 
 #[test]
-fn failed_edit_changes_nothing_and_saves_the_draft() {
+fn failed_edit_is_saved_as_draft_instead_of_applied() {
     let office = office();
     let output = office
         .run_with_exit_code(1, "TMPDIR=$HOME EDITOR='sed -i.bak s/cleo@/nobody@/' pd schedule edit primary");

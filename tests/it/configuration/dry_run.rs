@@ -1,4 +1,4 @@
-//! `--dry-run` prints the changes that a command would make, without making them.
+//! Tests that `--dry-run` prints the changes that a command would make, without making them.
 
 use std::time::Duration;
 
@@ -46,7 +46,8 @@ fn dry_run_describes_changes_without_making_them() {
     rig.wait_until("both incidents are open", Duration::from_secs(40), || {
         pd(&rig, "list -q").lines().count() == 2
     });
-    // An unacknowledged incident would keep paging, and add to its timeline while the test runs.
+    // Acknowledge both incidents. Otherwise they would keep paging, and their timelines would change during the
+    // test.
     pd(&rig, "ack 1 2");
     let note = pd(&rig, "note 1 hello -q");
     let note = note.trim();

@@ -1,4 +1,4 @@
-//! Creating and changing the configuration, with commands and with files.
+//! Tests creating and changing the configuration through commands and files.
 
 mod as_code;
 mod changes;

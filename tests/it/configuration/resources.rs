@@ -1,5 +1,5 @@
-//! Commands that refer to services, users, policies, teams, tokens and incidents by name, run against a real
-//! server.
+//! Tests commands that refer to services, users, policies, teams, tokens and incidents by name. These tests run
+//! against a real server.
 
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Setup through individual commands, and through the interactive `pd setup`.
+//! Tests setting up pd, both with individual commands and with the interactive `pd setup`.
 
 use pd_kit::mocks::http::Server;
 use pd_kit::office::assert_contains_all;
@@ -12,7 +12,7 @@ use crate::support::shell::{run, run_expecting};
 const USERS: &str = "for it in eve bob cleo; do pd user create $it@example.org; done";
 
 #[test]
-fn dry_run_changes_nothing_and_prints_equivalent_config() {
+fn dry_run_prints_equivalent_config_without_applying_it() {
     let by_commands = start();
     let by_files = start();
     for command in [
@@ -155,7 +155,7 @@ fn interactive_setup_delivers_test_notification() {
 }
 
 #[test]
-fn setup_prints_readable_plan_and_enables_alert_grouping() {
+fn setup_enables_alert_grouping_as_described_in_its_plan() {
     let rig = start();
     let phone = Server::start();
     let answers =

@@ -7,10 +7,10 @@ use pd_server::config::Config;
 
 use pd_kit::rig::Rig;
 
-/// The server address used in the documentation, which tests replace with the test server's address.
+/// The server address that appears in the documentation. Tests replace it with the address of the test server.
 const ADDRESS: &str = "127.0.0.1:7433";
 
-/// A fenced code block, consisting of the info string after the opening fence and the contents.
+/// A fenced code block. `kind` is the info string that follows the opening fence.
 struct Block {
     kind: String,
     text: String,
@@ -38,7 +38,7 @@ fn blocks(text: &str) -> Vec<Block> {
     found
 }
 
-/// The README and the guide pages that follow on from it. The commands on these pages run in the order listed.
+/// The README and the guide pages that build on it. The tests run the commands on these pages in this order.
 const GUIDE: [&str; 18] = [
     "README.md",
     "docs/tutorials/getting-started.md",
@@ -109,10 +109,10 @@ fn change_stream_matches_its_documentation() {
     }
 }
 
-/// Commands that would install software, start a server or read missing files are not run, but every `pd` command
-/// line must still parse.
+/// Some examples cannot be run, because they would install software, start a server or read files that do not
+/// exist. This test only checks that their `pd` command lines parse.
 #[test]
-fn readme_and_guide_commands_not_marked_tested_have_valid_syntax() {
+fn untested_readme_and_guide_commands_have_valid_syntax() {
     let rig = Rig::prepare("");
     for block in guide_blocks("sh") {
         let stubs = "cargo() { :; }\n./backup.sh() { :; }\npd() { command pd \"$@\" --help >/dev/null; }\n";
@@ -192,8 +192,8 @@ fn tui_guide_examples_are_valid() {
     }
 }
 
-/// Code blocks inside lists are indented. A block that continues an earlier one is marked `toml part` and is not
-/// checked.
+/// Code blocks inside lists are indented, so the test removes that indentation first. Blocks marked `toml part`
+/// continue an earlier block and are not checked.
 #[test]
 fn channel_guide_examples_are_valid() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/guides/channels");

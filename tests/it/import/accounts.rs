@@ -1,4 +1,4 @@
-//! Imports from Opsgenie and Grafana OnCall.
+//! Tests importing accounts from Opsgenie and Grafana OnCall.
 
 use std::collections::BTreeSet;
 
@@ -81,8 +81,8 @@ fn opsgenie_import_preserves_integration_keys_and_routing() {
         (0, json!({"message": "bad", "priority": "P2"}), "team 0 / urgent", false),
         (0, json!({"message": "LAB is down"}), "team 0", true),
         (0, json!({"message": "tried", "priority": "P1", "tags": ["test"]}), "team 0 / urgent", true),
-        // The matching route cannot be imported, so the default route after it, which notifies no one, is not
-        // imported either.
+        // This alert matches a route that cannot be imported. The team's default route notifies no one and would
+        // catch the alert instead, so the import skips the default route as well.
         (1, json!({"message": "db-1"}), "team 1", false),
         (2, json!({"message": "in maintenance"}), "team 2", true),
         (
@@ -205,7 +205,7 @@ fn import_verification_detects_later_schedule_changes() {
 }
 
 #[test]
-fn terraform_output_uses_references_and_escapes_names() {
+fn terraform_output_uses_references_and_escaped_names() {
     let mut account = opsgenie::account(SIZE);
     account.get_mut("/v2/teams/t2").unwrap()["data"]["name"] = json!("24/7 \"${var.x}\"");
     let rig = start();

@@ -1,4 +1,4 @@
-//! Migration from PagerDuty, Opsgenie, Grafana OnCall and spreadsheets.
+//! Tests migration from PagerDuty, Opsgenie, Grafana OnCall and spreadsheets.
 
 mod accounts;
 mod other_pd;

@@ -1,4 +1,4 @@
-//! Imports from another `pd`.
+//! Tests importing from another `pd` server.
 
 use pd_kit::office::assert_contains_all;
 use pd_kit::rig::Rig;
@@ -53,7 +53,7 @@ fn import(from: &Rig) -> String {
 }
 
 #[test]
-fn import_copies_full_configuration_and_lists_unsupported_items() {
+fn import_from_another_pd_copies_full_configuration() {
     let from = start();
     let to = start();
     from.apply(&account());
@@ -62,7 +62,8 @@ fn import_copies_full_configuration_and_lists_unsupported_items() {
     assert_contains_all(&run(&to, &import(&from)), &["routing matches for 2 of the last 2 alerts"]);
     let exported = |rig: &Rig| {
         let mut config = rig.get("/configuration").json()["configuration"].take();
-        // Skip these two services, because they also keep the integrations from the target server's first start.
+        // Exclude these two services from the comparison. On the target server, they also have the integrations
+        // that were created at its first start.
         config["services"]
             .as_array_mut()
             .unwrap()

@@ -1,4 +1,4 @@
-//! Importing people and rotas from files, and exporting rotas.
+//! Tests importing people and rotas from files, and exporting rotas.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ fn shifts(office: &Office, schedule: &str) -> String {
 }
 
 #[test]
-fn people_import_is_idempotent_and_keeps_existing_data() {
+fn reimporting_people_preserves_existing_data() {
     let office = office();
     assert_contains_all(&office.run("pd import people people.csv"), &["nothing to do"]);
     assert_contains_all(&office.run("pd team show web"), &["Bob", "=Cleo"]);
@@ -55,7 +55,7 @@ fn people_import_is_idempotent_and_keeps_existing_data() {
 }
 
 #[test]
-fn rota_import_is_idempotent_and_applies_corrections() {
+fn reimporting_rota_applies_only_corrections() {
     let office = office();
     office.run("pd away 'Jan 15-16' --user dan --yes");
     let rota = "Week,Primary,Secondary\n2040-12-31,Gone,Bob\n2041-01-07,Bob,=Cleo\n2041-01-14,Dan,\n2041-01-21,Bob,Dan";
@@ -153,7 +153,7 @@ fn new_schedule_is_fully_covered() {
 }
 
 #[test]
-fn empty_phone_is_accepted_and_non_breaking_space_is_reported() {
+fn empty_phone_is_accepted_but_non_breaking_space_is_rejected() {
     let office = office();
     assert_contains_all(&office.run("pd user create eve@example.org --phone '' --zone UTC"), &["1 created"]);
     for (name, text) in [("a.toml", "[[teams]]\nname\u{a0}= \"x\""), ("a.yaml", "teams:\n- name:\u{a0}x")] {

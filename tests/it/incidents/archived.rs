@@ -1,5 +1,5 @@
-//! Tests notes, links, status updates and the postmortem on an archived incident. These tests run once per
-//! topology, each time against that topology's store.
+//! Tests notes, links, status updates and the postmortem on an archived incident. These tests run once for each
+//! topology, so they cover each kind of store.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! How timers behave when a clock that was running ahead is corrected, tested with the real binary.
+//! Tests how timers behave when the clock was running ahead and is then corrected.
 
 use std::time::Duration;
 
@@ -25,8 +25,9 @@ fn timers_keep_remaining_time_after_clock_correction_during_restart() {
     });
 }
 
-/// Checks that timers keep their remaining time when `correct_clock` sets the clock back 30 minutes into an
-/// incident. Level 1 must get a second notification after 40 minutes, and level 2 must be paged after 60 minutes.
+/// Checks that timers keep their remaining time when the clock is set back. `correct_clock` is called 30 minutes
+/// after the incident opens. Level 1 must still get its second notification at 40 minutes, and level 2 must be
+/// paged at 60 minutes.
 fn check_correction(correct_clock: impl FnOnce(&mut Rig)) {
     let [first, delayed, second_level] = [(); 3].map(|()| http::Server::start());
     let mut rig = Rig::prepare("[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n");
@@ -58,8 +59,8 @@ fn check_correction(correct_clock: impl FnOnce(&mut Rig)) {
     rig.wait_until("level 2 is paged", LIMIT, || !second_level.requests().is_empty());
 }
 
-/// Advances the clock and waits until both stages have seen the new time. Creates a team to make the stages run
-/// without changing any incident.
+/// Advances the clock and waits until both stages have seen the new time. To wake the stages without changing any
+/// incident, this function creates a team.
 fn pass_minutes(rig: &Rig, minutes: u64) {
     rig.advance_clock(Duration::from_mins(minutes));
     let team =

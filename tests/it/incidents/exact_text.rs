@@ -1,4 +1,4 @@
-//! Machine-readable output preserves text exactly, while terminal output has its control characters escaped.
+//! Tests that machine-readable output preserves text exactly, while terminal output escapes control characters.
 
 use pd_kit::rig::screen::Screen;
 use pd_kit::rig::{Rig, event};

@@ -1,13 +1,13 @@
-//! Tests a major incident that is handled from the command line, including the output and notifications that each
-//! person gets.
+//! Tests handling a major incident from the command line, including the output and notifications that each person
+//! gets.
 
 use std::time::Duration;
 
 use pd_kit::office::{LIMIT, Office, assert_contains_all};
 use serde_json::json;
 
-/// Sets up a team in which `shop` pages Bob and then Dan, and `search` pages Dan. Carol shares Bob's rotation. Each
-/// policy also posts to a mailing list.
+/// Sets up a team with two services: `shop` pages Bob and then Dan, and `search` pages Dan. Carol is in the same
+/// rotation as Bob. Each service's policy also posts to a mailing list.
 pub(super) fn office() -> Office {
     let office = Office::open("");
     for name in ["bob", "carol", "dan"] {
@@ -118,7 +118,7 @@ fn page_command_with_wait_flag_prints_progress_until_acknowledged() {
 }
 
 #[test]
-fn my_incidents_include_those_joined_led_or_handed_over() {
+fn users_see_incidents_they_joined_led_or_took_over() {
     let office = office();
     office.trigger("shop", "checkout is down");
     office.run("as bob pd ack 1; as bob pd lead 1; as bob pd bridge 1 meet.example.org/war-room; as bob pd update 1 'rolling back'");
@@ -221,7 +221,7 @@ fn bundled_email_subject_prefers_incident_that_is_still_triggered() {
 }
 
 #[test]
-fn show_output_groups_alerts_and_includes_previous_resolution() {
+fn show_command_summarizes_alerts_and_earlier_occurrences() {
     let office = office();
     office.run("pd trigger 'gateway errors' --service shop -k gateway; pd wait gateway --for resolved --timeout 1s || true");
     office.rig.wait_until("the incident is open", LIMIT, || office.run("pd list").contains("gateway errors"));

@@ -36,7 +36,7 @@ fn one_unreachable_responder_does_not_cause_nobody_reached_warning() {
 }
 
 #[test]
-fn explain_shows_who_escalated_and_omits_undone_merge() {
+fn explain_is_accurate_after_undone_merge_and_manual_escalation() {
     let office = office();
     office.trigger("shop", "disk full");
     office.trigger("shop", "disk slow");

@@ -1,4 +1,4 @@
-//! Incidents, from the trigger through escalation to the archive.
+//! Tests the incident lifecycle, from triggering through escalation to archiving.
 
 mod archived;
 mod clock_correction;

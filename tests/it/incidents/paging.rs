@@ -1,5 +1,5 @@
-//! Paging from the event to the responders: escalation levels, acknowledgments, failures, unknown outcomes and
-//! restarts.
+//! Tests paging from the incoming event to the responder, including escalation, acknowledgment, delivery failures,
+//! unknown outcomes and restarts.
 
 use std::time::Duration;
 
@@ -19,8 +19,8 @@ const SHORT_DELAY_MINUTES: f64 = 0.05;
 const LONG_DELAY_MINUTES: f64 = 5.0;
 const LONG_DELAY: Duration = Duration::from_secs(5 * 60);
 
-/// Advances the clock past the long delay, then triggers a second incident and waits for its page. Any notification
-/// that became due in the meantime is sent before that page.
+/// Advances the clock past `LONG_DELAY`, then triggers a second incident and waits for its page. Any notification
+/// that became due in the meantime has been sent by the time that page arrives.
 fn pass_long_delay(fixture: &Fixture) {
     let advanced_to = SystemClock::new().now().plus(LONG_DELAY).whole_second();
     fixture.rig.advance_clock(LONG_DELAY);
@@ -138,7 +138,7 @@ fn level_that_reaches_nobody_escalates_immediately() {
 }
 
 #[test]
-fn unconfirmed_email_triggers_immediate_fallback_and_is_not_retried() {
+fn unconfirmed_email_causes_immediate_fallback_instead_of_retry() {
     let fixture = Fixture::start_with_clock("3s");
     let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(30)]);
     let bob = fixture.create_user("bob", &[ContactMethod::Email(0)]);
@@ -153,12 +153,12 @@ fn unconfirmed_email_triggers_immediate_fallback_and_is_not_retried() {
             "Notified ann-smith by webhook",
         ],
     );
-    // Ann was reached, so no one else is paged, and the email is not resent once the mail server recovers.
+    // The webhook reached Ann, so no one else is paged. The email is not resent after the mail server recovers.
     fixture.email.accept_all();
     fixture.rig.advance_clock(LONG_DELAY);
     assert_eq!(fixture.email_recipients(), ["ann-smith@example.com"]);
 
-    // Without another contact method, the incident escalates immediately.
+    // Bob has no other contact method to fall back to, so his incident escalates immediately.
     fixture.set_levels(&[(&bob, 60.0), (&ann, 60.0)]);
     fixture.email.set_behavior_times(Phase::End, Behavior::Hang, 1);
     fixture.trigger("db2");
@@ -187,11 +187,11 @@ fn deferred_email_does_not_delay_paging() {
     fixture.set_levels(&[(&ann, 60.0)]);
     fixture.email.restrict(RelayKind::Postfix, Restriction::Greylisting);
     fixture.trigger("db1");
-    // The next contact method is used half an hour early.
+    // Ann's webhook is notified immediately instead of after its 30-minute delay.
     let hook = &fixture.webhook.wait_for(1, SOON)[0];
     assert_eq!(hook.json()["event"]["data"]["title"], "disk of db1 is full");
 
-    // Without another contact method, the incident escalates immediately.
+    // Bob has no other contact method to fall back to, so his incident escalates immediately.
     fixture.set_levels(&[(&bob, 60.0), (&eve, 60.0)]);
     fixture.trigger("db2");
     let hook = &fixture.webhook.wait_for(2, SOON)[1];

@@ -8,7 +8,7 @@ use crate::support::fixture::{ContactMethod, Fixture, SOON};
 #[test]
 fn critical_event_after_warning_triggers_high_urgency_notifications() {
     let fixture = Fixture::start();
-    // There is no rule for low urgency, so only the first contact method is used.
+    // Ann has no notification rule for low urgency, so a low-urgency incident uses only her first contact method.
     let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(0)]);
     fixture.set_levels(&[(&ann, 60.0)]);
     let service = fixture.rig.list("/services", "services")[0]["id"].as_str().unwrap().to_owned();
@@ -41,7 +41,8 @@ fn critical_event_after_warning_triggers_high_urgency_notifications() {
     let shown: Value = serde_json::from_str(&fixture.rig.ok(&["show", "1", "-o", "json"])).unwrap();
     assert_eq!((&shown["urgency"], &shown["alerts"][0]["severity"]), (&json!("high"), &json!("critical")));
 
-    // A repeated event pages nobody, and an urgency that a user has lowered stays low.
+    // After a user lowers the urgency, repeating the critical event neither raises the urgency again nor pages
+    // anyone.
     fixture.rig.ok(&["urgency", "low", "1"]);
     send("critical");
     fixture.wait_for_log("1", &["Triggered 2 more times"]);

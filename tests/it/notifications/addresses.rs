@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::support::fixture::{ContactMethod, Fixture, SOON};
 
 #[test]
-fn accepted_email_address_is_normalized_and_receives_email() {
+fn email_is_delivered_to_normalized_address() {
     let fixture = Fixture::start();
     let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0)]);
     let methods = format!("/users/{ann}/contact_methods");
@@ -46,7 +46,7 @@ fn config_files_and_cli_normalize_input_like_the_api() {
     assert_eq!((&bob["email"], &bob["time_zone"]), (&json!("bob@example.com"), &json!("Europe/Berlin")));
     let shown = fixture.rig.ok(&["user", "show", "mailto:bob@example.com"]);
     assert!(shown.contains("phone +49 1701234567"), "{shown}");
-    // Applying the file again changes nothing, because the addresses in it match their normalized forms.
+    // Applying the file again changes nothing, because its addresses are normalized before they are compared.
     let again = fixture.rig.pd(&["apply", "-f", file, "--error-unchanged"]);
     assert_eq!(again.status.code(), Some(3), "{again:?}");
     fixture.rig.ok(&["list", "--since", "9:00", "--zone", "new york"]);

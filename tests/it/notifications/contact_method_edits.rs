@@ -1,4 +1,4 @@
-//! Adding, correcting and removing contact methods, and what `pd check` reports about them.
+//! Tests adding, correcting and removing contact methods, and what `pd check` reports about them.
 
 use pd_kit::mocks::http::Server;
 use pd_kit::office::{Office, assert_contains_all, signed_in};

@@ -1,4 +1,4 @@
-//! `pd user test`, verification codes for new addresses, provider health, and the contact card.
+//! Tests `pd user test`, verification codes for new addresses, provider health, and the contact card.
 
 use std::process::Output;
 
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::support::fixture::SOON;
 
-/// Starts a server with email, ntfy, and an SMS gateway that always fails for lack of credit.
+/// Starts a server with email, ntfy, and an SMS gateway that always fails with a "no balance" error.
 fn start(email: &smtp::Server, ntfy: &ntfy::Server) -> Rig {
     let config = format!(
         "[deliver.email]\nrelays = [\"smtp://{}\"]\nfrom = \"pd <pd@example.com>\"\n\
@@ -85,7 +85,7 @@ fn user_test_command_prints_outcome_for_each_contact_method() {
     );
     let text = email.wait_for(1, SOON)[0].text();
     assert!(text.contains("Test message: pd can reach you here"), "{text}");
-    // An immediate second test sends new messages and reports fresh results.
+    // Running the test again right away sends new messages and reports their results.
     let (stdout, _, exit) = split_output(&rig.pd(&["user", "test", "-o", "json"]));
     let results: Vec<Value> = serde_json::from_str(&stdout).unwrap();
     let sent: Vec<_> =
@@ -102,7 +102,7 @@ fn user_test_command_prints_outcome_for_each_contact_method() {
     let (stdout, _, exit) = split_output(&rig.pd(&["user", "test", "bob"]));
     assert!(exit == Some(1) && stdout.starts_with("failed      email bob@example.com"), "{stdout}");
     assert!(findings(&rig, "contact_methods_fail")[0].contains("user bob"));
-    // Each server allows five test messages, and one has already been sent.
+    // Each server allows five test messages for Bob before it throttles them. One has already been sent.
     let send_test =
         || rig.request("POST", &format!("/users/{bob}/test_messages"), Some(b"{}")).unwrap().status;
     let statuses: Vec<_> = (0..5 * rig.server_count()).map(|_| send_test()).collect();
@@ -111,7 +111,7 @@ fn user_test_command_prints_outcome_for_each_contact_method() {
 }
 
 #[test]
-fn blocked_provider_appears_in_status_and_opens_incident() {
+fn blocked_provider_is_reported_in_status_and_as_incident() {
     let email = smtp::Server::start();
     let ntfy = ntfy::Server::start();
     let rig = start(&email, &ntfy);

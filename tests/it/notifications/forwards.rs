@@ -1,4 +1,4 @@
-//! Event forwarding: formats, ordering, failures and loops.
+//! Tests event forwarding: formats, ordering, failures and loops.
 
 use pd_kit::mocks::http::{Reply, Server};
 use pd_kit::office::assert_contains_all;
@@ -43,7 +43,7 @@ fn incident_lifecycle_is_forwarded_to_pagerduty_and_opsgenie() {
 }
 
 #[test]
-fn forwarding_backlog_survives_crash_and_does_not_block_paging() {
+fn forwarding_backlog_survives_crash_without_blocking_paging() {
     let mut rig = start();
     let receiver = Server::start();
     receiver.reply_with(Reply::Hang);
@@ -114,7 +114,8 @@ fn rejected_event_is_reported_and_skipped() {
 fn forwarding_loop_terminates() {
     let rig = start();
     let other = start();
-    // Events are forwarded back through a different integration, so they create a new alert.
+    // The other server forwards events back through a different integration, so they create a new alert on the
+    // first server.
     forward(&rig, "pagerduty", &other.url(), &other.context().routing_key);
     forward(&other, "pagerduty", &rig.url(), &rig.add_integration(&["events"]));
     rig.trigger("a");

@@ -22,7 +22,7 @@ fn call(rig: &Rig, url: &str, form: &[(&str, &str)]) -> (u16, String) {
 }
 
 #[test]
-fn gateway_sends_page_once_and_accepts_replies_and_delivery_reports() {
+fn gateway_supports_pages_replies_and_delivery_reports() {
     let server = Server::start(Provider::Elks);
     let mut rig = Rig::prepare("");
     let elks = example("46elks");

@@ -1,4 +1,4 @@
-//! Notification channels, replies, and webhooks, against mock providers.
+//! Tests notification channels, replies and webhooks against mock providers.
 
 mod addresses;
 mod contact_method_edits;

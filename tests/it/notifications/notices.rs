@@ -1,5 +1,4 @@
-//! Messages that do not page anyone, tested with the real binary: team channel posts, status changes, and shift
-//! notices.
+//! Tests messages that do not page anyone: team channel posts, status changes, and shift notices.
 
 use std::time::Duration;
 
@@ -40,7 +39,8 @@ fn channel_post_tracks_incident_status_without_paging_anyone() {
             .contains("Posted to ops via Slack")
     );
 
-    // When PagerDuty clients update a policy, they drop any fields of its levels that they do not recognize.
+    // Simulate a PagerDuty client, which drops the escalation level fields that it does not recognize when it
+    // updates a policy.
     let mut policy = rig.list("/escalation_policies", "escalation_policies").remove(0);
     assert_eq!(policy["escalation_rules"][0]["targets"].as_array().unwrap().len(), 1);
     policy["escalation_rules"][0].as_object_mut().unwrap().remove("channels").unwrap();

@@ -1,4 +1,4 @@
-//! ntfy: what is published, and who can see topics and tokens.
+//! Tests what is published to ntfy, and who can see topics and tokens.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -40,13 +40,13 @@ fn page_is_published_only_once() {
         outcomes(&rig, 1) == [("success".to_owned(), "200 OK".to_owned())]
     });
 
-    // The message was published but the response was lost, so it is not retried.
+    // The next message is published but the response is lost, so the message is not retried.
     page_by(&rig, "bob", &format!("{}/bobs-phone", server.url()), None);
     server.fail_once(Failure::PublishedAndReset);
     assert_eq!(rig.trigger("second").status, 202);
     rig.wait_until("the outcome is known", LIMIT, || !outcomes(&rig, 2).is_empty());
     assert_eq!(outcomes(&rig, 2)[0].0, "unknown");
-    // The message was definitely not published, so it is retried.
+    // ntfy throttles the next message. It was definitely not published, so it is retried.
     page_by(&rig, "cid", "cids-phone", None);
     server.fail_once(Failure::TooManyRequests(Some(1)));
     assert_eq!(rig.trigger("third").status, 202);
@@ -94,8 +94,8 @@ fn action_button_gets_http_status_that_reflects_the_outcome() {
     assert_eq!(status(&rig, 1), "acknowledged");
     assert_status(&actions[0], 200);
 
-    // A button sent by an earlier release still works. Web pages get no CORS header, so other origins cannot read
-    // them.
+    // Buttons sent by an earlier release post to the web page's URL, and they still work. Web pages are served
+    // without a CORS header, so other origins cannot read the response.
     let mut earlier = actions[0].clone();
     earlier["url"] = server.published()[0]["click"].clone();
     let response = press(&rig, &earlier);

@@ -12,11 +12,11 @@ use pd_kit::rig::{Rig, event, poll};
 use serde_json::{Value, json};
 
 const LIMIT: Duration = Duration::from_secs(150);
-/// The polling interval. After each check, the server's clock is advanced by `CLOCK_STEP`, which shortens the
-/// delays between retries.
+/// How often a test checks its condition. After each check, the server's clock is advanced by `CLOCK_STEP` so that
+/// retries happen sooner.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 const CLOCK_STEP: Duration = Duration::from_secs(3);
-/// An outage duration that exceeds the retry period of any page.
+/// The length of a long outage. It exceeds the retry period of any page.
 const LONG_OUTAGE: Duration = Duration::from_mins(12);
 
 /// The provider failures to test, each paired with text that `pd status` must show as the cause. The text is empty
@@ -30,7 +30,7 @@ const FAILURES: [(Failure, &str); 5] = [
 ];
 
 #[test]
-fn outage_of_any_channel_causes_escalation_and_delivery_resumes_afterward() {
+fn every_channel_escalates_during_outage_and_recovers_afterward() {
     std::thread::scope(|scope| {
         for (failure, cause) in FAILURES {
             for (length, outage) in [("short", Duration::ZERO), ("long", LONG_OUTAGE)] {
@@ -91,8 +91,8 @@ fn run_case(failure: Failure, cause: &str, outage: Duration) {
         alone.iter().all(|name| case.has_paged(name))
     });
     case.wait_until("no incident is unreached", |case| case.unreached() == 0);
-    // A provider that reported messages as undelivered is still shown as failing, because accepting messages again
-    // does not prove that it delivers them.
+    // A provider that reported messages as undelivered is still shown as failing. The fact that it accepts new
+    // messages does not prove that it delivers them.
     let expects_ok = failure != Failure::ReportsUndelivered;
     case.wait_until("the status shows the recovery", |case| {
         let status = case.status();
@@ -111,7 +111,8 @@ struct Case {
     reports_failure: bool,
     /// The messages that have already been reported as undelivered.
     reported: BTreeSet<(Channel, String)>,
-    /// The level 1 user's ID, channel and address, keyed by the name that the user, service and alert share.
+    /// The ID, channel and address of each level 1 user, keyed by name. A user's service and alert have the same
+    /// name as the user.
     responders: BTreeMap<String, (String, Channel, String)>,
 }
 
@@ -123,8 +124,8 @@ impl Case {
         rig.configure(&config);
         rig.control_clock();
         rig.up();
-        // Make the last resort unreachable so that it cannot end the escalation, and disable the server's own
-        // service so that its incidents are not counted.
+        // Make the last resort unreachable so that it cannot end the escalation. Also disable the self-monitoring
+        // service, so that its incidents are not counted.
         let admin = rig.list("/users", "users")[0]["id"].as_str().unwrap().to_owned();
         for list in ["notification_rules", "contact_methods"] {
             for item in rig.list(&format!("/users/{admin}/{list}"), list) {
@@ -144,8 +145,8 @@ impl Case {
         }
     }
 
-    /// Opens the incidents. Returns two lists of names: the incidents with a second level, and the incidents
-    /// without one.
+    /// Opens the incidents and returns their names in two lists: those whose policy has a second level, and those
+    /// whose policy does not.
     fn open_incidents(&mut self, channels: &[Channel]) -> (Vec<String>, Vec<String>) {
         user(&self.rig, "backup", &[("webhook", &self.second_level.url(), 0)]);
         let level = |name: &str| json!({"delay": "2h", "targets": [{"user": format!("{name}@example.com")}]});
@@ -238,7 +239,7 @@ impl Case {
         self.rig.get("/status").json()["status"]["incidents"]["unreached"].as_u64().unwrap()
     }
 
-    /// Returns the output of `pd status`, ignoring the exit code because it depends on the server's health.
+    /// Returns the output of `pd status`. The exit code depends on the server's health, so it is ignored.
     fn status(&self) -> String {
         String::from_utf8_lossy(&self.rig.pd(&["status"]).stdout).into_owned()
     }

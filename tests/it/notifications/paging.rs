@@ -19,8 +19,8 @@ pub(super) fn page_by(rig: &Rig, kind: &str, name: &str, address: &str, secret: 
         "type": kind, "label": "phone", "address": address, "secret": secret,
     }});
     let path = format!("/users/{user}/contact_methods");
-    // Retry, because the channel becomes available only when the store upgrades to the new format, which happens
-    // shortly after the first start.
+    // Retry until the channel is available. It requires a newer store format, which is activated shortly after the
+    // first start.
     let body = method.to_string().into_bytes();
     rig.wait_until("the contact method is created", LIMIT, || {
         rig.request("POST", &path, Some(&body)).is_ok_and(|response| response.status == 201)

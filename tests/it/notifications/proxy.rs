@@ -1,5 +1,5 @@
-//! Outbound proxies set in the configuration or the environment. The mock proxy forwards nothing, and every URL is
-//! on loopback.
+//! Tests outbound proxies that are set in the configuration or the environment. The mock proxy forwards nothing,
+//! and all URLs are loopback addresses.
 
 use pd_kit::mocks::http::Server;
 use pd_kit::office::LIMIT;

@@ -1,4 +1,5 @@
-//! Pushover: a page keeps ringing until the user confirms it on their phone or responds through any other channel.
+//! Tests that a Pushover page keeps ringing until the user confirms it on their phone or responds through another
+//! channel.
 
 use pd_kit::mocks::pushover::{Failure, Server, TOKEN, key};
 use pd_kit::office::LIMIT;
@@ -83,7 +84,8 @@ fn acknowledging_or_resolving_elsewhere_cancels_ringing() {
     rig.up();
     rig.wait_until("it stops", LIMIT, || server.ringing() == 0);
 
-    // The outcome of this message is unknown, so there is no receipt for it.
+    // The response for the next message is lost, so pd has no receipt for it. Resolving the incident must still
+    // stop the ringing.
     page_by(&rig, KIND, "bob", &key("bob"), None);
     server.fail_once(Failure::QueuedAndReset);
     assert_eq!(rig.trigger("second").status, 202);

@@ -1,5 +1,5 @@
-//! Tests the reply link in email notifications, including its protection against link scanners and the buttons on
-//! its page.
+//! Tests the reply link in email notifications: how it is protected from link scanners, and the buttons on the page
+//! that it opens.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -25,7 +25,7 @@ fn browse(rig: &Rig, method: &str, path: &str, headers: &str, form: &str) -> (u1
     (response.split(' ').nth(1).unwrap().parse().unwrap(), response)
 }
 
-/// Returns the path of the first link in an email that starts with the given prefix.
+/// Finds the first link in an email whose path starts with `prefix`, and returns that path.
 fn link(rig: &Rig, email: &str, prefix: &str) -> String {
     let (_, rest) = email.split_once(&format!("{}{prefix}", rig.url())).unwrap();
     format!("{prefix}{}", rest.split_whitespace().next().unwrap())
@@ -40,7 +40,7 @@ fn escalation_state(rig: &Rig) -> (String, bool) {
 }
 
 #[test]
-fn email_link_lets_a_person_acknowledge_but_not_a_link_scanner() {
+fn email_link_can_be_used_by_person_but_not_by_link_scanner() {
     let mut fixture = Fixture::prepare("");
     fixture.rig.set_env("PD_LOG", "trace");
     fixture.rig.up();

@@ -1,4 +1,4 @@
-//! Slack: reply buttons, and messages that are updated to show the incident's status.
+//! Tests Slack's reply buttons, and how messages are updated to show the incident's status.
 
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ fn page_is_delivered_only_once() {
 }
 
 #[test]
-fn button_press_acknowledges_incident_and_updates_message() {
+fn button_press_updates_both_incident_and_message() {
     let server = Server::start();
     let mut rig = Rig::prepare("");
     let secrets = [("token_file", TOKEN), ("signing_secret_file", SIGNING_SECRET)];
@@ -100,7 +100,7 @@ fn button_press_acknowledges_incident_and_updates_message() {
 }
 
 #[test]
-fn buttons_acknowledge_and_resolve_in_socket_mode() {
+fn buttons_work_in_socket_mode() {
     let server = Server::start();
     let mut rig = Rig::prepare("");
     let secrets = [("token_file", TOKEN), ("app_token_file", APP_TOKEN)];

@@ -1,4 +1,4 @@
-//! Microsoft Teams: checks that a page is posted only once.
+//! Tests that a page is posted to Microsoft Teams only once.
 
 use pd_kit::mocks::teams::{CONFIG, Failure, Server};
 use pd_kit::office::LIMIT;
@@ -34,8 +34,8 @@ fn retired_workflow_url_triggers_warning() {
         "https://prod-05.westeurope.logic.azure.com/workflows/6f/triggers/manual/paths/invoke?sig=x";
     let current =
         "https://default1a.environment.api.powerplatform.com/workflows/6f/triggers/manual/paths/invoke?sig=x";
-    // Nothing is sent to these hosts, because no rule uses the contact method and methods added by an admin get no
-    // verification code.
+    // Nothing is sent to these hosts. No notification rule uses the contact method, and pd does not send a
+    // verification code when an admin adds the method.
     let rig = Rig::start();
     let warns = |arguments: &[&str]| {
         let output = rig.pd(arguments);

@@ -1,4 +1,4 @@
-//! Telegram: messages with buttons, who may press them, and how the messages are updated afterward.
+//! Tests Telegram messages with buttons: who may press the buttons, and how the messages are updated afterward.
 
 use std::time::Duration;
 

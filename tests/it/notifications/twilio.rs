@@ -1,4 +1,4 @@
-//! Twilio: who is contacted after a failure, and replies by SMS and keypad.
+//! Tests who is contacted after a Twilio delivery fails, and replies by SMS and keypad.
 
 mod polling;
 
@@ -83,7 +83,7 @@ fn phone(number: &str) -> impl FnMut(&Rig, &str) -> String {
 }
 
 #[test]
-fn sms_reply_targets_latest_page_and_auto_responders_are_throttled() {
+fn sms_reply_targets_latest_page_while_auto_responders_are_throttled() {
     let server = Server::start();
     let rig = start(&server, "callbacks = true");
     user(&rig, "ann", &[("sms", "+52 55 1234 5678", 0)]);
@@ -219,7 +219,8 @@ fn sms_is_retried_only_if_definitely_not_accepted() {
     rig.wait_until("it is sent", LIMIT, || {
         outcomes(&rig, 1).first().is_some_and(|outcome| outcome.0 == "success")
     });
-    // Twilio accepts this message but the response is lost, so the next level is paged instead of retrying.
+    // Twilio accepts this message but the response is lost. The message is not retried, and the next level is paged
+    // instead.
     server.fail_once(Failure::AcceptAndReset);
     assert_eq!(rig.trigger("second").status, 202);
     server.wait_for(BOB, 1, LIMIT);

@@ -25,7 +25,7 @@ fn subscribe(office: &Office, browser: &mut Browser) -> Subscription {
 }
 
 #[test]
-fn throttled_push_is_retried_and_expired_subscription_is_reported() {
+fn expired_subscription_is_reported_after_throttled_push_is_retried() {
     let office = office();
     let mut bob = signed_in(&office, "bob");
     let subscription = subscribe(&office, &mut bob);

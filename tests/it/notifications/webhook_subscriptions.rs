@@ -1,4 +1,4 @@
-//! Webhook subscriptions: incident events are signed, delivered in order, and retried until they arrive.
+//! Tests that webhook subscriptions sign incident events, deliver them in order, and retry them until they arrive.
 
 use std::time::Duration;
 
@@ -34,8 +34,8 @@ fn subscribed_events_are_signed_and_delivered_in_order() {
     let rig = start();
     let all = Server::start();
     let few = Server::start();
-    // Subscribe only to these event types, to exclude escalation events. The server has no terminal to print pages
-    // on, so the first level reaches no one and the incident escalates immediately.
+    // Leave escalation events out of the subscription. They would occur here because the server has no terminal to
+    // print pages on: the first level reaches no one, so the incident escalates immediately.
     let chosen = ["triggered", "acknowledged", "annotated", "resolved"]
         .map(|event_type| ["--event", event_type])
         .concat();

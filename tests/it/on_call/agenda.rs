@@ -1,5 +1,5 @@
-//! Tests of on-call agendas, of showing times in the viewer's time zone, and of creating overrides and invitations
-//! in the web app.
+//! Tests on-call agendas, showing times in the viewer's time zone, and creating overrides and invitations in the
+//! web app.
 
 use std::process::Command;
 
@@ -9,8 +9,8 @@ use serde_json::Value;
 
 const CALIFORNIA: &str = "America/Los_Angeles";
 
-/// Sets up a team on a Tuesday. Bob is on call this week, and Cleo, who lives in California, is on call next week.
-/// Both are also the backup at level 2.
+/// Sets up a team, with the clock set to a Tuesday. Bob is on call this week, and Cleo is on call next week. Cleo
+/// lives in California. Both are also backups at level 2.
 fn office() -> Office {
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     office.add_signed_in_user("bob", "--zone Europe/London");

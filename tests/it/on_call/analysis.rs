@@ -27,7 +27,7 @@ fn assert_contains(text: &[u8], words: &[&str]) {
     }
 }
 
-/// Adds a webhook contact method, and a rule for each urgency that notifies it after `minutes`.
+/// Adds a webhook contact method, with a notification rule for each urgency. The rules have a delay of `minutes`.
 fn add_webhook(rig: &Rig, hook: &http::Server, user: &str, minutes: u64) {
     let method =
         json!({"contact_method": {"type": "webhook_contact_method", "label": "hook", "address": hook.url()}});
@@ -49,8 +49,8 @@ fn check_simulate_and_explain_commands_describe_who_is_paged() {
     assert_contains(
         &report,
         &[
-            // On a slow machine, the service `pd` may already have an incident, so the list of services is not
-            // matched.
+            // Do not match the list of services, because on a slow machine the `pd` service may already have an
+            // incident.
             "problem: policy default (services: ",
             "): never reaches anyone",
             "the last resort",
@@ -63,7 +63,7 @@ fn check_simulate_and_explain_commands_describe_who_is_paged() {
     let bob = rig.rest("POST", "/users", Some(&user))["user"]["id"].as_str().unwrap().to_owned();
     assert_contains(&pd(&rig, &["check"], 0), &["ok: escalation policies always reach someone"]);
 
-    // A schedule in a time zone east of UTC, with a one-hour gap every day.
+    // Create a schedule in a time zone east of UTC, with a one-hour gap every day.
     let schedule = json!({"schedule": {"name": "Primary", "time_zone": "Asia/Tokyo", "schedule_layers": [
         {"name": "Days", "start": "2026-01-05T00:00:00Z", "rotation_virtual_start": "2026-01-05T00:00:00Z",
          "rotation_turn_length_seconds": 86_400, "users": [{"user": {"id": admin, "type": "user_reference"}}],
@@ -112,7 +112,7 @@ fn check_simulate_and_explain_commands_describe_who_is_paged() {
     assert!(strict.contains("failed: ") && !strict.contains("ok: "), "{strict}");
     pd(&rig, &["check", "--weeks", "27"], 2);
 
-    // Noon in Tokyo, when the admin is on call.
+    // Simulate an event at noon in Tokyo, when the admin is on call.
     let event = rig.home().join("event.json");
     let key = rig.context().routing_key.clone();
     let body = json!({"routing_key": key, "event_action": "trigger", "dedup_key": "disk",

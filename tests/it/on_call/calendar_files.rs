@@ -1,5 +1,5 @@
-//! Tests of importing holidays and time off from third-party calendar files, and of how the imported time off
-//! affects schedules.
+//! Tests importing holidays and time off from third-party calendar files, and how the imported time off affects
+//! schedules.
 
 use std::time::Duration;
 
@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use crate::support::command_line::{pd, run};
 
-/// Returns the number of next year. Tests put their absences in that year, because the server does not keep past
-/// absences.
+/// Returns the year after the current one. Tests put their absences in that year, because the server does not keep
+/// past absences.
 fn next_year() -> u16 {
     SystemClock::new().now().to_iso()[..4].parse::<u16>().unwrap() + 1
 }
@@ -58,7 +58,7 @@ const LEAVE: &str = "PRODID:-//example//leave//EN
     DTEND;TZID=\"Customized Time Zone\":YYYY0709T180000\nEND:VEVENT";
 
 #[test]
-fn import_reads_third_party_calendars_and_reports_skipped_events() {
+fn third_party_calendars_are_imported_with_skipped_events_reported() {
     let rig = Rig::start();
     create_user(&rig, "mia", "Europe/Berlin");
     create_user(&rig, "yui", "Asia/Tokyo");
@@ -92,7 +92,7 @@ fn import_reads_third_party_calendars_and_reports_skipped_events() {
         "an event with an explicit time zone should be the same for every user"
     );
 
-    // The same file in the encodings that Windows applications use.
+    // Import the same file in each of the encodings that Windows applications use.
     let text = std::fs::read_to_string(rig.home().join("holidays.ics")).unwrap().replace("Labour", "Läbour");
     let wide = |to_bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(to_bytes).collect::<Vec<u8>>();
     for (name, bytes) in [
@@ -110,7 +110,7 @@ fn import_reads_third_party_calendars_and_reports_skipped_events() {
     assert!(code != 0 && stderr.contains("this is a web page"), "{stderr}");
 }
 
-/// The layer has two users in different time zones, who share the same holiday.
+/// The layer's two users are in different time zones but have the same holiday.
 #[test]
 fn import_warns_when_everyone_in_a_layer_is_on_time_off() {
     let rig = Rig::start();
@@ -118,7 +118,7 @@ fn import_warns_when_everyone_in_a_layer_is_on_time_off() {
     let members: Vec<_> =
         users.iter().map(|id| json!({"user": {"id": id, "type": "user_reference"}})).collect();
     let day = SystemClock::new().now().plus(Duration::from_secs(10 * 86_400)).to_iso()[..10].to_owned();
-    // The handoff is at the end of the holiday, so the same user is on call for the whole time until then.
+    // Put the handoff at the end of the holiday, so that one user is on call throughout the holiday.
     let first = "2026-01-05T09:00:00Z";
     let handoff = format!("{day}T23:30:00Z");
     let schedule = json!({"schedule": {"name": "Primary", "time_zone": "UTC", "schedule_layers": [

@@ -1,4 +1,4 @@
-//! Time-off calendars that are imported from a URL or a file.
+//! Tests time-off calendars that are imported from a URL or a file.
 
 use std::time::Duration;
 
@@ -187,7 +187,7 @@ fn check_suggests_command_that_fixes_unfiltered_calendar() {
 }
 
 #[test]
-fn ambiguous_events_leave_everyone_on_call_and_are_reported() {
+fn ambiguous_events_are_reported_without_taking_anyone_off_call() {
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     let provider = Server::start();
     office.run("for name in bob cleo; do pd user create $name@example.org --zone UTC; done");
@@ -210,8 +210,8 @@ fn ambiguous_events_leave_everyone_on_call_and_are_reported() {
         &["with 1 event", "unmatched names: Annie (1 event); Yara (1 event)"],
     );
 
-    // Simulate an upgrade from 0.4.0: the calendar's event applies to all of its users at first, but after a
-    // refresh it matches none of them.
+    // Simulate an upgrade from 0.4.0. At first, the calendar has an event that applies to all of its users. After a
+    // refresh, its only event matches none of them.
     provider.reply_with(feed![("Company holiday", "16", "17")]);
     office.run(&import);
     assert_eq!(time_off(&office).len(), 2);

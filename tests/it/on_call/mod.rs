@@ -1,4 +1,4 @@
-//! Schedules, time off and escalation policies.
+//! Tests schedules, time off and escalation policies.
 
 mod agenda;
 mod analysis;

@@ -1,4 +1,5 @@
-//! A month-long scenario in which a team of eight in two time zones manages on-call entirely from the CLI.
+//! A month-long scenario in which a team manages on-call entirely from the CLI. The team has eight people in two
+//! time zones.
 
 use pd_kit::mocks::ntfy;
 use pd_kit::office::{LIMIT, Office, assert_contains_all, link};
@@ -8,7 +9,7 @@ const BERLIN: [&str; 4] = ["anke", "bob", "cleo", "dan"];
 const SINGAPORE: [&str; 4] = ["eva", "fen", "gus", "ida"];
 
 #[test]
-fn month_of_team_changes_keeps_check_passing_without_stray_emails() {
+fn month_of_team_changes_causes_no_check_failures_or_stray_emails() {
     // The scenario starts on a Monday.
     let office = Office::open_at(Some("2041-01-07T13:00:00Z"), "");
     let phones = ntfy::Server::start();

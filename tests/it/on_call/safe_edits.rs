@@ -1,4 +1,4 @@
-//! Edits to policies and shifts that could cause a missed page.
+//! Tests policy and shift edits that could cause a missed page.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Resource usage of an idle server, and of a server that holds ten thousand idle connections.
+//! Tests the resource usage of an idle server, and of a server that holds ten thousand idle connections.
 
 use std::io::{ErrorKind, Write as _};
 use std::net::TcpStream;
@@ -14,7 +14,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 const CONNECTIONS: u64 = 10_000;
 /// Maximum server memory per idle connection, in KiB.
 const KIB_PER_CONNECTION: u64 = 32;
-/// File descriptors reserved for the other tests.
+/// The number of file descriptors to leave free for other tests.
 const RESERVED_FDS: u64 = 2_000;
 
 /// Reads a value from `/proc/PID/status`, in KiB.
@@ -26,7 +26,7 @@ fn status_kib(pid: u32, name: &str) -> u64 {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
-fn idle_connections_use_little_memory_and_do_not_block_events() {
+fn idle_connections_use_little_memory_without_blocking_events() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
     let count = maximum.map_or(CONNECTIONS, |limit| CONNECTIONS.min(limit.saturating_sub(RESERVED_FDS)));
@@ -66,8 +66,8 @@ fn idle_connections_use_little_memory_and_do_not_block_events() {
 
 /// Reads every store file once, so that the kernel does not count the server's later reads as writes.
 ///
-/// The first read after a write causes two updates, which the kernel attributes to the reading process: the file's
-/// access time, and SQLite's read mark in the memory-mapped `-shm` file. Later reads cause neither update.
+/// The first read after a write updates the file's access time, and SQLite's read mark in the memory-mapped `-shm`
+/// file. The kernel counts both updates as writes by the reading process. Later reads cause neither update.
 fn read_stores(rig: &Rig) {
     for file in list_files(rig.data()) {
         let path = rig.data().join(file);
@@ -81,12 +81,12 @@ fn read_stores(rig: &Rig) {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
-fn idle_server_writes_nothing_and_rarely_wakes_up() {
+fn idle_server_uses_almost_no_resources() {
     let rig = Rig::start_alone("");
     assert_eq!(rig.trigger("one").status, 202);
     rig.wait_until_idle();
-    // No one can be reached in this setup, so the server would keep retrying the page unless the incident is
-    // acknowledged.
+    // Acknowledge the incident. No one can be reached in this setup, so the server would otherwise keep retrying
+    // the page.
     rig.ok(&["ack", "1"]);
     rig.wait_until_idle();
     std::thread::sleep(Duration::from_secs(5));

@@ -1,4 +1,5 @@
-//! The server keeps accepting events and sending pages while many connected clients send little or no data.
+//! Tests that the server keeps accepting events and sending pages while many connected clients send little or no
+//! data.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;

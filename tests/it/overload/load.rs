@@ -1,4 +1,4 @@
-//! Under overload, the server throttles clients with clear errors and maintains its goodput.
+//! Tests that an overloaded server throttles clients with clear errors and maintains its goodput.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -9,9 +9,9 @@ use pd_kit::rig::{Rig, event};
 use serde_json::json;
 
 const LOAD_DURATION: Duration = Duration::from_secs(3);
-/// Minimum goodput with many clients that never back off, as a percentage of the goodput with a few clients. The
-/// ratio is close to 100% on a quiet machine, but the threshold is lower because the test's clients compete with
-/// the server for CPU.
+/// The minimum goodput under overload, as a percentage of the goodput with only a few clients. The clients never
+/// back off. On a quiet machine the ratio is close to 100%, but the threshold is lower because the test's clients
+/// compete with the server for CPU.
 const MIN_GOODPUT_PERCENT: u64 = 35;
 
 /// Response counts by status code.
@@ -60,8 +60,9 @@ fn send_load(rig: &Rig, connections: u32, body: &Arc<str>) -> Arc<ResponseCounts
 }
 
 #[test]
-fn overloaded_server_throttles_clients_and_maintains_throughput() {
-    // The queue holds about 60 events of this size, and the second run uses four times that many clients.
+fn overloaded_server_maintains_throughput_by_throttling_clients() {
+    // The queue holds about 60 events of this size. The second run uses 256 clients, about four times the queue's
+    // capacity.
     let rig = Rig::start_alone("[limits]\nwaiting = \"1MiB\"\n");
     let mut event = event(&rig.context().routing_key, "trigger", "same");
     event["payload"]["custom_details"] = json!({"text": "z".repeat(16 << 10)});

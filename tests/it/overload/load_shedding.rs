@@ -1,4 +1,4 @@
-//! Load shedding with a slow store: reads are throttled before events are, and an event is not stored if its
+//! Tests load shedding with a slow store. Reads are throttled before events are, and an event is not stored if its
 //! request has timed out.
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,7 +9,7 @@ use pd_kit::rig::{Rig, event};
 use serde_json::json;
 
 const LONG: Duration = Duration::from_secs(180);
-/// Number of clients that send large events. Together they exceed the queue limit.
+/// The number of clients that send large events. Together, their events exceed the queue limit.
 const WRITERS: usize = 96;
 /// Number of clients that read from the slow store.
 const READERS: usize = 24;
@@ -82,7 +82,8 @@ fn reads_are_throttled_before_low_volume_alert_source() {
         let mut attempts = Vec::new();
         let seen = pd_kit::rig::poll(LONG, || {
             let throttled = count_throttled();
-            // A store operation takes several times as long as a client's pause between attempts.
+            // The low-volume source sends its event while the writers are still running. Each writer retries
+            // several times during a single store operation.
             let accepted = rig.post_event(&event(&quiet, "trigger", "quiet")).status == 202;
             attempts.push((throttled, accepted));
             throttled > 0 && accepted

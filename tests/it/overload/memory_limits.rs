@@ -1,5 +1,5 @@
-//! Input that could expand without bound is rejected early, so the server and the CLI keep working under a memory
-//! limit.
+//! Tests that the server and the CLI keep working under a memory limit, because they reject input that could expand
+//! without bound.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -50,7 +50,7 @@ fn runaway_jq_filter_or_template_fails_with_clear_error() {
         let code = output.status.code();
         let start = &text[..text.len().min(60)];
         assert_eq!(code, Some(if expected.is_empty() { 0 } else { 2 }), "{option} {start}: {stderr}");
-        // On a busy machine, the time limit is reached before the memory limit.
+        // On a busy machine, the time limit may be reached before the memory limit.
         let timed_out = stderr.contains("timed out after");
         assert!(timed_out || stderr.contains(expected), "{option} {start}: {stderr}");
     }

@@ -1,4 +1,4 @@
-//! Overload protection and resource limits.
+//! Tests overload protection and resource limits.
 
 mod idle;
 mod idle_clients;

@@ -1,5 +1,5 @@
-//! Every route quickly rejects oversized requests and amplification attempts, while staying under a memory limit
-//! and without interrupting paging.
+//! Tests that every route quickly rejects oversized requests and amplification attempts. Meanwhile, the server must
+//! stay under a memory limit and keep paging.
 
 use pd_api::table;
 use pd_app::{page_table, public_table};

@@ -1,4 +1,4 @@
-//! Reports about on-call load and about the delivery SLO.
+//! Tests the on-call workload reports and the delivery SLO report.
 
 mod slo;
 mod workload;

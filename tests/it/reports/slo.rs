@@ -1,4 +1,4 @@
-//! The SLO report (`pd report promise`) after each kind of failure.
+//! Tests what the SLO report (`pd report promise`) shows after each kind of failure.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Workload reports, page ratings, and trying out event rules with `pd rule try` and shadow mode.
+//! Tests workload reports, page ratings, and trying out event rules with `pd rule try` and shadow mode.
 
 use pd_kit::mocks::http::Server;
 use pd_kit::office::assert_contains_all;
@@ -48,8 +48,8 @@ fn monthly_report_splits_on_call_hours_by_day_type() {
 #[test]
 fn recurrence_limit_is_shared_across_holiday_files() {
     let rig = start();
-    // Expanding this file's daily recurrence rule, which starts in the year 1, uses a third of the request's
-    // budget.
+    // This file's daily recurrence rule starts in the year 1. Expanding it uses a third of the recurrence limit for
+    // one request.
     let file = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART;VALUE=DATE:00010101\nRRULE:FREQ=DAILY;COUNT=999999\nEND:VEVENT\nEND:VCALENDAR";
     let report = |files: usize| {
         let body = json!({"holidays": vec![file; files]}).to_string();

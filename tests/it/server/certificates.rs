@@ -1,4 +1,4 @@
-//! TLS certificate expiration.
+//! Tests what happens when a TLS certificate expires.
 
 use pd_kit::office::assert_contains_all;
 use pd_kit::production::{own_incident, write_certificate};
@@ -9,7 +9,7 @@ use rustix::process::Signal;
 use crate::support::shell::run;
 
 #[test]
-fn expired_certificate_opens_incident_until_replaced() {
+fn incident_stays_open_until_expired_certificate_is_replaced() {
     let mut rig = Rig::prepare(&format!(
         "[tls]\ncert = 'cert.pem'\nkey = 'key.pem'\nlisten = '{SECOND_LOOPBACK}:0'\n[watch]\nresolve_after = '3s'"
     ));

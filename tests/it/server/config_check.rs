@@ -1,11 +1,11 @@
-//! `pd config check`.
+//! Tests `pd config check`.
 
 use insta::assert_snapshot;
 
 use crate::cli::machine::Machine;
 
 #[tokio::test]
-async fn config_check_accepts_valid_file_and_locates_errors_in_invalid_one() {
+async fn config_check_reports_success_or_error_location() {
     let machine = Machine::new();
     let file = machine.path().join("pd.toml");
     std::fs::write(&file, "listen = \"0.0.0.0:80\"\n").unwrap();

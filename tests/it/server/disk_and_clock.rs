@@ -1,4 +1,4 @@
-//! Self-monitoring of disk space and clock skew, and monitoring of one server by another.
+//! Tests how a server monitors its own disk space and clock skew, and how one server monitors another.
 
 use std::time::Duration;
 

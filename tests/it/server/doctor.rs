@@ -39,7 +39,7 @@ fn doctor_passes_on_healthy_server_without_leaking_secrets() {
 }
 
 #[test]
-fn doctor_detects_problems_and_suggests_fixes() {
+fn doctor_suggests_fixes_for_detected_problems() {
     let mut rig = Rig::start();
     std::fs::set_permissions(
         rig.home().join("config/pd/config.toml"),

@@ -96,7 +96,7 @@ fn slow_store_and_duplicate_input_drills_pass() {
 }
 
 #[test]
-fn node_drill_passes_and_crashed_drill_is_marked_interrupted() {
+fn drill_verdict_reflects_how_the_drill_ended() {
     let mut rig = Rig::start_alone("");
     let rejected = rig.pd(&["drill", "run", "node", "--for", "31s"]);
     let stderr = String::from_utf8_lossy(&rejected.stderr).into_owned();
@@ -115,7 +115,7 @@ fn node_drill_passes_and_crashed_drill_is_marked_interrupted() {
         max_wait(&node, "during") >= 2.0,
         "the first event should have waited until the fault ended: {node:#}"
     );
-    // The announcement is in the incident's timeline before the drill begins.
+    // The incident's timeline records each step of the drill, starting with the announcement.
     let number = node["incident_number"].as_u64().unwrap().to_string();
     let log = rig.ok(&["log", &number]);
     for expected in ["drill node on", "announced", "fault injected: ", "ended as planned", "passed"] {

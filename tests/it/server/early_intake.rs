@@ -1,4 +1,4 @@
-//! A server that uses SQLite accepts events during startup, as soon as it has loaded the routing keys.
+//! Tests that a server using SQLite accepts events during startup, as soon as it has loaded the routing keys.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,8 +36,8 @@ fn events_are_accepted_during_startup_while_other_requests_wait() {
     std::thread::scope(|scope| {
         let unknown_key = scope.spawn(|| post(&address, &"0".repeat(32), "wrong"));
         let health = scope.spawn(|| Connection::open(&address).unwrap().request("GET", "/health", "", None));
-        // An event with an unknown key normally waits a limited time for newer state, and is then accepted. Sleep
-        // for longer than that limit, to check that the event keeps waiting during startup.
+        // Normally, an event with an unknown key waits a limited time for the state to catch up, and is then
+        // accepted. During startup, it must keep waiting. Sleep past the normal limit to check this.
         std::thread::sleep(Duration::from_millis(2_500));
         assert!(!unknown_key.is_finished() && !health.is_finished());
         std::fs::write(&pipe, "").unwrap();
@@ -47,8 +47,8 @@ fn events_are_accepted_during_startup_while_other_requests_wait() {
     rig.wait_until("the event is an incident", LIMIT, || rig.list("/incidents", "incidents").len() == 1);
 }
 
-/// Checks that a keys-only load of a stopped server's store finds the same routing keys as a load of the full
-/// state. Returns whether the store has a snapshot.
+/// Loads a stopped server's store twice, once in full and once for the routing keys only, and checks that both
+/// loads find the same keys. Returns whether the store has a snapshot.
 fn compare_keys(rig: &Rig) -> bool {
     let store = SqliteStore::open(rig.data().join("pd.db"), Options::default(), Arc::new(SystemClock::new()));
     let store = store.unwrap();

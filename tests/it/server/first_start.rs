@@ -132,7 +132,7 @@ fn doctor_lists_missing_safeguards() {
     assert!(!report.contains("the server clock is not checked"), "{report}");
 }
 
-/// Returns the answers to the ten `pd setup` questions about a team.
+/// Returns answers to the ten questions that `pd setup` asks about a team.
 fn team_answers(person: &str, contact: &str) -> String {
     format!("ops\nEurope/Berlin\n{person}\n{contact}\nkim@example.org\n\n\n\nshop\nwebhook\n")
 }

@@ -51,8 +51,8 @@ fn sigterm_drains_in_flight_requests() {
 fn server_exits_immediately_on_second_signal() {
     let mut rig = Rig::start_alone("");
     let (_raw, _) = send_partial(&rig, "never");
-    // Connections are accepted in order, so once this event is accepted, the server has also accepted the partial
-    // request and must wait for it during shutdown.
+    // The server accepts connections in order. Once it responds to this event, it must also have accepted the
+    // partial request, so shutdown will wait for that request.
     assert_eq!(rig.trigger("first").status, 202);
     rig.signal(Signal::TERM);
     rig.wait_until("the server starts draining", SOON, || {
@@ -146,7 +146,7 @@ fn starting_second_server_does_not_change_current_cli_context() {
         String::from_utf8(output.stdout).unwrap()
     };
     assert_eq!(current(), "local\n");
-    // If a context is current by default because no other context exists, it also stays current when another is
+    // When there is only one context, it is implicitly the current one. It stays current after a second context is
     // added.
     assert!(rig.command().args(["context", "remove", "local-2"]).status().unwrap().success());
     let file = rig.home().join("config/pd/config.toml");

@@ -1,4 +1,4 @@
-//! Running a server: startup, shutdown, TLS, supervision and self-monitoring.
+//! Tests server startup, shutdown, TLS, supervision and self-monitoring.
 
 mod certificates;
 mod config_check;

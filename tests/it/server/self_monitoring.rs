@@ -59,7 +59,7 @@ impl Fixture {
         jobs.as_array().unwrap().iter().find(|job| job["name"] == name).cloned().unwrap_or_default()
     }
 
-    /// Gives the first user an email address, with a rule that notifies it immediately.
+    /// Gives the first user an email address and a notification rule that emails them immediately.
     fn add_email(&self) {
         let user = text(&self.rig.list("/users", "users")[0]["id"]);
         let method = json!({"contact_method": {
@@ -168,7 +168,7 @@ fn slow_webhook_opens_incident_even_if_pd_service_was_deleted() {
 }
 
 #[test]
-fn status_hint_prefers_unreached_user_incident_over_self_monitoring_incident() {
+fn status_hint_names_user_incident_instead_of_self_monitoring_incident() {
     let mut fixture = Fixture::prepare(|_| String::new());
     fixture.rig.up();
     server::page_by_webhook(&fixture.rig, &fixture.hook.url());
@@ -183,7 +183,7 @@ fn status_hint_prefers_unreached_user_incident_over_self_monitoring_incident() {
 }
 
 #[test]
-fn status_warns_that_nobody_was_notified_until_webhook_recovers() {
+fn status_warns_about_undelivered_page_until_webhook_recovers() {
     let mut fixture = Fixture::prepare(|_| String::new());
     fixture.rig.up();
     server::page_by_webhook(&fixture.rig, &fixture.hook.url());
@@ -218,7 +218,7 @@ fn status_warns_that_nobody_was_notified_until_webhook_recovers() {
 }
 
 #[test]
-fn incident_for_failing_webhook_opens_and_resolves_on_recovery() {
+fn self_monitoring_incident_stays_open_until_failing_webhook_recovers() {
     let mut fixture = Fixture::prepare(|_| String::new());
     fixture.rig.up();
     server::page_by_webhook(&fixture.rig, &fixture.hook.url());
@@ -247,7 +247,7 @@ fn incident_for_failing_webhook_opens_and_resolves_on_recovery() {
 }
 
 #[test]
-fn incident_for_unresponsive_provider_opens_and_resolves_on_recovery() {
+fn self_monitoring_incident_stays_open_until_unresponsive_provider_recovers() {
     let mut fixture = Fixture::prepare(|_| "provider_failures = 3\n".to_owned());
     fixture.rig.up();
     fixture.add_email();

@@ -125,7 +125,8 @@ fn oversized_event_is_truncated_and_still_opens_incident() {
     });
     assert!((4 << 20..EVENT_BYTES_READ).contains(&long.to_string().len()));
     assert_eq!(enqueue(&rig, long.to_string().as_bytes()).status, 202);
-    // Send details that are a list instead of a string, and encode the event in UTF-16 as some hosts do.
+    // In the second event, the details are a list instead of a string. The event is also encoded as UTF-16, which
+    // some hosts use.
     let lines: Vec<String> = (0..100_000).map(|n| format!("line {n}")).collect();
     let many = changed_event(&rig, |e| {
         e["payload"]["custom_details"] = json!(lines);
@@ -231,7 +232,8 @@ fn malformed_http_does_not_affect_other_requests() {
     let order: Vec<_> =
         received.match_indices("HTTP/1.1 ").map(|(at, _)| &received[at + 9..at + 12]).collect();
     assert_eq!(order, ["202", "200", "400"], "{received}");
-    // Send a request head that is too large, first because of one long line and then because of too many headers.
+    // Send two oversized request heads. The first has a very long request line, and the second has too many
+    // headers.
     for head in [format!("GET /{} HTTP/1.1\r\n\r\n", "a".repeat(200_000)), many_headers()] {
         let mut raw = RawConnection::open(address);
         let _ = raw.try_send(head);
@@ -243,7 +245,7 @@ fn malformed_http_does_not_affect_other_requests() {
     let mut raw = RawConnection::open(address);
     raw.send("POST /v2/enqueue HTTP/1.1\r\nhost: pd\r\ncontent-length: 3\r\ncontent-length: 4\r\n\r\nabcd");
     assert_eq!(status(&raw.read_all()), Some(400));
-    // A TLS handshake on a plaintext port.
+    // Start a TLS handshake on the plaintext port.
     let mut raw = RawConnection::open(address);
     raw.send([0x16, 0x03, 0x01, 0x02, 0x00, 0x01]);
     raw.close_write();

@@ -108,7 +108,7 @@ fn smtp_auth_accepts_any_credentials_but_does_not_allow_relaying() {
 }
 
 #[test]
-fn smtp_session_that_sends_no_email_is_reported() {
+fn smtp_session_ending_without_an_email_is_reported() {
     let rig = Rig::start_with(CONFIG);
     rig.add_integration(&["email", "--address", DB]);
     let (mut client, _) = Client::connect(&rig);
@@ -211,7 +211,7 @@ fn starttls_discards_buffered_plaintext_commands() {
 }
 
 #[test]
-fn email_reply_acts_as_the_paged_user() {
+fn email_reply_is_attributed_to_the_paged_user() {
     let relay = Server::start();
     let rig = Rig::start_with(&format!("{}\nreply_to = 'reply@pd.example.org'\n{CONFIG}", relay.config()));
     add_team(&rig);

@@ -1,4 +1,4 @@
-//! Text with unusual encodings, spellings and lengths in events, command output, files and heartbeat pings.
+//! Tests unusual text encodings, spellings and lengths in events, command output, files and heartbeat pings.
 
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 const SOON: Duration = Duration::from_secs(30);
 
-/// Encodes text as Latin-1, which is the same as windows-1252 for the letters that these tests use.
+/// Encodes text as Latin-1. For the letters that these tests use, the result is also valid windows-1252.
 fn to_latin1(text: &str) -> Vec<u8> {
     text.chars().map(|c| u8::try_from(u32::from(c)).unwrap()).collect()
 }
@@ -78,7 +78,7 @@ fn events_in_common_text_encodings_are_decoded() {
             format!("the body was decoded as {assumed}; 'severity' \"Critical\" was treated as critical");
         assert!(log.replace('\n', " ").contains(&expected), "{key}: {log}");
     }
-    // A well-formed event gets no remarks in its timeline.
+    // The timeline of a well-formed event has no warnings about its format.
     assert_eq!(rig.trigger("plain").status, 202);
     incident(&rig, "plain");
     assert!(!rig.ok(&["log", "plain"]).contains("should be"));
@@ -154,7 +154,7 @@ fn any_piped_output_triggers_an_incident() {
 }
 
 #[test]
-fn windows_encoded_files_are_decoded_or_rejected_with_hint() {
+fn files_in_windows_encodings_are_decoded_or_rejected_with_hint() {
     let rig = Rig::start();
     let file = |name: &str, bytes: &[u8]| {
         std::fs::write(rig.home().join(name), bytes).unwrap();

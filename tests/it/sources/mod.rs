@@ -28,8 +28,8 @@ fn post(rig: &Rig, path: &str, headers: &str, body: &str) -> Response {
         .unwrap()
 }
 
-/// Waits until the incidents match `expected`, which lists them as `STATUS TITLE`, oldest first. Self-monitoring
-/// incidents are ignored.
+/// Waits until the incidents match `expected`, ignoring self-monitoring incidents. Each entry has the form
+/// `STATUS TITLE`, and the oldest incident comes first.
 #[track_caller]
 fn expect_incidents(rig: &Rig, expected: &[&str]) {
     let mut seen: Vec<String> = Vec::new();
@@ -46,7 +46,7 @@ fn expect_incidents(rig: &Rig, expected: &[&str]) {
     assert_eq!(seen, expected, "{}", rig.ok(&["integration", "watch", "--once"]));
 }
 
-/// Waits until a command prints all these texts, and returns its output.
+/// Waits until the output of `command` contains every string in `texts`, and returns that output.
 #[track_caller]
 fn expect_output(rig: &Rig, command: &str, texts: &[&str]) -> String {
     let mut stdout = String::new();

@@ -1,4 +1,4 @@
-//! Opsgenie's Alert and Heartbeat API.
+//! Tests of the Opsgenie-compatible Alert and Heartbeat APIs.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Out-of-order, duplicate and very large webhooks, and looking up events that had no effect.
+//! Tests how out-of-order, duplicate and very large webhooks are handled, and how to find out why an event had no
+//! effect.
 
 use pd_kit::rig::{Rig, event};
 use serde_json::{Value, json};
@@ -7,7 +8,7 @@ use super::webhooks::{body, send};
 use super::{expect_incidents, expect_output};
 
 #[test]
-fn out_of_order_events_are_ignored_with_reason_that_survives_restart() {
+fn reason_for_ignoring_out_of_order_event_survives_restart() {
     let mut rig = Rig::start();
     let [prometheus, github] = ["alertmanager", "github"].map(|kind| rig.add_integration(&[kind]));
     let alert = |name: &str, status: &str, hour: u8| {

@@ -54,7 +54,7 @@ fn event_rules_can_be_tested_applied_and_replaced() {
     assert_eq!(held[0]["title"], "db-1 is broken");
     let rules = parse_json(&rig.ok(&["rule", "list", "-o", "json"]));
     assert_eq!(rules[0]["counts"]["dropped"], 1);
-    // `set` accepts the output of `list`.
+    // `pd rule set` accepts the output of `pd rule list`.
     let file = rig.home().join("rules.json");
     std::fs::write(&file, rules.to_string()).unwrap();
     rig.ok(&["rule", "set", file.to_str().unwrap()]);
@@ -160,8 +160,8 @@ fn exec_wraps_a_job_and_pings_its_heartbeat() {
     let spooled = rig.ok(&["spool", "list", "-o", "json"]);
     assert!(spooled.contains("ping exit"), "{spooled}");
     rig.up();
-    // The server has a different port after the restart, and spooled events are only sent to their original URL, so
-    // rewrite the URL in the spool.
+    // Spooled events are only sent to their original URL, but the server has restarted on a different port. Rewrite
+    // the URL in the spool to match.
     let spool = format!(
         "grep -rl '{old_url}' {home} | xargs sed -i 's#{old_url}#{new}#g'",
         home = rig.home().display(),

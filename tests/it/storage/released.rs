@@ -63,7 +63,7 @@ const REWORDED: [(&str, &str); 22] = [
 ];
 
 /// Returns whether both values are strings and the new string contains every number and capitalized word of the old
-/// string. The old string's first word does not count as capitalized.
+/// one. The first word of the old string is exempt unless it contains a digit.
 fn keeps_names_and_numbers(old: &Value, new: &Value) -> bool {
     let (Some(old), Some(new)) = (old.as_str(), new.as_str()) else { return false };
     let is_separator = |c: char| !c.is_alphanumeric();
@@ -76,7 +76,7 @@ fn keeps_names_and_numbers(old: &Value, new: &Value) -> bool {
 }
 
 /// Returns whether a difference results from one of two bug fixes since the latest release. That release omitted
-/// some abilities, and it reported some log entries as notes although they were not.
+/// some abilities, and it wrongly reported some log entries as notes.
 fn is_corrected(object: &serde_json::Map<String, Value>, key: &str, new: &Value) -> bool {
     match (key, &object[key]) {
         ("abilities", Value::Array(old)) => {
@@ -100,8 +100,8 @@ fn is_corrected_explanation(response: &Value, old: &Value, new: &Value) -> bool 
 const CONFIG: &str = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n\
                       [retention]\nincidents = \"3000d\"\narchive = \"3600d\"\njournal = \"3000d\"\n";
 
-/// An object's sub-routes. Each route is paired with the response key of a list whose items are also fetched, or
-/// with an empty string if there is no such list.
+/// An object's sub-routes, as `(route, key)` pairs. If `key` is not empty, it names a list in the response whose
+/// items are also fetched.
 type Routes = &'static [(&'static str, &'static str)];
 
 /// The list endpoints, each with the response key of its items and the sub-routes to fetch for each item.
@@ -193,7 +193,8 @@ struct Release {
     commit: &'static str,
     /// The release's storage format.
     format: u16,
-    /// The date on which the data was generated, and the end date of the override that can be undone.
+    /// The date on which the data was generated, followed by the end date of the override that the undo test
+    /// reverts.
     days: [&'static str; 2],
 }
 
@@ -228,8 +229,9 @@ fn installation(release: &Release) -> Rig {
     rig
 }
 
-/// Starts the current server on the release's data. Because no other process uses the store, the server backs up
-/// the files and then upgrades to the newest format. Data that is already in that format needs neither step.
+/// Starts the current server on the release's data. No other process uses the store, so the server backs up the
+/// files and upgrades them to the newest format right away. It skips both steps if the data is already in that
+/// format.
 fn upgrade(rig: &mut Rig, release: &Release) {
     // Simulate an earlier start that was killed during its backup.
     let partial = rig.data().join(".backup-format-partial");
@@ -341,7 +343,7 @@ fn route(path: &str) -> String {
     parts.map(|part| if is_id(part) { "*" } else { part }).collect::<Vec<_>>().join("/")
 }
 
-/// Records the responses of the release's own binary. Use this only on freshly generated data.
+/// Runs the latest release's own binary and records its responses. Use this only on freshly generated data.
 fn record_responses(program: &str) {
     let release = RELEASES.last().unwrap();
     let mut rig = installation(release);
@@ -362,8 +364,8 @@ fn recorded_responses(release: &Release) -> BTreeMap<String, Value> {
     serde_json::from_slice(&zstd::decode_all(&*packed).unwrap()).unwrap()
 }
 
-/// Compares every response with the recorded one. Fails on any difference that is not in [`INTENDED_CHANGES`], and
-/// on any listed change that does not occur. The wording of the fields in [`REWORDED`] may also differ.
+/// Compares every response with the recorded one. Fails if a difference is not listed in [`INTENDED_CHANGES`], or
+/// if a listed change does not occur. Differences in the wording of the [`REWORDED`] fields are allowed.
 fn check_responses(rig: &Rig, release: &Release) {
     let intended: Vec<_> = INTENDED_CHANGES.iter().filter(|(since, ..)| release.format < *since).collect();
     let mut mismatches = Vec::new();

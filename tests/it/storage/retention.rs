@@ -1,4 +1,4 @@
-//! End-to-end tests that data survives journal truncation and incident archiving.
+//! End-to-end tests that check that data survives journal truncation and incident archiving.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,9 +13,9 @@ use pd_kit::rig::{Rig, event};
 /// The shortest allowed retention periods, which keep the tests fast.
 const SHORT_RETENTION: &str = "[retention]\nincidents = \"1s\"\njournal = \"1s\"\n";
 const TIMEOUT: Duration = Duration::from_secs(180);
-/// Number of slots that are truncated together.
+/// Number of slots in a segment. Journals are truncated one segment at a time.
 const SEGMENT: u64 = 256;
-/// Number of filler events, which is enough to fill more than two segments of an intake journal.
+/// Number of filler events to send. They fill more than two segments of an intake journal.
 const FILLER: usize = 2 * SEGMENT as usize + 20;
 /// Number of distinct dedup keys among the filler events. The first and latest event are kept for each key.
 const KEYS: usize = 20;
@@ -46,8 +46,8 @@ impl EventClient {
     }
 }
 
-/// Returns event details with incompressible text of three- and four-byte characters, plus characters that JSON
-/// must escape.
+/// Returns event details that are hard to compress. They consist of random three- and four-byte characters, plus
+/// some characters that JSON must escape.
 fn details(rng: &mut Rng, name: &str) -> Value {
     let dump: String = (0..DETAILS_CHARS)
         .map(|at| {
@@ -251,7 +251,7 @@ fn restart_resumes_from_snapshot() {
     };
     assert_eq!(stable_fields(&all_incidents(&rig)), stable_fields(&before));
     assert_eq!(incident(&rig, "filler-1")["status"], "acknowledged");
-    // The dedup keys of old incidents are still known, and numbering continues.
+    // The server still knows the dedup keys of old incidents, and incident numbers continue where they left off.
     let mut client = EventClient::new(&rig);
     client.trigger("filler-0", None);
     client.trigger("new", None);

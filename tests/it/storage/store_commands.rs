@@ -1,4 +1,4 @@
-//! `pd store` and `pd serve`, run the way an operator would run them.
+//! Runs `pd store` and `pd serve` the way an operator would.
 
 use std::os::unix::fs::FileExt as _;
 
@@ -8,7 +8,7 @@ use pd_kit::conformance::moves::{
 use pd_kit::rig::Rig;
 
 #[test]
-fn server_can_run_on_checked_copy_of_sqlite_store() {
+fn server_runs_on_verified_copy_of_sqlite_store() {
     let mut rig = Rig::start();
     assert_eq!(open_incident(&rig, "first"), 1);
     let data = rig.data().to_str().unwrap().to_owned();

@@ -2,8 +2,8 @@
 
 use pd_kit::rig::Rig;
 
-/// Runs `pd` with the arguments in `line`, where single quotes group words into one argument. Returns stdout,
-/// stderr and the exit code.
+/// Runs `pd` with the arguments in `line`, and returns its stdout, stderr and exit code. Single quotes group
+/// several words into one argument.
 pub(crate) fn run(rig: &Rig, line: &str) -> (String, String, i32) {
     let words: Vec<String> = line
         .split('\'')

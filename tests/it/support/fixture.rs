@@ -1,5 +1,5 @@
-//! The end-to-end fixture: a server, a mock SMTP server, a webhook receiver, and helpers to create users who are
-//! paged through them.
+//! The end-to-end fixture. It consists of a server, a mock SMTP server and a webhook receiver, and has helpers to
+//! create users who are paged by email or webhook.
 
 use std::time::Duration;
 
@@ -61,7 +61,7 @@ impl Fixture {
         let user = json!({"user": {"type": "user", "name": name, "email": format!("{name}@example.com")}});
         let created = self.rig.rest("POST", "/users", Some(&user));
         let user = created["user"]["id"].as_str().unwrap().to_owned();
-        // Remove the default contact methods and rules of a new user.
+        // Remove the contact methods and notification rules that a new user gets by default.
         for (list, key) in
             [("notification_rules", "notification_rules"), ("contact_methods", "contact_methods")]
         {

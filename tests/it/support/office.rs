@@ -1,4 +1,4 @@
-//! An office with a team, a schedule, an escalation policy and a service.
+//! Sets up an `Office` fixture with a team, a schedule, an escalation policy and a service.
 
 use pd_kit::office::Office;
 

@@ -32,8 +32,8 @@ impl RawConnection {
         self.0.shutdown(Shutdown::Write).unwrap();
     }
 
-    /// Reads until the server closes or resets the connection. A reset occurs if the server closes it with unread
-    /// input.
+    /// Reads until the server closes or resets the connection. The connection is reset if the server closes it
+    /// before reading all of the input.
     pub(crate) fn read_all(&mut self) -> String {
         let mut received = Vec::new();
         let mut buffer = [0; 4096];

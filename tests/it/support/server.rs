@@ -1,4 +1,4 @@
-//! Starts a server that may notify receivers on loopback, and waits for its incidents.
+//! Helpers to start a server that is allowed to notify loopback addresses, and to wait for its incidents.
 
 use pd_kit::rig::Rig;
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! What a webhook receiver computes to verify a request.
+//! Computes webhook signatures the way a receiver would to verify a request.
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::Sha256;

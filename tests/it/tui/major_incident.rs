@@ -108,7 +108,7 @@ fn wait_for_count(office: &Office, name: &str, expected: u64) {
     office.rig.wait_until(&format!("{expected} incidents are {name}"), LIMIT, counted);
 }
 
-/// Starts the terminal UI as this user, sharing the server's clock.
+/// Starts the terminal UI as the user `name`. The UI uses the same clock as the server.
 fn terminal(office: &Office, name: &str) -> Screen {
     let pd = office.rig.command();
     let mut shell = Command::new("sh");
@@ -191,7 +191,8 @@ fn gather_responders(office: &Office, bob: &Screen) {
     bob.wait_for_text("joined: dan, eve");
 }
 
-/// Posts status updates, which reach Sue even though she subscribed only to the merged incident's service.
+/// Posts status updates. They reach Sue even though she subscribed only to the service of the incident that was
+/// merged into the P1.
 fn post_updates(office: &Office, bob: &Screen) {
     for message in ["We suspect the 2.4.1 deploy", "The rollback has started"] {
         bob.type_keys("u");

@@ -1,4 +1,4 @@
-//! Tests of the terminal UI, which run the real binary on a pseudo-terminal against a real server.
+//! Tests of the terminal UI. They run the real binary in a pseudo-terminal, connected to a real server.
 
 mod doc_screens;
 mod major_incident;

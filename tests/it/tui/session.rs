@@ -70,7 +70,7 @@ fn user_can_filter_acknowledge_undo_and_reconnect_in_one_session() {
 }
 
 #[test]
-fn pd_without_arguments_opens_tui_that_writes_notes_in_editor() {
+fn user_can_write_note_in_external_editor() {
     let rig = server_with_incidents(&["alpha-1"]);
     let editor = ("EDITOR", "sed -i.bak '1s/^/restarted the replica/'");
     let mut screen = Screen::run_pd(&rig, 80, 24, &[], &[editor, ("TMPDIR", "."), ("BROWSER", "echo >seen")]);

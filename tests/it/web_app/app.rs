@@ -49,7 +49,7 @@ fn unreached_incident_banner_appears_on_every_screen() {
 }
 
 #[test]
-fn each_screen_fits_in_one_round_trip_and_has_security_headers() {
+fn each_screen_loads_in_one_round_trip_with_security_headers() {
     let office = office();
     office.run(
         "for n in $(seq 60); do pd trigger \"host $RANDOM: check $(echo $n | md5sum)\" --service shop; done",

@@ -1,5 +1,4 @@
-//! How the app, the wallboard and the signed-link pages display incidents, and the confirmations that they show
-//! after an action.
+//! Tests how the app, the wallboard and the pages behind signed links display incidents and confirm actions.
 
 use std::time::Duration;
 
@@ -97,7 +96,7 @@ fn incident_list_supports_priority_filter_and_select_all() {
 }
 
 #[test]
-fn my_incidents_include_those_user_joined_leads_or_took_over() {
+fn my_incidents_list_includes_incidents_that_user_joined_leads_or_inherited() {
     let office = office();
     office.trigger("shop", "disk full");
     office.run(
@@ -126,7 +125,7 @@ fn my_incidents_include_those_user_joined_leads_or_took_over() {
 }
 
 #[test]
-fn unacknowledged_manual_page_repeats_then_notifies_requester() {
+fn requester_is_notified_if_repeated_manual_page_stays_unacknowledged() {
     let office = office();
     let mut carol = signed_in(&office, "carol");
     let form = carol.open(&office.url("/app/page"));
@@ -138,7 +137,7 @@ fn unacknowledged_manual_page_repeats_then_notifies_requester() {
     for _ in 0..3 {
         assert_contains_all(&office.wait_for_email("dan", "the door is stuck"), &["is paging you"]);
         office.wait(Duration::from_mins(5));
-        // Timers fire with the next input.
+        // Send an input so that the server notices that its timers are due.
         office.run("pd note 1 waiting");
     }
     office.wait_for_email("bob", "the door is stuck");
@@ -263,7 +262,7 @@ fn every_incident_view_starts_with_sanitized_briefing() {
 }
 
 #[test]
-fn one_tap_acknowledge_requires_recipients_session() {
+fn one_tap_acknowledgment_works_only_when_signed_in_as_recipient() {
     let office = office();
     let mut bob = signed_in(&office, "bob");
     let forged = Browser { cookies: [("pd".to_owned(), "guess".to_owned())].into(), ..Browser::default() };

@@ -1,4 +1,4 @@
-//! Every `html_url` opens in a browser for as long as its object exists.
+//! Checks that every `html_url` opens in a browser for as long as the object that it links to exists.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -19,7 +19,7 @@ use uuid::Uuid;
 /// The fixed time at which all inputs are decided.
 pub const NOW: Timestamp = Timestamp::from_millis(1_767_225_600_000);
 
-/// Returns the state of a new installation, whose only service pages the owner.
+/// Returns the state of a new installation, which has one service that pages the owner.
 pub fn installation() -> State {
     let bootstrap = Bootstrap {
         id_key: IdKey::new([1, 2]),

@@ -11,9 +11,9 @@ use crate::rig::{self, Rig};
 /// The interval at which metrics are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// How long the stages must be inactive before they count as done. A short pause is not enough: while a process is
-/// sending the maximum number of messages that it may claim, no work is pending and no input is decided, so the
-/// stages also look inactive.
+/// How long the stages must be inactive before they count as done. A short pause is not enough, because the stages
+/// also look inactive while a process is sending as many messages as it may claim at once. During that time, no
+/// work is pending and no input is decided.
 const QUIET: Duration = Duration::from_millis(500);
 
 /// Returns a trigger request template for this server.
@@ -38,7 +38,8 @@ pub fn wait_opened(rig: &Rig, count: u64, limit: Duration) -> Option<Duration> {
     wait(limit, || opened(rig) >= count)
 }
 
-/// Waits until both stages are idle, and returns the time that they took to decide their last input.
+/// Waits until both stages are idle. Returns the time from the start of the wait until they were last busy, or
+/// `None` if the wait exceeds `limit`.
 pub fn wait_done(rig: &Rig, limit: Duration) -> Option<Duration> {
     let clock = SystemClock::new();
     let mut last_inputs = f64::NAN;

@@ -1,4 +1,5 @@
-//! Non-destructive access to a cluster: its addresses, its keyspaces, and the places where a server can run.
+//! Non-destructive access to a cluster. Provides node addresses, keyspaces, and the network locations where a `pd`
+//! server can run.
 
 use std::net::{IpAddr, SocketAddr};
 use std::panic::resume_unwind;
@@ -24,9 +25,9 @@ pub struct Access {
     keyspaces: Mutex<u32>,
 }
 
-/// A network location where a server can run, next to the nodes of one datacenter.
+/// A network location where a `pd` server can run. Each datacenter has one, alongside its Cassandra nodes.
 pub struct Place {
-    /// The address that a server in this place listens on and is reachable at.
+    /// The IP address of a server that runs in this place.
     pub address: IpAddr,
     /// The place's network namespace, if it has one.
     namespace: Option<PathBuf>,
@@ -37,7 +38,7 @@ impl Access {
         Self { network, keyspaces: Mutex::new(0) }
     }
 
-    /// Returns the address of a node, which serves CQL on port 9042.
+    /// Returns a node's IP address. Every node serves CQL on port 9042.
     pub fn address(&self, node: u8) -> IpAddr {
         self.network.address(Member::Node(node))
     }

@@ -1,5 +1,5 @@
-//! A minimal CQL client that sends each statement to one specific node. A regular driver load balances, so it
-//! cannot guarantee which node receives a statement.
+//! A minimal CQL client that sends each statement to one specific node. A regular driver balances the load across
+//! nodes, so it cannot guarantee which node receives a statement.
 
 use std::io::{Error, ErrorKind, Read as _, Result, Write as _};
 use std::net::{IpAddr, SocketAddr, TcpStream};
@@ -69,7 +69,7 @@ pub fn rows(node: IpAddr, query: &str, limit: Duration) -> Result<u32> {
     }
 }
 
-/// Returns an opaque value that is equal on nodes with the same schema.
+/// Returns the node's schema version as an opaque value. Nodes with the same schema return the same value.
 pub(super) fn schema_version(node: IpAddr, limit: Duration) -> Result<Vec<u8>> {
     run_statement(node, None, "SELECT schema_version FROM system.local", Consistency::One, limit)
 }

@@ -55,9 +55,9 @@ impl Cluster {
         self.nodes()[usize::from(node - 1)].is_running()
     }
 
-    /// Restarts these nodes with a simulated power supply, which [`cut_power`](Self::cut_power) requires. The
-    /// existing contents of their commit logs count as synced. The nodes then run more slowly, because every sync
-    /// is also written to a disk image.
+    /// Restarts these nodes with a simulated power supply. Call this before [`cut_power`](Self::cut_power). The
+    /// existing contents of the nodes' commit logs count as synced. The nodes run more slowly afterward, because
+    /// every sync also writes to a disk image.
     pub fn add_power_supply(&self, nodes: &[u8]) {
         self.kill(nodes);
         self.for_each_node(nodes, Node::add_power_supply);

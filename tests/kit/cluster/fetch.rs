@@ -65,7 +65,8 @@ fn jars_dir() -> Result<PathBuf, String> {
     Ok(cache.join("pd-ci/cassandra").join(version))
 }
 
-/// Downloads the jars into a temporary directory and then renames it, so that `folder` is never incomplete.
+/// Downloads the jars into a temporary directory and then renames that directory to `folder`. This ensures that
+/// `folder` never holds a partial download.
 fn fetch(folder: &Path) -> Result<(), String> {
     let parent = folder.parent().expect("a folder in a cache");
     fs::create_dir_all(parent).map_err(|error| format!("{}: {error}", parent.display()))?;

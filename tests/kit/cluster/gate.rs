@@ -1,4 +1,5 @@
-//! Controls access to a test run's single cluster, which is either shared by many tests or held exclusively by one.
+//! Controls access to the one cluster that a test run uses. Tests can either share the cluster or hold it
+//! exclusively.
 
 use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};

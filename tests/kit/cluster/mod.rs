@@ -1,9 +1,9 @@
 //! A real Cassandra cluster of five nodes in three datacenters, with fault injection. It is started once and shared
 //! by all tests in a run.
 //!
-//! A test that only uses the cluster calls [`shared`], and a test that injects faults calls [`alone`]. Exclusive
-//! access blocks all other tests, and the cluster is repaired before the next test gets it. A benchmark starts its
-//! own cluster with [`Cluster::start`]. All calls are blocking.
+//! A test that only uses the cluster calls [`shared`]. A test that injects faults calls [`alone`], which makes all
+//! other tests wait, and the cluster is repaired before the next test gets it. A benchmark starts its own cluster
+//! with [`Cluster::start`]. All calls are blocking.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod access;
@@ -52,7 +52,7 @@ const SCHEMA_CHANGE_INTERVAL: Duration = Duration::from_secs(10);
 const SCHEMA_TIMEOUT: Duration = Duration::from_secs(60);
 /// Timeout for each network operation while executing a statement.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The table that is written to check that all nodes are reachable.
+/// The table that health checks write to in order to verify that all nodes are reachable.
 const HEALTH: &str = "pd_cluster.health";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -65,7 +65,7 @@ pub enum Datacenter {
     Three,
 }
 
-/// The optimization goal for the nodes' JVMs.
+/// What the nodes' JVMs are tuned for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Speed {
     /// Fast startup and low load on the machine, for tests.
@@ -145,8 +145,8 @@ impl Cluster {
         Self { access: Access::new(network), nodes, supervisor }
     }
 
-    /// Retries an idempotent statement until it succeeds, because the nodes of a new ring are not ready
-    /// immediately.
+    /// Retries an idempotent statement until it succeeds. Retries are needed because the nodes of a new ring take a
+    /// while to become ready.
     fn retry_on_any_node(&self, statement: &str) {
         let mut last_error = String::new();
         let done = poll(START_TIMEOUT, || {

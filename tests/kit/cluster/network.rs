@@ -16,7 +16,7 @@ use crate::rig::poll;
 /// network testing.
 const NETWORKS: u32 = 512;
 const NAMESPACE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The last byte of a MAC address that no member uses.
+/// The last byte of a MAC address that belongs to no member. Packets sent to this address are lost.
 const UNUSED_ADDRESS: u8 = 0xff;
 
 /// A participant in the network.
@@ -24,7 +24,7 @@ const UNUSED_ADDRESS: u8 = 0xff;
 pub enum Member {
     /// A Cassandra node, numbered from 1.
     Node(u8),
-    /// The place where a server runs, next to the nodes of a datacenter.
+    /// The place where a datacenter's `pd` server runs.
     Place(Datacenter),
     /// The process that runs the tests, and everything else outside the cluster.
     Tests,
@@ -35,7 +35,8 @@ pub enum Network {
     /// Each member has its own namespace. A bridge in a separate namespace connects them, and this process has a
     /// link to that bridge. ARP is never used, because each member starts with a complete neighbor table.
     Namespaces { net: [u8; 3], link: String, holders: Vec<(Member, Process)> },
-    /// Loopback addresses on this machine. The listener reserves the subnet, so that other test runs do not use it.
+    /// The members use loopback addresses on this machine. The TCP listener acts as a lock that keeps other test
+    /// runs from using the same subnet.
     Loopback { net: [u8; 3], _claim: TcpListener },
 }
 
@@ -85,8 +86,8 @@ impl Network {
         let holders: Vec<_> = members
             .map(|member| (member, namespace(supervisor, &format!("net{}", member.number()))))
             .collect();
-        // Link names are unique on a machine, so concurrent runs end up with different links and therefore
-        // different subnets.
+        // Each subnet has its own link name, and link names must be unique on a machine. Concurrent runs therefore
+        // cannot pick the same subnet.
         let start = std::process::id();
         let (net, link) = (0..NETWORKS)
             .find_map(|step| {

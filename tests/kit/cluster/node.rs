@@ -169,8 +169,8 @@ impl Node {
             + &settings;
     }
 
-    /// Enables [`nodetool`](Self::nodetool), which takes effect on the node's next start. JMX listens only on the
-    /// loopback address.
+    /// Enables JMX, which [`nodetool`](Self::nodetool) needs. The change takes effect on the node's next start. JMX
+    /// listens only on the loopback address.
     pub fn enable_jmx(&self) {
         let path = self.home.join("jvm.options");
         let options =
@@ -203,17 +203,17 @@ impl Node {
         Command::new("bash").args(["-c", &script]).output().unwrap()
     }
 
-    /// Adds a line to `cassandra.yaml`, which takes effect on the next start.
+    /// Adds a line to `cassandra.yaml`. The setting takes effect on the next start.
     pub fn add_setting(&mut self, line: &str) {
         self.configuration += &format!("{line}\n");
     }
 
-    /// Puts the commit log on a simulated power supply, which takes effect on the next start. The node must not be
+    /// Puts the commit log on a simulated power supply, beginning with the next start. The node must not be
     /// running.
     pub(super) fn add_power_supply(&mut self) {
         assert!(!self.is_running(), "the simulated power supply must be added before the node starts");
-        // Only the commit log is tracked. The data files do not need tracking: if Cassandra never syncs a file, it
-        // either rebuilds that file or reads another one instead.
+        // Only the commit log is tracked. The data files do not need tracking, because Cassandra does not depend on
+        // any file that it leaves unsynced. It either rebuilds such a file or reads a different one.
         let commitlog = self.home.join("disk/commitlog");
         fs::create_dir_all(&commitlog).unwrap();
         self.power_supply = Some(SyncTracker::of(&commitlog));
@@ -238,7 +238,7 @@ impl Node {
         self.power_supply.is_some()
     }
 
-    /// Removes the simulated power supply, which takes effect on the next start.
+    /// Removes the simulated power supply. The change takes effect on the next start.
     pub(super) fn remove_power_supply(&mut self) {
         self.power_supply = None;
     }

@@ -1,4 +1,4 @@
-//! Supervises a cluster's processes, so that they are killed when this process exits for any reason.
+//! Supervises a cluster's processes, and kills them when the test process exits for any reason.
 
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -53,7 +53,7 @@ impl Supervisor {
             .unwrap();
         let pipes = (child.stdin.take().unwrap(), BufReader::new(child.stdout.take().unwrap()));
         let supervisor = Self { folder, child, processes: Mutex::default(), pipes: Mutex::new(Some(pipes)) };
-        // The supervisor only responds once it holds the lock.
+        // Wait until the supervisor holds its lock. It does not respond to commands before then.
         supervisor.run("hello", "exit 0");
         supervisor
     }
@@ -114,7 +114,8 @@ impl Process {
 
     /// Whether the process is running. A frozen process counts as running.
     pub fn is_running(self) -> bool {
-        // The state follows the name, which is in parentheses and may contain anything.
+        // In `/proc/PID/stat`, the state follows the process name. The name is in parentheses and may contain any
+        // character.
         let stat = fs::read_to_string(format!("/proc/{}/stat", self.id())).unwrap_or_default();
         stat.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with(['Z', 'X']))
     }

@@ -31,7 +31,7 @@ fn text() -> impl Strategy<Value = String> {
 }
 
 fn closed() -> impl Strategy<Value = Closed> {
-    // The numbers fall into three chunks of the index.
+    // These incident numbers fall into three different chunks of the archive's index.
     let number = prop_oneof![1u64..30, 1015u64..1035, 5000u64..5004];
     let users = (subsequence(vec![1u16, 2, 3], 0..=3), option::of(1u16..5));
     (

@@ -1,5 +1,5 @@
-//! Builds an installation with every kind of data that a migration must copy, and reads the full contents of stores
-//! so that they can be compared.
+//! Helpers for store migration tests. They build an installation with every kind of data that a migration must
+//! copy, and read the full contents of stores for comparison.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -67,8 +67,8 @@ fn open(path: &Path) -> Arc<SqliteStore> {
 }
 
 /// Creates an installation in the files `pd.db`, `pd-doors.db` and `pd-archive.db`. It has open incidents, archived
-/// incidents, and stored events for both. It also has a multi-part snapshot and journals in every state: truncated,
-/// closed, closed and empty, and dropped.
+/// incidents, stored events for both, and a multi-part snapshot. It also has a truncated journal, a closed journal,
+/// an empty closed journal, and a dropped journal.
 pub async fn create_installation(data: &Path) {
     let intakes = open(&data.join("pd-doors.db"));
     let stages = open(&data.join("pd.db"));
@@ -190,7 +190,8 @@ async fn read_stores(journals: &[Arc<dyn JournalStore>], archive: &dyn Archive) 
     content
 }
 
-/// Reads the contents of the SQLite files in `data` whose base name is `default`.
+/// Reads the contents of the SQLite files in the directory `data`. The `default` argument is the files' base name,
+/// such as `pd`.
 pub async fn in_files(data: &Path, default: &str) -> Content {
     let file = |suffix: &str| data.join(format!("{default}{suffix}.db"));
     let journals = [open(&file("-doors")) as Arc<dyn JournalStore>, open(&file("")) as Arc<dyn JournalStore>];

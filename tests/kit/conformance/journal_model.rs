@@ -195,7 +195,7 @@ impl TestedStore for super::stores::Store {
     }
 }
 
-/// The journals of a shared store. Reopening them clears their caches.
+/// The journals of a shared store. Reopening the store clears its caches.
 pub struct Shared {
     database: Database,
     namespace: Namespace,
@@ -218,8 +218,8 @@ impl TestedStore for Shared {
     }
 }
 
-/// Runs `steps` against both the store and the model, and compares the results. Real callers wait for the outcome
-/// of one operation before starting the next, so this pauses after each step to let delayed writes land.
+/// Runs `steps` against both the store and the model, and compares the results. Pauses after each step to let
+/// delayed writes land, because real callers wait for the outcome of one operation before they start the next.
 pub async fn compare(mut subject: impl TestedStore, steps: Vec<(usize, Step)>, pause: Duration) {
     let names = ["a", "b"].map(journal_name);
     let mut models = [Model::default(), Model::default()];

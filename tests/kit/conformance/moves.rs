@@ -37,7 +37,7 @@ pub fn open_incident(rig: &Rig, key: &str) -> u64 {
     number.unwrap()
 }
 
-/// Returns the numbers and titles of the open incidents.
+/// Returns the numbers and titles of the triggered incidents.
 pub fn open_incidents(rig: &Rig) -> Vec<(u64, String)> {
     let incidents = rig.list("/incidents?statuses[]=triggered", "incidents").into_iter();
     incidents

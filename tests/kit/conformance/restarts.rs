@@ -10,7 +10,7 @@ use super::stores::noise;
 use crate::rig::http::Connection;
 use crate::rig::{Rig, event};
 
-/// The size of each event's details, which is about halved by compression.
+/// The size of each event's details, in bytes. Compression reduces this by about half.
 pub const DETAILS_BYTES: usize = 128 << 10;
 
 /// A generous timeout, because the machine may be busy with other tests.
@@ -36,8 +36,8 @@ pub fn only_retained_data_remains(mut rig: Rig, store: &str, stored_bytes: impl 
         format!("{store}\n[retention]\njournal = '1s'\nincidents = '1s'\narchive = '{archive}'\n")
     };
     rig.ignore_topology();
-    // Disable overload protection. With it, background jobs pause in proportion to the store's latency, which would
-    // make the test depend on the machine's load.
+    // Disable overload protection. When it is enabled, background jobs pause in proportion to the store's latency,
+    // and the test's timing would depend on the machine's load.
     rig.add_arguments(&["--without-controls"]);
     rig.configure(&configuration("1d"));
     rig.up();
@@ -108,7 +108,7 @@ fn stop_under_load(rig: &mut Rig, run: usize, use_sigkill: bool) -> Vec<String> 
     keys
 }
 
-/// Waits for a condition that is expensive to check, pausing between attempts.
+/// Waits for a condition that is expensive to check. Pauses between checks.
 fn wait_slowly(rig: &Rig, what: &str, mut condition: impl FnMut() -> bool) {
     rig.wait_until(what, TIMEOUT, || {
         let holds = condition();

@@ -1,4 +1,4 @@
-//! Checks that a journal can start after slot zero, which is needed to copy a truncated journal.
+//! Checks that a journal can start at a slot other than zero. Copying a truncated journal depends on this.
 
 use std::sync::Arc;
 

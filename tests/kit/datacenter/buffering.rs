@@ -41,7 +41,7 @@ impl Buffering {
         });
         let ids: BTreeSet<_> =
             outage_pages.iter().map(|request| request.header("x-webhook-id").to_owned()).collect();
-        // Ignore keys that were sent to all servers, because a healthy server may have paged for them.
+        // Ignore dedup keys that were sent to all servers, because their pages may have come from a healthy server.
         let own_keys = buffered.iter().filter(|sent| !sent.key.contains("-all-"));
         let normal_pages = own_keys.filter_map(|sent| paged_at.get(&sent.key).copied());
         let first_page = outage_pages.iter().map(|request| request.received_at).chain(normal_pages).min();

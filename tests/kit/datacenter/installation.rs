@@ -193,8 +193,8 @@ impl Installation {
         self.servers.iter().position(does_all_work)
     }
 
-    /// Moves all work to one server by suspending the others. If the server that fails had only part of the work,
-    /// the measurement would understate the failover time.
+    /// Moves all work to one server by suspending the other servers. This ensures that the server that fails has
+    /// all of the work. Otherwise, the measured failover time would be too low.
     pub(super) fn concentrate_work(&self) {
         let worker = self.worker();
         let others =

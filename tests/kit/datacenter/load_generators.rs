@@ -1,4 +1,5 @@
-//! The load generator: clients for each server that record when they sent each event and what the response was.
+//! The load generator. It runs clients against each server, and records when each event was sent and how the server
+//! responded.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -16,8 +17,8 @@ use crate::rig::http::{self, Connection};
 /// How long to wait before reopening a broken connection.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
 
-/// How long to wait after a rejection, for clients that otherwise send without pausing. Immediate retries would add
-/// extra load.
+/// How long a client waits after a rejection if it normally sends without pausing. Retrying immediately would add
+/// to the load.
 const REJECTION_PAUSE: Duration = Duration::from_millis(300);
 
 pub(super) struct Sent {
@@ -87,8 +88,8 @@ struct Target {
 }
 
 impl LoadGenerator {
-    /// Starts sending events. All dedup keys start with `name`. The clients share the routing keys as described in
-    /// [`routing_key_for_client`].
+    /// Starts sending events. All dedup keys start with `name`. [`routing_key_for_client`] assigns a routing key to
+    /// each client.
     pub(super) fn start(addresses: Vec<String>, routing_keys: &[String], name: &str, pace: &Pace) -> Self {
         let server_count = addresses.len();
         let target = Arc::new(Target {
@@ -128,7 +129,7 @@ impl Target {
         let mut connection = None;
         for number in 0_u64.. {
             let Some(open) = self.connected(server, &mut connection) else { return };
-            // Every third key is sent to all servers, at about the same time.
+            // Every third dedup key is sent to all servers at about the same time.
             let key = match number % 3 {
                 0 => format!("{}-all-{client}-{number}", self.name),
                 _ => format!("{}-{server}-{client}-{number}", self.name),

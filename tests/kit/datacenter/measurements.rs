@@ -1,5 +1,5 @@
-//! The results of a run: latencies, and SLO checks based on the incidents that the servers stored and the messages
-//! that the receivers got.
+//! The results of a run: its latencies and its SLO checks. The checks are based on the stored incidents and on the
+//! messages that reached the mock receivers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -56,23 +56,24 @@ pub struct Figures {
     repeated: Vec<String>,
     /// Number of webhooks that were redelivered with the same ID, which lets the receiver deduplicate them.
     repeated_webhooks: usize,
-    /// Number of events that a surviving server failed to accept more than `IMPACT_MAX` after the failure.
+    /// Number of events that a surviving server was still failing to accept once `IMPACT_MAX` had passed since the
+    /// failure.
     rejected_late: usize,
     rejected: usize,
     /// Number of rejections that had no `Retry-After` header, or had a status other than 503.
     invalid_rejections: usize,
     accept_p999: Duration,
     accept_max: Duration,
-    /// The longest time in which no server accepted an event.
+    /// The longest period during which no server accepted an event.
     longest_without_intake: Duration,
-    /// The longest time in which no webhook was received.
+    /// The longest period during which no webhook was received.
     longest_gap: Duration,
     page_max: Duration,
     /// How long it took every server to accept an event after quorum was restored.
     recovered: Option<Duration>,
     /// `None` if the servers have no outage buffer.
     buffering: Option<Buffering>,
-    /// The logged takeovers, which show where the failover time was spent.
+    /// The takeovers that the servers logged. They show where the failover time was spent.
     takeovers: Vec<Takeover>,
 }
 
@@ -153,7 +154,8 @@ impl Figures {
         }
     }
 
-    /// Returns the violated guarantees. These must hold regardless of what fails or how slow the machine is.
+    /// Returns the guarantees that were violated. Unlike time bounds, guarantees must hold no matter what fails or
+    /// how slow the machine is.
     pub fn violated_guarantees(&self) -> Vec<String> {
         let mut violations = Vec::new();
         if self.accepted == 0 {
@@ -269,8 +271,8 @@ pub(super) fn first_accepted(sent: &[Sent]) -> BTreeMap<&str, Timestamp> {
     first
 }
 
-/// Returns the number of incidents for each dedup key. The incidents are listed by a server that received none of
-/// the earlier REST requests.
+/// Returns the number of incidents for each dedup key. Queries the second server, which has not handled any of the
+/// earlier REST requests.
 fn incidents_by_key(installation: &Installation, began: Timestamp) -> BTreeMap<String, usize> {
     let statuses = "statuses[]=triggered&statuses[]=acknowledged&statuses[]=resolved";
     let since = began.minus(Duration::from_secs(5)).to_iso();
@@ -294,7 +296,7 @@ fn recovery_time(sent: &[Sent], servers: usize, times: &Times) -> Duration {
     (0..servers).map(first).max().unwrap_or(Duration::MAX)
 }
 
-/// The webhooks that the receiver got for a set of dedup keys.
+/// The webhooks received for a set of dedup keys.
 #[derive(Default)]
 pub(super) struct WebhookResults {
     pub(super) first: BTreeMap<String, Timestamp>,
@@ -332,7 +334,7 @@ impl WebhookResults {
     }
 }
 
-/// Returns the longest gap between the given timestamps, from the failure until the end of the load.
+/// Returns the longest gap between consecutive timestamps in the period from the failure to the end of the load.
 fn longest_gap(timestamps: impl Iterator<Item = Timestamp>, times: &Times) -> Duration {
     let mut at: Vec<Timestamp> = timestamps.filter(|at| (times.broken..times.stopped).contains(at)).collect();
     at.extend([times.broken, times.stopped]);

@@ -1,5 +1,5 @@
-//! Checks the SLOs of three real servers during failures. Each server runs in one datacenter of a five-node
-//! Cassandra cluster.
+//! Checks that three real `pd` servers meet their SLOs during failures. The servers share a five-node Cassandra
+//! cluster, and each runs in a different datacenter.
 //!
 //! The `datacenter` benchmark runs every scenario and checks all bounds. The test runs four scenarios and checks
 //! only the guarantees that must hold no matter how slow the machine is.

@@ -33,8 +33,8 @@ pub fn interrupt_database(
     })
 }
 
-/// Calls `failure` while the servers are under load. `failure` must return the index of the server that it
-/// affected, if any.
+/// Calls `failure` while the servers are under load. If `failure` affects a server, it must return that server's
+/// index.
 fn under_load(
     installation: &mut Installation,
     (name, impact): (&'static str, Impact),

@@ -1,4 +1,5 @@
-//! Measures critical triggers from low-volume services while other services flood the cluster.
+//! Measures how quickly critical triggers from low-volume services are paged while other services flood the
+//! cluster.
 
 use std::fmt;
 use std::time::Duration;
@@ -47,11 +48,11 @@ fn send_trigger(server: usize, address: &str, routing_key: &str, key: String) ->
 pub(super) struct QuietResult {
     sent: usize,
     rejected: usize,
-    /// The latencies until the trigger is accepted. All three latency lists are sorted.
+    /// The time that each trigger took to be accepted. This list and the next two are sorted.
     until_accepted: Vec<Duration>,
     until_incident: Vec<Duration>,
     until_page: Vec<Duration>,
-    /// The time between sending the first trigger and sending the trigger whose page was slowest.
+    /// How long after the first trigger the trigger with the slowest page was sent.
     slowest_sent_after: Duration,
 }
 

@@ -22,10 +22,11 @@ use crate::cluster::{Cluster, DATACENTERS, NODES};
 use crate::rig::http::Connection;
 use crate::rig::{event, poll};
 
-/// A page that takes longer than this is late. The limit is divided by [`OverloadCause::scale`].
+/// How long a page may take before it counts as late, in the real outage's time. The replay divides this by
+/// [`OverloadCause::scale`].
 const LATE_AFTER: Duration = Duration::from_secs(300);
-/// How long closed incidents are kept before they are archived. A day's worth of jobs then becomes due at the same
-/// time.
+/// How long closed incidents are kept before they are archived. When this period ends, a day's worth of archiving
+/// becomes due all at once.
 const ARCHIVE_AFTER: Duration = Duration::from_secs(20);
 /// Maximum time to recover after the overload ends.
 const RECOVERY_MAX: Duration = Duration::from_secs(60);
@@ -33,7 +34,7 @@ const RECOVERY_MAX: Duration = Duration::from_secs(60);
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(180);
 /// A page that arrives within this time always counts as normal.
 const NORMAL_MIN: Duration = Duration::from_secs(3);
-/// A page counts as abnormal if it takes this many times as long as it did before the overload.
+/// A page counts as abnormal if it takes more than this many times the p99 latency from before the overload.
 const NORMAL_FACTOR: u32 = 4;
 /// Number of clients per server. There must be enough clients to sustain the load while some of them wait for slow
 /// responses. Otherwise the benchmark would only measure how long the clients wait.
@@ -44,8 +45,8 @@ const RESOLVERS: usize = 64;
 const WARM_GROWTH: f64 = 1.1;
 /// Maximum number of warm-up rounds.
 const WARM_ROUNDS: usize = 8;
-/// Number of services and users that the load is spread over, so that the limits per contact method do not affect
-/// the result.
+/// Number of services that the load is spread over. Each has its own user, so that per-contact-method rate limits
+/// do not affect the result.
 const SERVICES: usize = 32;
 /// Number of concurrent full table scans per node.
 const SCANS: usize = 2;
@@ -55,7 +56,7 @@ const SCANS: usize = 2;
 pub enum OverloadCause {
     /// A day's worth of background jobs becomes due at the same time.
     Jobs,
-    /// Three times as many events as the cluster can handle.
+    /// Clients send three times as many events as the cluster can handle.
     Overload,
     /// All nodes read all their data, as in a repair.
     Repair,
@@ -157,7 +158,7 @@ pub fn replay(cluster: &Cluster, params: ReplayParams) -> ReplayResult {
 }
 
 /// Puts load on the nodes until their throughput stops improving, and returns the pages per second for each round.
-/// Without a warm-up, a benchmark in the first minutes after startup would measure JIT compilation.
+/// Without a warm-up, a benchmark that runs soon after the nodes start would mostly measure JIT compilation.
 pub fn warm_up(cluster: &Cluster, phase_duration: Duration) -> Vec<f64> {
     let params = ReplayParams { cause: OverloadCause::Overload, controls: true, phase_duration };
     let installation = Installation::start_with_options(cluster, &DATACENTERS, 0, (&[], ""));
@@ -175,7 +176,7 @@ pub fn warm_up(cluster: &Cluster, phase_duration: Duration) -> Vec<f64> {
     rates
 }
 
-/// Returns the pages per second that a new installation of this binary achieves with its newest storage format.
+/// Measures the pages per second that `program` achieves on a new installation with its newest storage format.
 pub fn capacity(cluster: &Cluster, program: &str, phase_duration: Duration) -> f64 {
     let installation =
         Installation::start_adjusted(cluster, &DATACENTERS, 0, "", &|rig| rig.set_program(program));
@@ -260,8 +261,8 @@ impl<'a> Run<'a> {
         LoadGenerator::start(self.installation.addresses(), &self.routing_keys, &name, &pace)
     }
 
-    /// Measures the events paged per second while all clients send without pausing. Returns that rate and the
-    /// accepted keys.
+    /// Measures how many events are paged per second while all clients send without pausing. Returns that rate and
+    /// the accepted dedup keys.
     fn capacity(&self) -> (f64, BTreeSet<String>) {
         let began = self.clock.now();
         let load = self.load("capacity", 0.0);

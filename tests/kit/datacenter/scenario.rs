@@ -20,7 +20,7 @@ const SOLE_WORKER_ATTEMPTS: usize = 10;
 /// The nodes to take down in order to lose quorum. Only two of the five nodes remain.
 const QUORUM: [u8; 3] = [3, 4, 5];
 
-/// The load, and the duration of each phase.
+/// The intensity of the load and the duration of each phase.
 pub struct Pace {
     /// Number of clients per server.
     pub clients: usize,
@@ -122,7 +122,7 @@ impl Failure {
     }
 }
 
-/// A running load that has completed the phase before the failure.
+/// A load that is still running and has completed its first phase, so the failure can be injected.
 pub(super) struct ActiveLoad {
     pub(super) load: LoadGenerator,
     pub(super) began: Timestamp,
@@ -203,7 +203,8 @@ pub fn run(cluster: &Cluster, installation: &mut Installation, failure: Failure,
 }
 
 impl Scenario<'_> {
-    /// Returns the datacenter at the given offset from the active server's preferred one.
+    /// Returns the datacenter that is `offset` positions after the active server's preferred datacenter, wrapping
+    /// around.
     fn datacenter(&self, offset: usize) -> Datacenter {
         DATACENTERS[(self.worker + offset) % DATACENTERS.len()]
     }

@@ -35,15 +35,15 @@ pub enum Failure {
     ReportsUndelivered,
 }
 
-/// A working mock server for each channel. Each one is behind a proxy, which forwards to a broken server during an
-/// outage.
+/// A working mock server for each channel, each behind its own proxy. During an outage, the proxy forwards to a
+/// broken server instead.
 pub struct Providers {
     routes: BTreeMap<Channel, Route>,
     pub twilio: twilio::Server,
     /// A gateway that speaks Twilio's protocol.
     pub pager: twilio::Server,
     browser: web_push::Subscription,
-    /// The other servers, which stop when they are dropped.
+    /// The remaining mock servers. They are held here only to keep them running.
     _running: Box<dyn std::any::Any>,
 }
 
@@ -113,7 +113,7 @@ impl Providers {
         providers
     }
 
-    /// Starts another outage. Only the first outage can refuse connections.
+    /// Starts another outage. Refused connections can only be simulated during the first outage.
     pub fn fail(&self) {
         for route in self.routes.values() {
             if let Some(url) = &route.broken_url {

@@ -15,7 +15,7 @@ use super::server::{ServerThread, Shared};
 
 /// The value that tests write to secret files.
 pub const SECRET: &str = "s3cretOfTheGateway";
-/// An address that providers reject, if they validate recipients.
+/// An address that is rejected by every provider that validates recipients.
 pub const UNKNOWN: &str = "nobody";
 pub const UNKNOWN_NUMBER: &str = "+447700900999";
 
@@ -286,7 +286,7 @@ fn google_chat(request: &Request) -> HandlerResult {
     require(route, 401, json!({"error": {"code": 401, "status": "UNAUTHENTICATED"}}))?;
     let body = json_of(request)?;
     let message = text(&body, "/text");
-    // The message must contain exactly one mention, which is the mention of the recipient.
+    // The message must mention the recipient and no one else.
     let valid = has_fields(&body, &["text"]) && message.matches('<').count() == 1 && message.len() <= 32_000;
     require(valid, 400, json!({"error": {"code": 400, "status": "INVALID_ARGUMENT"}}))?;
     Ok((Reply::json(200, &json!({"name": "spaces/AAA/messages/m1", "text": message})), message.to_owned()))

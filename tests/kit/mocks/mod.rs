@@ -26,8 +26,8 @@ pub mod web_push;
 
 use std::time::Duration;
 
-/// Returns the timeout for a channel. It is short if the test expects the provider to hang, and otherwise the
-/// longest timeout that the Slack channel allows.
+/// Returns the timeout to configure for a channel. If the test expects the provider to hang, the timeout is short.
+/// Otherwise, it is the longest that the Slack channel allows.
 pub fn channel_timeout(hangs: bool) -> Duration {
     Duration::from_secs(if hangs { 2 } else { 8 })
 }

@@ -68,8 +68,8 @@ impl Server {
         self.record.with(|record| record.failures.push_back(failure));
     }
 
-    /// Returns the published messages that an iPhone would have received. This excludes messages that ntfy accepts
-    /// but that exceed Apple's size limit.
+    /// Returns the published messages that an iPhone would have received. Messages that exceed Apple's size limit
+    /// are left out, even though ntfy accepts them.
     pub fn published(&self) -> Vec<Value> {
         self.record.with(|record| record.published.clone())
     }

@@ -23,7 +23,7 @@ use super::server::{ServerThread, Shared};
 pub const CLIENT_ID: &str = "pd";
 pub const CLIENT_SECRET: &str = "the-secret";
 
-/// The account that signs in next.
+/// The account that the next sign-in uses.
 #[derive(Clone, Debug, Default)]
 pub struct Account {
     /// ID token claims that add to or override the defaults. A null value removes a claim.
@@ -39,7 +39,7 @@ pub enum Signature {
     Valid,
     /// Signed with a different key, but labeled with the valid key's ID.
     Forged,
-    /// Signed with the key that is published for encryption.
+    /// Signed with the key that the provider publishes for encryption only.
     ByEncryptionKey,
     ByClientSecret,
     None,

@@ -1,5 +1,5 @@
-//! A TCP proxy with a fixed address in front of other mock servers, so that tests can simulate a provider's outage
-//! and recovery.
+//! A TCP proxy that sits in front of other mock servers at a fixed address. Tests use it to simulate a provider's
+//! outage and recovery.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::net::{Ipv4Addr, SocketAddr};
@@ -16,7 +16,7 @@ pub struct Front {
     /// The address to forward to. Dropping this sender stops the thread.
     upstream: Option<watch::Sender<Option<SocketAddr>>>,
     thread: Option<JoinHandle<()>>,
-    /// Counts the open connections, each of which holds a clone.
+    /// Counts the open connections. Each connection holds a clone of this `Arc`.
     open: Arc<()>,
 }
 

@@ -62,7 +62,7 @@ struct Record {
     rejects_cancellations: bool,
     cancellations: usize,
     in_flight: usize,
-    /// Client behavior that Pushover's documentation forbids.
+    /// The client's violations of the rules in Pushover's documentation.
     violations: Vec<String>,
 }
 

@@ -54,7 +54,7 @@ pub(super) fn rejection(
     let name = client.name;
     let address = client.address;
     let reply = match (restriction, relay, phase) {
-        // Postfix delays this rejection until the first recipient.
+        // Postfix delays this rejection until the first `RCPT TO` command.
         (Restriction::BareName, Postfix, Phase::Rcpt) if client.has_bare_name() => {
             format!("504 5.5.2 <{name}>: Helo command rejected: need fully-qualified hostname")
         }

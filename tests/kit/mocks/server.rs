@@ -89,7 +89,7 @@ fn listen(ip: IpAddr) -> TcpListener {
 /// the socket until it calls `exec`.
 fn stop_listening(listener: TcpListener) {
     let socket = std::net::TcpStream::from(OwnedFd::from(listener.into_std().unwrap()));
-    // Not every system can shut down a listening socket.
+    // Ignore errors, because some operating systems cannot shut down a listening socket.
     let _ = socket.shutdown(Shutdown::Both);
 }
 

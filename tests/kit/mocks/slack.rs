@@ -1,5 +1,5 @@
-//! A mock of Slack. Its Web API validates messages against the documentation, and it simulates button presses,
-//! which are delivered over HTTP or Socket Mode.
+//! A mock Slack server. Its Web API validates messages against Slack's documentation. It also simulates button
+//! presses, and delivers them over HTTP or Socket Mode.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::{BTreeMap, VecDeque};
@@ -29,7 +29,8 @@ pub const SIGNING_SECRET: &str = "8f742231b10e8888abcd99yyyzzz85a5";
 pub const DISABLED: &str = "U0000GONE0";
 /// Maximum number of messages per second in one conversation.
 const BURST: usize = 3;
-/// Maximum combined length of all blocks. Slack does not document this limit, but its users have measured it.
+/// Maximum combined length of a message's blocks, in characters. Slack does not document this limit, but its users
+/// have measured it.
 const BLOCKS_CHARS_MAX: usize = 13_200;
 
 /// A failure to inject for a valid message.
@@ -90,7 +91,8 @@ impl Server {
         format!("http://{}/api", self.running.address)
     }
 
-    /// `secrets` lists the settings that refer to a file, each paired with that file's contents.
+    /// Returns the channel's configuration. Each entry in `secrets` is a setting that refers to a file, paired with
+    /// the contents to write to that file in `folder`.
     pub fn config(&self, folder: &Path, secrets: &[(&str, &str)]) -> String {
         let file = |(key, secret): &(&str, &str)| {
             let path: PathBuf = folder.join(key);

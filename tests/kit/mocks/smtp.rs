@@ -25,7 +25,7 @@ pub enum Phase {
     Email,
     Rcpt,
     Data,
-    /// After the first line of the message, long before its end.
+    /// After the first line of the message has been read, while the rest is still to come.
     Body,
     /// After the dot that terminates the message.
     End,
@@ -228,7 +228,7 @@ impl Server {
     }
 }
 
-/// The connection was closed, either by the client or deliberately by the server.
+/// An error indicating that the connection was closed, either by the client or deliberately by the server.
 #[derive(Debug)]
 struct Disconnected;
 

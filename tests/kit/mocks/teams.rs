@@ -14,7 +14,7 @@ use super::server::{ServerThread, Shared};
 /// The configuration that lets the Teams channel reach this mock.
 pub const CONFIG: &str = "[deliver.teams]\nallow = [\"127.0.0.0/8\"]\n";
 
-/// Maximum card size. Teams rejects a larger card only after the workflow has accepted it.
+/// Maximum card size, in bytes. The workflow accepts a larger card, but Teams then rejects it.
 const BYTES_MAX: usize = 28 * 1024;
 
 /// A failure to inject for a valid card.

@@ -17,9 +17,9 @@ use super::server::{ServerThread, Shared};
 /// Valid tokens for two bots. A mock server holds the chats and updates of only one bot.
 pub const OTHER_TOKEN: &str = "220201543:AAHdqTcvCH1vGWJxfSeofSAs0K5PALDsaw";
 pub const TOKEN: &str = "110201543:AAHdqTcvCH1vGWJxfSeofSAs0K5PALDsaw";
-/// The chat of a user who has blocked the bot.
+/// The chat ID of a user who has blocked the bot.
 pub const BLOCKED: i64 = 403;
-/// A group that has migrated to [`MOVED`].
+/// The chat ID of a group that has been upgraded to the supergroup [`MOVED`].
 pub const GROUP: i64 = -4408;
 pub const MOVED: i64 = -1_001_234;
 const FIRST_UPDATE: i64 = 801;
@@ -215,8 +215,8 @@ fn moved() -> (u16, Value) {
     (status, body)
 }
 
-/// Long-polls for updates. The request's offset deletes all updates before it, unless the offset is far beyond the
-/// latest update.
+/// Handles a long poll for updates. Deletes all updates before the request's offset, unless that offset is far
+/// beyond the latest update.
 async fn updates(record: &Shared<Record>, body: &Value) -> (u16, Value) {
     if let Some(body) = record.with(|record| record.garbled.clone()) {
         return (200, body);

@@ -155,8 +155,8 @@ impl Server {
         self.record.with(|record| record.list("outbound-api", NUMBER, "+15550100199", text));
     }
 
-    /// Runs `work`, and hides the messages that it adds until it returns. The messages then all appear in the same
-    /// poll.
+    /// Runs `work`, and keeps any new messages hidden from polls until `work` returns. The new messages then all
+    /// appear in the same poll.
     pub fn between_polls(&self, work: impl FnOnce()) {
         self.record.with(|record| record.shown = Some(record.listed.len()));
         work();
@@ -182,8 +182,8 @@ fn sent_to(record: &Record, to: &str) -> Vec<Sent> {
     record.sent.iter().filter(|sent| sent.get("To") == to).cloned().collect()
 }
 
-/// Simulates an inbound SMS by calling the Twilio webhook of the server whose URL is `pd`. Returns the response
-/// status and TwiML.
+/// Simulates an inbound SMS by calling `pd`'s Twilio webhook. The `pd` argument is the server's base URL. Returns
+/// the response status and TwiML.
 pub fn post_inbound_sms(pd: &str, sid: &str, from: &str, text: &str, token: &str) -> (u16, String) {
     let form =
         [("MessageSid", sid), ("SmsStatus", "received"), ("From", from), ("To", NUMBER), ("Body", text)];
@@ -320,7 +320,8 @@ impl Record {
             }
             ("GET", "Messages.json") => {
                 let query = fields(query.as_bytes());
-                // Without a date filter, the client would list every message in a long-lived account.
+                // Require a date filter. Without one, the client would list every message that the account has ever
+                // handled.
                 let is_bounded = query.get("DateSent>").is_some_and(|day| day.len() == 10);
                 assert!(is_bounded, "{query:?}");
                 if !query.contains_key("PageToken") {

@@ -1,4 +1,4 @@
-//! The browser side of Web Push: a subscription's keys, and the decryption of requests that reach its push service.
+//! The browser side of Web Push. Holds a subscription's keys and decrypts the requests that reach its push service.
 
 use aws_lc_rs::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::agreement::{self, ECDH_P256, PrivateKey, UnparsedPublicKey};

@@ -57,8 +57,8 @@ pub fn new_address() -> Ipv4Addr {
     Ipv4Addr::new(127, 64 + high % 128, low, NEXT.fetch_add(1, Relaxed))
 }
 
-/// A temporary directory and the processes that run in it. Dropping the machine kills the processes. They run as an
-/// unprivileged user because PostgreSQL refuses to run as root.
+/// A temporary directory and the processes that run in it. Dropping this value kills the processes. The processes
+/// run as an unprivileged user, because PostgreSQL refuses to run as root.
 #[derive(Clone)]
 pub struct Machine(Arc<Supervisor>);
 
@@ -235,7 +235,7 @@ impl Server {
     /// Stops the server immediately, without a checkpoint and without waiting for its standby.
     pub fn crash(&self) {
         let Some(process) = self.process.lock().unwrap().take() else { return };
-        // SIGKILL would leak the server's shared memory.
+        // Use SIGQUIT, because SIGKILL would leak the server's shared memory.
         process.signal(Signal::QUIT);
         signal_all(&self.data(), Signal::CONT);
         assert!(poll(TIMEOUT, || !process.is_running()), "{}", self.machine.output(self.name));

@@ -105,7 +105,8 @@ impl Patroni {
 }
 
 impl Drop for Patroni {
-    /// Stops the PostgreSQL servers explicitly, because Patroni detaches them and they would outlive it.
+    /// Stops the PostgreSQL servers explicitly. Patroni runs them as detached processes, so they would keep running
+    /// after Patroni is killed.
     fn drop(&mut self) {
         for (node, (_, patroni)) in self.nodes.iter().enumerate() {
             patroni.kill();

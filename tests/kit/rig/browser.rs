@@ -124,7 +124,7 @@ impl Browser {
     }
 }
 
-/// Returns the text that follows the tag name, for each tag with this name.
+/// Finds every tag with this name, and returns the text that follows the name in each.
 fn tags<'a>(html: &'a str, name: &'a str) -> impl Iterator<Item = &'a str> {
     html.split('<').filter_map(move |tag| tag.strip_prefix(name).filter(|rest| rest.starts_with([' ', '>'])))
 }

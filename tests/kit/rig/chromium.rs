@@ -13,8 +13,8 @@ use super::poll;
 /// How long to wait for Chromium. The timeout is generous because the machine may be busy with other tests.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// The command that starts Chromium, which reads from file descriptor 3 and writes to 4. Name resolution is
-/// disabled so that it can reach only this machine.
+/// The command that starts Chromium. The browser reads protocol messages from file descriptor 3 and writes them
+/// to 4. Name resolution is disabled, so it can reach only this machine.
 const START: &str = "exec chromium --headless=new --remote-debugging-pipe --no-sandbox --no-proxy-server --disable-gpu \
     --disable-dev-shm-usage --disable-background-networking --disable-component-update --no-first-run \
     --host-resolver-rules='MAP * ~NOTFOUND , EXCLUDE 127.0.0.1' --user-data-dir=\"$HOME\" 3<&0 4>&1 >/dev/null 2>&1 </dev/null";
@@ -23,7 +23,7 @@ const START: &str = "exec chromium --headless=new --remote-debugging-pipe --no-s
 pub struct Chromium {
     child: Child,
     messages: Receiver<Value>,
-    /// Protocol events, meaning every received message that was not the response to a call.
+    /// The protocol events received so far. Any message that is not the response to a call counts as an event.
     pub events: Vec<Value>,
     calls: u64,
     session: Value,

@@ -9,7 +9,8 @@ use super::Rig;
 use super::power::compile;
 use super::system::PRELOAD;
 
-/// The name of a file in the home directory. The file's length in bytes is the clock's offset in seconds.
+/// The name of the file in the home directory that controls the clock. Its length in bytes is the clock's offset in
+/// seconds.
 const AHEAD_FILE: &str = "clock-ahead";
 
 impl Rig {

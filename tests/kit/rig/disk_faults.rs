@@ -1,5 +1,5 @@
-//! Uses a shim and a control file to simulate a disk that becomes read-only or fails to sync while the server has
-//! its files open.
+//! Simulates a disk that becomes read-only or fails to sync while the server has files open. A shim injects the
+//! fault that a control file specifies.
 
 use std::fs;
 use std::path::PathBuf;

@@ -27,8 +27,8 @@ struct Target {
 #[derive(Clone, Debug)]
 pub struct SentEvent {
     pub dedup_key: String,
-    /// The response status, or `None` if the connection broke first. In that case the event may or may not have
-    /// been stored.
+    /// The response status, or `None` if the connection broke before a response arrived. In that case, the event
+    /// may or may not have been stored.
     pub status: Option<u16>,
 }
 

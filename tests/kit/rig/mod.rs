@@ -154,7 +154,7 @@ impl Rig {
         self.config = Some(config.to_owned());
     }
 
-    /// Uses the token and routing key of another server that bootstrapped the same installation.
+    /// Uses the token and routing key from `other`, the context of the server that bootstrapped this installation.
     pub fn use_credentials_of(&mut self, other: &Context) {
         self.context = Context { address: String::new(), ..other.clone() };
     }
@@ -450,8 +450,8 @@ impl Rig {
         );
     }
 
-    /// Waits until the server has stopped committing. Call this before injecting a disk fault, for example, because
-    /// the process exits if a sync that is in progress fails.
+    /// Waits until the server has stopped committing. Call this before injecting a disk fault, because the server
+    /// exits if the fault hits a sync that is already in progress.
     pub fn wait_until_idle(&self) {
         let commits = || {
             if self.pair.is_some() {

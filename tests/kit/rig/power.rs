@@ -1,5 +1,5 @@
-//! Simulates power cuts. A shim records which data was synced, and the directory is then rewritten to the state
-//! that a power cut would have left it in.
+//! Simulates power cuts. A shim records which data was synced, and the directory is then rewritten to contain only
+//! what would have survived.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -82,7 +82,7 @@ impl SyncTracker {
     /// Adds a random subset of the unsynced changes to `after`.
     fn keep_random_part(&self, tree: &Path, after: &mut BTreeMap<PathBuf, Vec<u8>>, rng: &mut Rng) {
         let data = self.shadow.path().join("data");
-        // The latest content of each durable file, keyed by the inode of its image.
+        // The latest contents of each durable file, keyed by the inode of the file's synced copy.
         let mut newest = BTreeMap::new();
         let real = list_files(&self.folder);
         for path in &real {

@@ -51,7 +51,7 @@ impl Server {
         });
         found.ok_or_else(|| {
             let exit_status = self.child.try_wait().unwrap();
-            // The last output may arrive after the process has exited.
+            // Some output may still arrive after the process has exited.
             poll(Duration::from_millis(500), || !self.output().is_empty());
             format!("{exit_status:?}\n{}", self.output())
         })

@@ -26,8 +26,8 @@ impl Rng {
     }
 }
 
-/// Returns the seed for this run, which `.cargo/config.toml` sets. The seed is printed so that failures can be
-/// reproduced.
+/// Returns the seed for this run from `PD_TEST_SEED`, which is set in `.cargo/config.toml`. The seed is printed so
+/// that failures can be reproduced.
 pub fn seed(test: &str) -> u64 {
     let seed =
         std::env::var("PD_TEST_SEED").map_or(1, |seed| seed.parse().expect("PD_TEST_SEED is a number"));

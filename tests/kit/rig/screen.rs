@@ -24,7 +24,8 @@ pub struct Screen {
 }
 
 impl Screen {
-    /// Runs the command on an 80x24 terminal. It gets only the environment variables that are set on `command`.
+    /// Runs the command on an 80x24 terminal. The process gets only the environment variables that are set on
+    /// `command`.
     pub fn run(command: &Command) -> Self {
         Self::with_size(command, 80, 24)
     }

@@ -17,7 +17,7 @@ use super::{Rig, START_TIMEOUT, poll};
 use crate::cluster::{self, Datacenter};
 
 pub(super) struct Pair {
-    /// Appended to the configuration of both servers.
+    /// The store settings that are appended to the configuration of both servers.
     store_config: String,
     second: Option<Server>,
     second_address: String,
@@ -80,7 +80,7 @@ impl Rig {
         rig
     }
 
-    /// Makes a rig that has not been started yet run a single server regardless of the topology.
+    /// Makes the rig run a single server regardless of the topology. Call this before the rig is started.
     pub fn ignore_topology(&mut self) {
         self.ignores_topology = true;
     }

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use pd_kit::purge_fixture::TestClock;
 
-/// A job that keeps reading from the store for longer than any test runs.
+/// A job that keeps reading from the store and does not finish during a test.
 struct ReadingJob(Arc<dyn JournalStore>, &'static str);
 
 impl Job for ReadingJob {

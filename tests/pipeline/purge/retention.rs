@@ -24,7 +24,7 @@ fn take_stage_inputs(bench: &mut Fixture) -> Vec<Input> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn closed_incidents_are_fully_archived_exactly_once() {
+async fn closed_incident_is_archived_in_full_exactly_once() {
     let mut bench = bench().await;
     bench.accept("trigger", &["a", "b"]).await;
     bench.accept("trigger", &["a"]).await;
@@ -96,7 +96,7 @@ async fn archiving_waits_for_a_lagging_stage() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn idle_intakes_are_closed_then_dropped_once_drained() {
+async fn idle_intake_is_closed_and_then_dropped_after_draining() {
     let mut bench = bench().await;
     let mine = bench.intake;
     let theirs = bench.open_intake(Uuid::from_u128(2)).await;
@@ -144,8 +144,8 @@ async fn unread_intake_is_not_dropped() {
 
 #[tokio::test(start_paused = true)]
 async fn intake_without_cursors_is_dropped_only_if_drained() {
-    // When 300 more intakes are registered, the drained intake's registration is truncated from the list of
-    // intakes.
+    // In the second case, so many later intakes are registered that truncating the list of intakes removes the
+    // drained intake's registration.
     for later_intakes in [0, 300] {
         let mut bench = bench().await;
         let drained = bench.intake;

@@ -88,7 +88,7 @@ async fn last_two_intact_snapshots_are_kept() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn entries_are_truncated_only_after_retention() {
+async fn entries_are_truncated_only_after_retention_period() {
     let store = MemoryStore::new();
     let mut bench = bench(&store).await;
     append_events(&mut bench, 600).await;

@@ -13,7 +13,7 @@ use super::fixture::{Fixture, eager_settings, is_own_append};
 #[tokio::test(start_paused = true)]
 async fn batch_exceeding_entry_size_is_split() {
     let fixture = Fixture::new(1, NoFaults);
-    // Ten facts of 300,000 bytes each. Only three fit in one entry.
+    // These lines produce ten facts of 300,000 bytes each, and only three such facts fit in one entry.
     let lines: Vec<_> = (0..10).map(|n| format!("big {n} 300000")).collect();
     fixture.feed(&lines).await;
     let running = fixture.run(1).await;
@@ -77,7 +77,7 @@ async fn single_input_exceeding_entry_size_is_quarantined() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn overdue_timers_all_fire_even_when_exceeding_entry_size_limit() {
+async fn all_overdue_timers_fire_even_if_their_facts_exceed_one_entry() {
     let fixture = Fixture::new(2, NoFaults);
     let timers: Vec<_> = (0..500).map(|offset| format!("timer {}", 10_000 + offset)).collect();
     fixture.feed(&timers).await;
@@ -113,7 +113,7 @@ async fn backlog_of_large_inputs_is_only_partly_loaded() {
         fixture.clock.sleep(Duration::from_secs(1)).await;
         waiting_max = running.handle.status.borrow().waiting.max(waiting_max);
     }
-    // The 64 MiB limit holds 128 of these entries, each with two inputs.
+    // The backlog is limited to 64 MiB, which is enough for 128 of these entries. Each entry has two inputs.
     assert!((250..=264).contains(&waiting_max), "{waiting_max}");
     running.stop().await;
 }

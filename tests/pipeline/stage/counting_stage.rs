@@ -136,7 +136,7 @@ impl Stage for CountingStage {
 
     fn read(&self, log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Line>>, Error> {
         if matches!(log.as_str(), "incidents" | "notify") {
-            // Facts from the other stage are inputs to this stage, but they produce no new facts.
+            // Facts from the other stage are inputs to this stage, but those inputs produce no new facts.
             let body = Body::<Fact>::decode(log, seq, entry)?;
             let input = |_| Some(Line::Text("quiet".into()));
             return Ok(body.facts.iter().map(input).map(|input| at(entry, input)).collect());

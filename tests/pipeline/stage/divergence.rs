@@ -22,8 +22,8 @@ use super::fixture::{Fixture, PRODUCER};
 use super::fleet::Fleet;
 use super::takeover::{TAKEOVER, shared_settings};
 
-/// The counting stage of an older release. It does not know the quarantine fact, and its rules fail on lines that
-/// start with `new`.
+/// The counting stage as an older release would implement it. It does not recognize the `Quarantined` fact, and its
+/// rules fail on lines that start with `new`.
 struct OlderStage(CountingStage);
 
 #[derive(Serialize, Deserialize)]
@@ -160,7 +160,7 @@ async fn run_snapshot_job(fleet: &Fleet, process: u32) -> Result<(), pacer::Erro
 }
 
 /// Starts two processes and runs them until both have recorded the same journal position in their replica
-/// histories. Returns the fleet, the active process, the standby process, and the shared position.
+/// histories. Returns the fleet, the active process, the standby process, and that position.
 async fn two_processes() -> (Fleet, u32, u32, Seq) {
     let fleet = Fleet::new(Fixture::new(2, NoFaults), &[1, 2]).await;
     for n in 0..70 {
@@ -220,7 +220,8 @@ async fn diverged_process_stops_its_stages_but_still_accepts_commands() {
                 && stopped(process.notify.status.borrow().clone())
         })
         .await;
-    // The stopped process still accepts the command, and the active process decides it.
+    // Although its stages have stopped, the diverged process still accepts the command. The active process then
+    // decides it.
     match fleet.open(other, "accepted").await {
         Err(SubmitError::Pending { .. }) => {}
         result => panic!("{result:?}"),

@@ -113,7 +113,7 @@ impl LatestState for HandleState {
 }
 
 impl Fleet {
-    /// Starts processes with email, console and webhook providers on a new installation.
+    /// Creates a new installation and starts these processes, each with email, console and webhook providers.
     pub(super) async fn new(fixture: Fixture, processes: &[u32]) -> Self {
         Self::create(fixture, processes, false).await
     }
@@ -288,7 +288,7 @@ impl Fleet {
         Actor { user: Some(user), token: None }
     }
 
-    /// Returns the state of any process that has already applied the creation of the account.
+    /// Returns the state of any process in which the account already exists.
     fn state(&self) -> Arc<State> {
         let states = self.processes.values().map(|process| process.incidents.state.borrow().clone());
         states.into_iter().find(|state| state.account.is_some()).unwrap()

@@ -29,7 +29,8 @@ async fn stage_pair(fixture: &Fixture) -> (Running<CountingStage>, Running<Count
 async fn stages_do_not_trigger_each_other_forever() {
     let fixture = Fixture::new(1, NoFaults);
     let (one, two) = stage_pair(&fixture).await;
-    // Feed enough entries to cause cursor-only entries, which the other stage then reads.
+    // Feed enough input that a stage writes entries containing only cursors. The other stage then reads those
+    // entries.
     for name in 0..700 {
         fixture.feed(&[format!("event {name}")]).await;
         fixture.clock.sleep(Duration::from_millis(1)).await;

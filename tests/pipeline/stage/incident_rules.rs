@@ -180,7 +180,7 @@ async fn create_two_keys(fixture: &Fixture, noisy: RoutingKey, quiet: RoutingKey
 }
 
 #[tokio::test(start_paused = true)]
-async fn trigger_that_bypasses_backlog_is_processed_once_despite_crash() {
+async fn trigger_that_overtakes_backlog_is_processed_once_despite_crash() {
     const BATCH: usize = 10;
     const FLOOD: usize = 300;
     let fixture = Fixture::new(1, NoFaults);
@@ -288,7 +288,7 @@ async fn store_outage_during_append_delays_heartbeat_check() {
         .unwrap();
     running.handle.local.send(bootstrap(&fixture, RoutingKey::from_random([7; 16]))).await.unwrap();
     fixture.wait_until("the account exists", || running.state().account.is_some()).await;
-    // Firing the first timer makes this server responsible for the later timers.
+    // Let a first heartbeat expire. Once this server has fired one timer, it is responsible for the later ones.
     start_heartbeat(&fixture, &running, 1).await;
     fixture
         .wait_until("the first heartbeat opens an incident", || running.state().incidents.len() == 1)

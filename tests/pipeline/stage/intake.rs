@@ -58,8 +58,8 @@ enum OtherProcesses {
     ClosedAndDropped,
 }
 
-/// Writes `one`, then `two` with `fault` injected while other processes close the intake, then `three`. Returns the
-/// lines in each intake, starting with the original one.
+/// Writes the lines `one`, `two` and `three`. The write of `two` hits `fault`, and other processes close the intake
+/// in the meantime. Returns the lines in each intake, starting with the original intake.
 async fn write_while_closing(fault: Fault, meanwhile: OtherProcesses, consumed: Seq) -> Vec<Vec<String>> {
     let fixture = Fixture::new(1, NoFaults);
     let parts = deps(&fixture, Arc::new(ConsumedUpTo(consumed)));

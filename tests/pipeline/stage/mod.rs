@@ -1,4 +1,4 @@
-//! The stage loop on the in-memory store, with a virtual clock that skips every wait.
+//! Tests of the stage loop, using the in-memory store and a virtual clock that skips every wait.
 
 mod bounds;
 mod counting_stage;

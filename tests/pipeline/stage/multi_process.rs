@@ -112,8 +112,8 @@ async fn input_without_facts_does_not_cause_takeover() {
     let working = worker(&fleet);
     let standby = *fleet.processes.keys().find(|process| **process != working).unwrap();
     for round in 0..12 {
-        // The notify stage records nothing for a resolve, so it looks stalled. The standbys check for pending work
-        // and find none.
+        // The notify stage records nothing when an incident is resolved, so the stage looks stalled. The standbys
+        // then check for pending work and find none.
         fleet.resolve(standby).await;
         fleet.fixture.clock.sleep(Duration::from_millis(5_000 + 250 * round)).await;
         fleet.open(standby, "another").await.unwrap();
@@ -137,7 +137,8 @@ async fn peer_takes_over_only_the_broken_channel() {
     let took = fleet.fixture.clock.monotonic() - began;
     assert!(took < TAKEOVER, "{took:?}");
     assert_ne!(fleet.senders_on(Channel::Email)[1], working);
-    // The next email is sent without delay, because the other process has taken over email and nothing else.
+    // The other process has now taken over the email channel, and only that channel, so the next email is sent
+    // without delay.
     fleet.fixture.clock.sleep(Duration::from_secs(60)).await;
     let began = fleet.fixture.clock.monotonic();
     fleet.open(working, "third").await.unwrap();

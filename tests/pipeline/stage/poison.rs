@@ -24,12 +24,13 @@ async fn poison_input_is_quarantined_without_blocking_others() {
         })
         .await;
     assert_eq!(running.handle.status.borrow().poisoned, 2);
-    // The inputs on either side of the first poison input are in the entries adjacent to its quarantine entry.
+    // Order is preserved: the input before the first poison input is in the entry before the quarantine entry, and
+    // the input after it is in the entry that follows.
     let facts = fixture.facts().await;
     let at = facts.iter().position(|facts| *facts == [Fact::Quarantined { name: "boom 1".into() }]).unwrap();
     assert!(matches!(facts[at - 1].last(), Some(Fact::Counted { name, .. }) if &**name == "event 12"));
     assert!(matches!(&facts[at + 1][0], Fact::Counted { name, .. } if &**name == "event 13"));
-    // Later inputs are batched again, in one entry.
+    // Batching resumes for later inputs.
     let before = running.appends();
     let more: Vec<_> = (100..110).map(|n| format!("event {n}")).collect();
     fixture.feed(&more).await;
@@ -62,8 +63,8 @@ async fn local_poison_input_is_dropped_without_losing_other_inputs() {
     let fixture = Fixture::new(3, NoFaults);
     let running = fixture.run(1).await;
     let send_local = |text: &str| running.handle.local.try_send(Line::Text(text.into())).unwrap();
-    // All of these are pending when the loop starts a batch, so the batch has one bad local input and one bad input
-    // from the intake.
+    // All of these inputs are pending when the loop starts a batch, so the batch contains two poison inputs: a
+    // local one and one from the intake.
     ["own 1", "own 2", "boom own", "own 3"].into_iter().for_each(send_local);
     fixture.feed(&["event 1", "boom 1", "event 2"]).await;
     fixture
@@ -78,8 +79,8 @@ async fn local_poison_input_is_dropped_without_losing_other_inputs() {
     running.stop().await;
 }
 
-/// A crash marker that returns the suspect inputs from an earlier process's crash, and records each write from the
-/// current process.
+/// A crash marker that reports the given suspects, as if an earlier process had crashed. It also records every
+/// write that the current process makes to it.
 #[derive(Clone, Debug)]
 struct RecordingMarker(Suspects, Arc<Mutex<Vec<(usize, bool)>>>);
 
@@ -150,8 +151,8 @@ async fn single_input_batch_is_not_quarantined_after_first_crash() {
     fixture.feed(&["event 1"]).await;
     fixture.wait_until("the input is counted", || running.counted() == 1).await;
     running.stop().await;
-    // The batch had one input only because nothing else was pending, so the marker does not flag the input as
-    // isolated. After a crash it would be retried once.
+    // The input was alone in its batch only because nothing else was pending, so the marker does not flag it as
+    // isolated. After a crash, the input would be retried once.
     assert_eq!(*written.lock().unwrap(), [(1, false)]);
 }
 

@@ -17,7 +17,7 @@ use super::fixture::Fixture;
 use super::intake::deps;
 
 const APPEND_LATENCY: Duration = Duration::from_millis(10);
-/// How long the stages take to process one entry, which is three times the append latency.
+/// How long the stages take to process one entry. This is three times the append latency.
 const ENTRY_TIME: Duration = Duration::from_millis(30);
 /// Number of alert sources. Each waits for a response before it sends again, and backs off for `PAUSE` after a
 /// rejection.

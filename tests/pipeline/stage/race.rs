@@ -47,7 +47,7 @@ async fn race_loser_applies_winning_entry_before_deciding_again() {
 
 #[tokio::test(start_paused = true)]
 async fn entry_is_stored_once_when_append_response_is_lost() {
-    // Every other response is lost, so the append succeeds without the process knowing.
+    // The response to every other append is lost. Those appends succeed, but the process is not told so.
     let mut n = 0_u32;
     let lossy = move |op: &Op| {
         n += u32::from(is_own_append(op));

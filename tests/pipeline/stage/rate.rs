@@ -41,7 +41,7 @@ async fn count_appends(burst: u32) -> u64 {
 async fn stage_append_rate_is_independent_of_event_rate() {
     let baseline = count_appends(1).await;
     let tenfold = count_appends(10).await;
-    // Two seconds of appends that take 10 ms each.
+    // Each append takes 10 ms, so about 200 appends fit in two seconds.
     assert!((150..=205).contains(&baseline), "{baseline}");
     assert!(
         tenfold.abs_diff(baseline) <= baseline / 10,

@@ -1,5 +1,5 @@
-//! Stores that do not match a stage's state because they were restored from an older backup, were truncated too
-//! far, or have corrupt snapshots.
+//! Tests in which the store does not match a stage's state. The store has been restored from an older backup, has
+//! been truncated too far, or has a corrupt snapshot.
 
 use std::time::Duration;
 
@@ -41,7 +41,8 @@ async fn startup_fails_when_only_intake_journal_was_restored() {
     feed_and_count(&fixture, &running, 3..6).await;
     running.stop().await;
     let replica = Replica::<CountingStage>::load(&old_intake, &JournalName::incidents()).await.unwrap();
-    // Restoring the whole store, including the stage's own journal, leaves it consistent, so the stage starts.
+    // If the whole store is restored, including the stage's own journal, the store is consistent and the stage
+    // starts.
     let newer = fixture.store.copy();
     fixture.store.restore(&backup);
     let running = fixture.run(1).await;
@@ -168,9 +169,9 @@ async fn entry_from_newer_release_stops_stage() {
     );
 }
 
-/// Starts a process, then makes its stage journal diverge without the process noticing, as could happen while it is
-/// frozen. The journal is restored from an older backup, and other processes then append to it until it is `more`
-/// entries past the last position that the first process has seen.
+/// Starts a process, then makes its stage journal diverge without the process noticing, as could happen while the
+/// process is frozen. The journal is restored from an older backup, and other processes then append to it. It ends
+/// up `more` entries past the last position that the first process has seen.
 async fn run_with_diverged_journal(
     fixture: &Fixture,
     more: u64,

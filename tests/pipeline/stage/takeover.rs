@@ -352,7 +352,8 @@ async fn inputs_without_facts_leave_all_processes_on_standby() {
         let settings = shared_settings(PeerSettings::default());
         all.push(fixture.run_stage(env, stage, settings, || Box::new(NoCrashMarker)).await.unwrap());
     }
-    // These stages record nothing for source entries that produce no facts, so they appear stalled to each other.
+    // These stages record nothing for source entries that produce no facts, so each stage appears stalled to the
+    // other processes.
     let counting = run(&fixture, 4).await;
     let mut names = Vec::new();
     feed_for(&fixture, &mut names, Duration::from_secs(60), Duration::from_secs(7)).await;
@@ -399,7 +400,7 @@ async fn process_catches_up_from_snapshot_after_long_freeze() {
 }
 
 /// A process's appends fail for a while. It then finds another process's entry in the slot that it was trying to
-/// fill, which shows that the store is working again.
+/// fill, and concludes that the store is working again.
 #[tokio::test(start_paused = true)]
 async fn blocked_process_recovers_after_peer_appends_the_entry() {
     let fixture = Fixture::new(11, NoFaults);
@@ -417,8 +418,8 @@ async fn blocked_process_recovers_after_peer_appends_the_entry() {
     two.stop().await;
 }
 
-/// While one process is slowly reading a snapshot, other processes replace it with a newer snapshot and truncate
-/// the journal up to that point.
+/// While one process is slowly reading a snapshot, other processes replace that snapshot with a newer one and
+/// truncate the journal up to the new snapshot.
 #[tokio::test(start_paused = true)]
 async fn process_switches_to_newer_snapshot_during_slow_load() {
     let fixture = Fixture::new(12, NoFaults);

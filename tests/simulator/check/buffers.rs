@@ -21,12 +21,13 @@ use crate::providers::id_of;
 use crate::simulation_run::machine_name;
 use crate::trace::Trace;
 
-/// Minimum pause between two messages to one contact method, less an allowance for corrections to a healthy clock.
+/// Minimum pause between two messages to one contact method. The value is reduced slightly to allow for corrections
+/// to a healthy clock.
 const PAUSE_MIN: Duration = Duration::from_secs(28);
 /// Maximum pause between two messages to one contact method.
 const PAUSE_MAX: Duration = Duration::from_secs(300);
-/// The window in which a canary alert must not cause two pages to one contact method. It ends before the second
-/// round of the escalation policy, which pages that contact method again after 105 s.
+/// The window in which a canary alert must not cause two pages to one contact method. The escalation policy's
+/// second round pages that contact method again after 105 s, so the window ends before then.
 const FIRST_ROUND: Duration = Duration::from_secs(100);
 
 #[derive(Clone)]

@@ -13,7 +13,7 @@ use crate::plan::Mode;
 use crate::simulation_run::{Process, machine_name};
 use crate::trace::Trace;
 
-/// Maximum delay for any work, which allows for polling, appends and clock error.
+/// The longest that any work may be delayed. The limit allows for polling, appends and clock error.
 const DELAY_MAX: Duration = Duration::from_secs(20);
 
 impl Checker {
@@ -60,8 +60,8 @@ impl Checker {
         let behind = extents.into_iter().filter_map(|(journal, extent)| {
             let known = self.incidents.cursors().any(|(known, _)| *known == journal);
             let consumed = self.incidents.cursor(&journal).next;
-            // A closed journal with no cursor was dropped by the stage. At that point, the checker verified that it
-            // had been fully read.
+            // If a journal is closed and has no cursor, the stage has dropped it. When that happened, the checker
+            // verified that the journal had been fully read.
             let is_dropped = !known && extent.closed;
             // A recent entry may still be waiting for the next poll.
             let is_new = self
@@ -122,8 +122,8 @@ impl Checker {
         processes.iter().filter_map(behind).collect()
     }
 
-    /// Reports incidents that have been triggered for a while without reaching anyone, unless the timeline explains
-    /// why.
+    /// Reports incidents that have been triggered for a while without reaching anyone. An incident is exempt if its
+    /// timeline explains why.
     fn unreached_incidents(&self) -> Vec<String> {
         let since = self.true_now().minus(RECOVERY_MAX);
         let is_explained = |incident: &Incident| {

@@ -1,5 +1,5 @@
-//! Checks that nothing is decided in a legacy storage format, that the stages migrate in order, and that an upgrade
-//! reaches both stages.
+//! Checks that no facts are decided while the state is in a legacy storage format, that the stages migrate in
+//! order, and that an upgrade reaches both stages.
 
 use pd_domain::fact::Fact;
 use pd_domain::format::{NEWEST, is_legacy};

@@ -20,7 +20,7 @@ pub(super) struct ForwardChecks {
 #[derive(Clone, Default)]
 struct History {
     events: Vec<Expected>,
-    /// Number of leading `events` that have been received or skipped.
+    /// The number of entries at the start of `events` that have been received or skipped.
     received: usize,
 }
 
@@ -28,7 +28,7 @@ struct History {
 struct Expected {
     action: EventAction,
     at: Timestamp,
-    /// `None` for an incident without alerts.
+    /// The address of the alert's trigger event, or `None` for an incident without alerts.
     trigger: Option<EventAddress>,
     /// Whether this is a repeated trigger. Only some repeats are forwarded.
     is_repeat: bool,

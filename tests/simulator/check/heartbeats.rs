@@ -1,5 +1,5 @@
-//! Checks that a missed heartbeat alerts on time no matter how often servers restart, unless an outage overlaps the
-//! time when its ping was due.
+//! Checks that a missed heartbeat triggers an alert on time, no matter how often servers restart. The only
+//! exception is when an outage overlaps the time at which the ping was due.
 
 use std::time::Duration;
 

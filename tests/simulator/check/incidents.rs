@@ -1,5 +1,5 @@
-//! Checks the incident invariants: there is one open incident per key, an acknowledged incident pages no one, and
-//! nothing is done twice.
+//! Checks the incident invariants: each dedup key has at most one open incident, an acknowledged incident pages no
+//! one, and nothing is done twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +29,7 @@ pub(super) struct IncidentChecks {
 }
 
 impl IncidentChecks {
-    /// Checks a fact against the state before it is applied.
+    /// Checks a fact against the state before the fact is applied.
     pub(super) fn check_fact(&mut self, state: &State, fact: &Fact) -> Option<String> {
         match fact {
             // Incidents about heartbeats are covered by the heartbeat checks.

@@ -42,8 +42,8 @@ pub(super) struct IntakeChecks {
     journals: BTreeMap<JournalName, IntakeJournal>,
     /// The markers of all events in the intake journals, with their arrival times.
     written: BTreeMap<String, Timestamp>,
-    /// For each key, the number of triggers that the current entry's cursors have advanced past. It is compared
-    /// with `decided`.
+    /// For each key, the number of triggers that the current entry's cursors have advanced past. These counts are
+    /// compared with `decided`.
     passed: BTreeMap<(RoutingKey, DedupKey), u64>,
     decided: BTreeMap<(IntegrationId, DedupKey), u64>,
     /// Events that the stage has consumed.
@@ -233,8 +233,8 @@ fn intake_id(journal: &JournalName) -> Option<Uuid> {
     journal.as_str().strip_prefix("door/")?.split_once('/')?.0.parse().ok()
 }
 
-/// Decodes the events in an entry. Commands and registrations become placeholders that only preserve their
-/// positions.
+/// Decodes the events in an entry. Commands and registrations are replaced with placeholders, which serve only to
+/// keep the positions correct.
 fn decode_events(journal: &JournalName, entry: &Entry) -> Vec<Event> {
     if !journal.as_str().ends_with("/events") {
         let placeholder = || Event {

@@ -60,7 +60,7 @@ where
         }
     }
 
-    /// Reads the next entry, which the caller applies with [`JournalObserver::evolve`] and
+    /// Reads the next entry. The caller then applies it with [`JournalObserver::evolve`] and
     /// [`JournalObserver::advance`].
     pub(super) fn read(&mut self) -> Result<Option<DecodedEntry<S>>, String> {
         if self.unread.is_empty() {
@@ -139,7 +139,8 @@ where
             .then(|| format!("the cursor {cursor:?} into {} names a different entry", self.name))
     }
 
-    /// Compares a process's replica with the journal. If `full` is set, also compares its state and cursors.
+    /// Compares a process's replica with the journal. If `full` is set, also compares the replica's state and
+    /// cursors.
     pub(super) fn compare_replica(&self, theirs: &Replica<S>, full: bool) -> Option<String> {
         let log = &self.name;
         let next = theirs.next;

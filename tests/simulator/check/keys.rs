@@ -17,8 +17,8 @@ use pd_store::journal::Seq;
 
 use crate::monitoring::Attempt;
 
-/// Events that two intakes accept within this interval have no defined order. The interval is twice the maximum
-/// clock skew, to allow for both the skew and the response latency.
+/// Two events have no defined order if different intakes accept them within this interval. The interval is twice
+/// the maximum clock skew, to allow for both the skew and the response latency.
 const UNORDERED_WITHIN: Duration = Duration::from_secs(4);
 
 /// A conservative lower bound on how long the server remembers a resolve that arrives before its trigger. The
@@ -31,13 +31,14 @@ struct ResolvedAlert {
     at: Seq,
     /// The first and the latest trigger of the alert.
     closed: [EventAddress; 2],
-    /// Whether the stage read the resolve before those triggers, and remembered it until they arrived.
+    /// Whether the stage read the resolve event before the alert's triggers, and remembered it until the triggers
+    /// arrived.
     remembered: bool,
-    /// Whether the key had an open alert again at the end of the entry.
+    /// Whether the key had an open alert again at the end of the entry that resolved this alert.
     open_after: bool,
     /// The slot of the entry that opened the alert.
     opened_in: Seq,
-    /// The resolve, if it came from an outage buffer.
+    /// The address of the resolve event, if that event was replayed from an outage buffer.
     replayed_resolve: Option<EventAddress>,
 }
 
@@ -46,7 +47,7 @@ pub(super) struct KeyChecks {
     attempts: BTreeMap<(RoutingKey, String), Vec<Attempt>>,
     /// The address of each attempt's event and the slot in which it was decided, keyed by marker.
     decided: BTreeMap<String, (EventAddress, Seq)>,
-    /// The alerts of each key that events have resolved.
+    /// For each key, the alerts that were resolved by an event.
     resolved: BTreeMap<(IntegrationId, DedupKey), Vec<ResolvedAlert>>,
     latest: Option<(IntegrationId, DedupKey)>,
     opened_in: BTreeMap<IncidentNumber, Seq>,
@@ -58,7 +59,8 @@ impl KeyChecks {
         self.attempts.entry(key).or_default().push(attempt);
     }
 
-    /// Rolls back to the `then` checkpoint after a restore. Events sent since then may or may not be in the stores.
+    /// Rolls back to the `then` checkpoint after a restore. Events sent after that checkpoint may or may not be in
+    /// the stores.
     pub(super) fn lost_since(&mut self, then: &Self) {
         for (key, attempts) in &mut self.attempts {
             let known = then.attempts.get(key).map_or(0, Vec::len);
@@ -118,8 +120,8 @@ impl KeyChecks {
         lost.map(|attempt| format!("event {} was accepted, but never decided", attempt.marker)).collect()
     }
 
-    /// Reports results that contradict what the alert sources intended. Only valid if clock skew stayed within its
-    /// limit.
+    /// Reports results that contradict what the alert sources intended. This check is valid only if the clock skew
+    /// stayed within its limit.
     pub(super) fn unexpected_results(&self, state: &State) -> Vec<String> {
         self.attempts
             .iter()
@@ -145,10 +147,11 @@ impl KeyChecks {
         // An event that got no response may arrive at any time.
         let unsure = resolves().any(|attempt| !attempt.accepted || attempt.ended_at > last.started_at);
         let (address, decided) = self.decided.get(&last.marker).filter(|_| !unsure)?;
-        // Events that two intakes accepted within the maximum clock skew have no defined order. In that case, a
-        // resolve that was read before the trigger and remembered must not apply. A resolve that is read after the
-        // trigger does apply, unless the timestamps show that the resolve is older. Older triggers that are read
-        // after the last trigger open a different alert, which is resolved separately.
+        // Two events have no defined order if different intakes accepted them within the maximum clock skew. In
+        // that case, the order in which they are read matters. If the resolve is read first and remembered, it must
+        // not close the trigger's alert. If the resolve is read second, it does close the alert, unless the
+        // timestamps show that the resolve is older. An older trigger that is read after the last trigger opens a
+        // different alert, and that alert is resolved separately.
         let is_within_skew = resolves().any(|attempt| attempt.ended_at + CLOCK_SKEW_MAX > last.started_at);
         let is_after =
             |alert: &&ResolvedAlert| alert.at > *decided || (alert.at == *decided && !alert.open_after);
@@ -162,8 +165,8 @@ impl KeyChecks {
         ))
     }
 
-    /// Reports a violation if an alert was resolved by an event that another intake definitely accepted before the
-    /// alert's latest trigger.
+    /// Reports a violation if a stale event resolved an alert. The event is stale if another intake definitely
+    /// accepted it before the alert's latest trigger.
     fn stale_resolve(&self, key: &(IntegrationId, DedupKey), attempts: &[Attempt]) -> Option<String> {
         let decided = |attempt: &Attempt| self.decided.get(&attempt.marker).copied();
         let with_action = |action| attempts.iter().filter(move |attempt| attempt.action == action);
@@ -195,8 +198,8 @@ impl KeyChecks {
         })
     }
 
-    /// Reports a violation if a resolve that was replayed from an outage buffer closed an alert that was triggered
-    /// after the resolve was accepted, however small the gap.
+    /// Reports a violation if a resolve event that was replayed from an outage buffer closed a newer alert. An
+    /// alert is newer if it was triggered after the resolve was accepted, however small the gap.
     fn early_replayed_resolve(
         &self,
         key: &(IntegrationId, DedupKey),

@@ -1,5 +1,5 @@
-//! Checks that a message is sent only by the process that claimed it, before the claim expires, and only once if
-//! the receiver cannot deduplicate.
+//! Checks that a message is sent only by the process that claimed it, and only before the claim expires. If the
+//! receiver cannot deduplicate, the message must also be sent at most once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -55,7 +55,8 @@ impl MessageChecks {
         self.planned.clone_from(&then.planned);
     }
 
-    /// Records that a process handed a message to a provider. The message's claim may have been lost.
+    /// Records that a process handed a message to a provider. If the message's claim has been lost, only the
+    /// message's own ID is counted.
     pub(super) fn record_handover(&mut self, process: Uuid, message: &Message) {
         let claim = self.claims.get(&(id_of(message), process)).map(|claim| claim.ids.clone());
         for id in claim.unwrap_or_else(|| vec![id_of(message)]) {
@@ -88,7 +89,7 @@ impl MessageChecks {
         before.map(|(page, _)| *page).filter(|page| !self.planned.contains(page)).collect()
     }
 
-    /// Checks a fact against the state before it is applied.
+    /// Checks a fact against the state before the fact is applied.
     pub(super) fn check_fact(&mut self, state: &State, fact: &Fact, seq: Seq) -> Option<String> {
         match fact {
             Fact::PagePlanned(page) => {

@@ -1,5 +1,5 @@
-//! Checks invariants throughout a run. The checker reads the journals independently, and relies on their entries
-//! and on what the outside world observed, not on what the processes report.
+//! Checks invariants throughout a run. The checker does not trust what the processes report. It reads the journals
+//! itself, and also uses what the outside world observed.
 
 mod buffers;
 mod deliveries;
@@ -66,7 +66,8 @@ use crate::providers::id_of;
 
 pub(super) use self::journal_observer::ready_result;
 
-/// The expensive checks, which compare replicas in full and load snapshots, run once in this many check intervals.
+/// The number of check intervals between two runs of the expensive checks. Those checks compare replicas in full
+/// and load snapshots.
 const FULL_EVERY: u64 = 64;
 
 /// Maximum time to finish all outstanding work after the last fault has ended.
@@ -313,9 +314,9 @@ impl Checker {
 
     /// Reports a stopped stage as a failure, unless the stores were restored underneath running processes.
     ///
-    /// After such a restore, a stage may find that its position no longer exists, that other processes have written
-    /// different entries, or that they have truncated entries it needs. Stopping is then the correct behavior, and
-    /// the operator restores the stores again.
+    /// After such a restore, a stage may find that its position no longer exists, or that other processes have
+    /// written different entries or truncated entries that it needs. Stopping is then the correct behavior, and the
+    /// operator restores the stores again.
     pub(super) fn stage_stopped(&mut self, trace: &Trace, machine: usize, error: &stage::Error) {
         if self.live_restore.is_some() {
             return trace.log(machine_name(machine), "stopped", || format!("has a stage stopped: {error}"));
@@ -330,8 +331,8 @@ impl Checker {
 
     /// Checks an alert source's completed attempt to send an event.
     pub(super) fn check_attempt(&mut self, trace: &Trace, mut attempt: Attempt) {
-        // An event is allowed to be lost if it was accepted by a process that was stopped for a restore, or that
-        // kept running during one.
+        // An event may be lost if the process that accepted it was later stopped for a restore, or kept running
+        // during a restore.
         attempt.accepted &= self.live_restore.is_none() && attempt.started_at >= self.lost_until;
         if attempt.accepted {
             self.tally.events += 1;
@@ -429,7 +430,7 @@ impl Checker {
         }
     }
 
-    /// Checks that a command that was confirmed to a responder has written the expected note, `content`.
+    /// Checks that a command wrote the expected note, `content`, after the command was confirmed to a responder.
     pub(super) fn check_confirmation(
         &mut self,
         trace: &Trace,
@@ -459,7 +460,7 @@ impl Checker {
         self.incidents.next()
     }
 
-    /// Checks the replicas and the stores, which covers everything except the journal entries themselves.
+    /// Checks the replicas and the stores. This covers everything except the journal entries themselves.
     pub(super) fn check_processes(
         &mut self,
         trace: &Trace,

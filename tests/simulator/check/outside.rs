@@ -16,8 +16,8 @@ use crate::people::WrittenReply;
 use crate::simulation_run::machine_name;
 use crate::trace::Trace;
 
-/// Maximum time that replies, delivery reports and events may be in transit when everything is working. It allows
-/// for failovers and backoff.
+/// Maximum time that replies, delivery reports and events may be in transit when everything is working. The limit
+/// allows for failovers and backoff.
 const TRANSIT_MAX: Duration = Duration::from_secs(90);
 
 #[derive(Clone, Default)]

@@ -18,18 +18,19 @@ use crate::CHECK_INTERVAL;
 use crate::overload::OVERLOAD_PERIOD;
 use crate::process::short_id;
 
-/// A model of the server's retry budget, with a margin for outcomes that the dispatcher may not have seen yet.
+/// The capacity of the retry budget, in tokens. This constant and the next three model the server's retry budget,
+/// with a margin for outcomes that the dispatcher may not have seen yet.
 const TOKENS_MAX: f64 = 10.0;
 const TOKENS_NEEDED: f64 = 3.0;
 const PER_SUCCESS: f64 = 0.1;
 const REFILL_EVERY: Duration = Duration::from_secs(10);
 
-/// How long a stage must stall before another process may take over while the store is slow. In this mode,
-/// processes freeze only during that slow period. One check interval is subtracted because the checker may see an
-/// entry up to that long after it was written.
+/// How long a stage must stall before another process may take over while the store is slow. In overload mode,
+/// processes are frozen only while the store is slow. One check interval is subtracted because the checker may see
+/// an entry up to that long after it was written.
 const STALL_TIMEOUT_MIN: Duration = Duration::from_secs(3).saturating_sub(CHECK_INTERVAL);
-/// Maximum time that an event may wait for a stage that has not stalled. It covers the backlog that the intakes
-/// allow, plus any backlog that they have not detected yet.
+/// Maximum time that an event may wait for a stage that has not stalled. The limit covers the backlog that the
+/// intakes allow, plus any backlog that they have not detected yet.
 const EVENT_WAIT_MAX: Duration = Duration::from_secs(90);
 /// After a stall this long, an intake may assume that no process is running the stage.
 const STALLED_AFTER: Duration = Duration::from_secs(9);
@@ -40,7 +41,7 @@ const SETTLE_TIME: Duration = Duration::from_secs(30);
 pub(super) struct OverloadChecks {
     handed: BTreeSet<NotificationId>,
     /// When each message was last claimed. The dispatcher consults the retry budget when it claims a message, but
-    /// may send the message later because it is queued behind others.
+    /// the message may then wait behind others and be sent later.
     claimed_at: BTreeMap<NotificationId, Duration>,
     buckets: BTreeMap<(Uuid, Channel), RetryBudget>,
     /// For each process and job, when the last round ended and the interval until the next one.
@@ -170,7 +171,8 @@ impl OverloadChecks {
     ) -> Option<String> {
         let notify_stalled =
             self.work.get("notify").is_some_and(|work| now.saturating_sub(work.progress_at) >= STALLED_AFTER);
-        // A new journal has made no progress since its first event was written.
+        // For a journal that is seen for the first time, assume that no progress has been made since its first
+        // event was written.
         let unread = JournalBacklog { progress_at: now.saturating_sub(waited), stalled: false };
         let backlog = self.backlogs.entry(journal.clone()).or_insert(unread);
         let journal_stalled = now.saturating_sub(backlog.progress_at).min(waited) >= STALLED_AFTER;

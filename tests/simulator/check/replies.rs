@@ -1,8 +1,8 @@
 //! Checks that a reply changes only incidents that its author was notified about, only with permission, and only
 //! once.
 //!
-//! The checks use pages and claims to determine which messages were sent, and the simulated author to determine
-//! what each reply meant. They do not use the conversations in the state.
+//! The checks learn which messages were sent from the pages and claims, and what each reply meant from its
+//! simulated author. They do not use the conversations in the state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -80,7 +80,7 @@ impl ReplyChecks {
         self.decided.contains(id)
     }
 
-    /// Checks a fact against the state before it is applied.
+    /// Checks a fact against the state before the fact is applied.
     pub(super) fn check_fact(&mut self, state: &State, fact: &Fact, position: Position) -> Option<String> {
         match fact {
             Fact::UserPaged(page) if page.purpose.asks() => {
@@ -123,8 +123,8 @@ impl ReplyChecks {
                 return is_reply.then(|| format!("an answer changes #{number}, but is not recorded"));
             }
             Fact::EpochStarted { epoch, .. } => {
-                // The incidents stage will never see any notify entries from the previous epoch that it has not
-                // read yet, so treat the outcomes in those entries as unknown.
+                // If the incidents stage has not read a notify entry from the previous epoch by now, it never will.
+                // Treat the outcomes in such entries as unknown.
                 self.epoch = *epoch;
                 for claim in self.claims.values_mut().flatten() {
                     if matches!(claim.outcome, ClaimOutcome::NotSent(seq) if seq >= position.notify_read) {
@@ -213,9 +213,9 @@ impl ReplyChecks {
         }
     }
 
-    /// Whether the reply's author may have received a message about the incident. That requires a message that was
-    /// claimed no later than the second in which the reply was written. The message does not count if the incidents
-    /// stage already knew that it was undelivered when it decided the reply.
+    /// Whether the reply's author may have received a message about the incident. Such a message must have been
+    /// claimed no later than the second in which the reply was written. A message does not count if, at the time
+    /// the reply was decided, the incidents stage already knew that the message was undelivered.
     fn may_have_received(&self, reply: &WrittenReply, number: IncidentNumber, position: Position) -> bool {
         let claims = self.claims.get(&(reply.user.into(), number)).into_iter().flatten();
         claims.filter(|claim| claim.at.whole_second() <= reply.at).any(|claim| match &claim.outcome {

@@ -14,8 +14,8 @@ use crate::trace::Trace;
 
 /// Tracks a restore that happened while processes were running.
 ///
-/// A process that was not ahead of the restored journals may keep writing. Its entries are not checked, because the
-/// stores are restored again after all processes have exited.
+/// A process that was not ahead of the restored journals may keep writing. Its entries are not checked, because
+/// they are discarded when the stores are restored again after all processes have exited.
 #[derive(Clone)]
 pub(super) struct LiveRestore {
     ends: Vec<(JournalName, Seq)>,
@@ -78,8 +78,8 @@ impl Checker {
         self.fail_all(trace, violations);
     }
 
-    /// Rolls the checker back to the `then` checkpoint, after all processes have exited and the stores have been
-    /// restored to it.
+    /// Rolls the checker back to the `then` checkpoint. Call this after all processes have exited and the stores
+    /// have been restored to that checkpoint.
     pub(crate) fn record_restore(&mut self, then: &Self, ended: impl Iterator<Item = Uuid>) {
         self.keys.lost_since(&then.keys);
         self.messages.lost_since(&then.messages, ended);

@@ -1,7 +1,7 @@
 //! Checks the on-call rules:
 //!
 //! - A user on time off is paged only after the colleagues who are available.
-//! - A deleted user is never paged and keeps no incidents.
+//! - A deleted user is never paged and is not left assigned to any open incident.
 //! - An offered shift is accepted only once.
 //! - Edits never skip a level or change past shifts.
 
@@ -84,8 +84,8 @@ pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
     }
 }
 
-/// Checks that a command that was decided at `at` did not change past shifts, by comparing the states before and
-/// after it.
+/// Compares the states before and after a command that was decided at `at`, and checks that the command did not
+/// change past shifts.
 pub(super) fn check_past(before: &State, after: &State, at: Timestamp) -> Option<String> {
     let past = Span { start: at.minus(Duration::from_hours(1)), end: at.whole_second() };
     let shifts = |state: &State, id| state.resolve_schedule_by_id(id).map(|schedule| schedule.shifts(past));

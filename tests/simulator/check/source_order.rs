@@ -1,5 +1,5 @@
-//! Checks that an alert's state matches its latest event by the source's own sequence numbers, regardless of the
-//! order in which events arrive.
+//! Checks that an alert's state matches its latest event, regardless of the order in which events arrive. The alert
+//! source's own sequence numbers determine which event is the latest.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,13 +17,13 @@ pub(super) struct OrderChecks {
     pub(super) sent: BTreeMap<String, StateChange>,
     /// The latest decided change for each key.
     latest: BTreeMap<DedupKey, StateChange>,
-    /// Keys that have opened an incident and have not been resolved by their alert source. The incident may still
-    /// have been resolved by a user or a timer.
+    /// The keys that have opened an incident and have not been resolved by their alert source. A key stays here
+    /// even if a user or a timer resolves its incident.
     opened: BTreeSet<DedupKey>,
     /// The triggers in the current entry that start a period, with their sequence numbers.
     period_starts: Vec<(DedupKey, u64)>,
-    /// For each key, the sequence number of a resolve whose trigger was decided in the same entry or later. Such a
-    /// trigger could also mean that the problem recurred, so the alert is allowed to stay open.
+    /// For each key, the sequence number of a resolve event that was decided before its trigger, or in the same
+    /// entry. Such a trigger could also mean that the problem recurred, so the alert is allowed to stay open.
     ambiguous_resolves: BTreeMap<DedupKey, u64>,
 }
 

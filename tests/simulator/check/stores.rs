@@ -10,7 +10,8 @@ use super::journal_observer::ready_result;
 use crate::store_faults::CHECKER;
 
 impl Checker {
-    /// Checks that nothing is missing from the stores. If `full` is set, also loads both stages from them.
+    /// Checks that nothing is missing from the stores. If `full` is set, also checks that both stages can be loaded
+    /// from the stores.
     pub(super) fn check_stores(&self, full: bool) -> Vec<String> {
         let mut violations = Vec::new();
         let incidents = JournalName::incidents();
@@ -45,8 +46,8 @@ impl Checker {
         violations
     }
 
-    /// Checks that a stage's journal still contains the entry before the other stage's cursor, and all entries that
-    /// are needed to load the state from the older of the two snapshots.
+    /// Checks that a stage's journal still contains the entry before the other stage's cursor. The journal must
+    /// also contain all entries that are needed to load the state from the older of its two snapshots.
     fn check_stage_journal(&self, journal: &JournalName, consumed: Seq) -> Vec<String> {
         let store = self.stages_store.handle(CHECKER);
         let (Ok(extent), Ok(snapshots)) =

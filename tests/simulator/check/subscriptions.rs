@@ -46,7 +46,7 @@ impl SubscriptionChecks {
             _ => return,
         };
         let Some(History { events, .. }) = self.incidents.get_mut(number) else { return };
-        // No events are published for an incident that is resolved before it pages.
+        // No events are published for an incident that is resolved before it pages anyone.
         if events.is_empty() && event_type != EventType::Resolved {
             events.push((EventType::Triggered, *at));
         }
@@ -55,8 +55,8 @@ impl SubscriptionChecks {
         }
     }
 
-    /// Stops expecting an incident's events when their notifications are canceled because the incident was
-    /// archived. In the simulation, a closed incident is archived after only a minute.
+    /// Stops expecting events for an incident that has been archived, once the notifications for those events are
+    /// canceled. In the simulation, a closed incident is archived after only a minute.
     pub(super) fn record_notify_fact(&mut self, incidents: &State, fact: &notify::Fact) {
         if let notify::Fact::NotificationsCancelled { number: Some(number), recipient, .. } = fact
             && incidents.webhooks.contains_key(&recipient.object_id())

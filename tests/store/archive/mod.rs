@@ -1,4 +1,4 @@
-//! The `Archive` trait on SQLite and in memory.
+//! Tests of the `Archive` trait on SQLite and in memory.
 
 mod model;
 mod sqlite;

@@ -25,8 +25,8 @@ fn run(from: u64, to: u64) -> Result<ReadResult, Error> {
     Ok(ReadResult::Run { entries: (from..to).map(|n| entry(n, 20)).collect(), closed: false })
 }
 
-/// Asserts that an append with this fault returns `first` and leaves `entries` entries in the journal, and that a
-/// retry returns `retry`.
+/// Asserts that an append with this fault returns `first` and leaves the journal with the number of entries given
+/// by `entries`. Also asserts that a retry returns `retry`.
 async fn check(
     fault: Fault,
     first: Result<AppendResult, Option<FailureKind>>,
@@ -157,7 +157,7 @@ async fn operations_fail_while_process_is_partitioned_from_store() {
     store.cut_off(1, false);
     assert_eq!(one.append(&name, Seq(0), entry(0, 20)).await, Ok(AppendResult::Taken(entry(1, 20))));
 
-    // A process that is cut off in the middle of an append cannot know its outcome.
+    // If a process is cut off in the middle of an append, it cannot know whether the append succeeded.
     let cutting = async {
         tokio::time::sleep(seconds(1)).await;
         store.cut_off(3, true);

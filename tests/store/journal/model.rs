@@ -1,4 +1,4 @@
-//! Random operations on SQLite and in memory, compared with the model.
+//! Runs random sequences of journal operations on SQLite and in memory, and compares the results with the model.
 
 use std::sync::Arc;
 use std::time::Duration;

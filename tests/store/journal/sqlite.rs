@@ -82,8 +82,8 @@ async fn store_recovers_from_unclean_shutdown() {
     let path = folder.path().join("pd.db");
     let store = journal(open(&path, Options::default()));
     populate(&store).await;
-    // Copy the database and its write-ahead log while they are open, which is the state that a killed process
-    // leaves behind.
+    // Copy the database and its write-ahead log while they are open. The copies are in the state that a killed
+    // process would leave behind.
     let copy = folder.path().join("copy.db");
     for suffix in ["", "-wal"] {
         let with_suffix = |path: &Path| format!("{}{suffix}", path.display());

@@ -172,7 +172,8 @@ impl Request<'_> {
     ) -> OpsgenieResult {
         let user = self.field("user");
         let note_text = self.field("note");
-        // Free the parsed body, because it uses many times more memory than the intake accounts for.
+        // Free the parsed body before waiting. It uses many times more memory than the intake counts for this
+        // event.
         self.body = Value::Null;
         if !note_text.is_empty() {
             event_options.notes.push(note(&if user.is_empty() {

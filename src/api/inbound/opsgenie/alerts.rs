@@ -65,7 +65,7 @@ impl Request<'_> {
             ("count", "") => data(json!({"count": self.search(&state).await?.len()})),
             (_, part) => self.one(&state, part).await,
         }?;
-        // Alert sources sometimes put routing keys in the details, so redact the whole response.
+        // Alert sources sometimes put routing keys in the details, so redact keys anywhere in the response.
         let hidden = hide_keys(&state, body.to_string().as_bytes());
         Ok((status, hidden.map_or(body, |text| serde_json::from_slice(&text).unwrap_or_default())))
     }
@@ -277,8 +277,8 @@ fn details(custom: &Value) -> Map<String, Value> {
     .collect()
 }
 
-/// Returns the text of a log entry, or `None` unless the entry is a status change. An alert source should not be
-/// able to read who was notified or how.
+/// Returns the text of a log entry that records a status change, or `None` for any other entry. An alert source
+/// should not be able to read who was notified or how.
 fn log_text(what: &LogEntryKind) -> Option<&str> {
     Some(match what {
         LogEntryKind::Triggered { .. } => "Alert created",

@@ -1,8 +1,8 @@
 //! Opsgenie's Alert and Heartbeat APIs.
 //!
-//! A request that changes an alert is stored as an event with options, which keeps it in order with the alert's
-//! other events. The response is sent once the event is durable. Reads wait until the stored events have been
-//! decided.
+//! A request that changes an alert is stored as an event with options. This keeps the request in order with the
+//! alert's other events. The response is sent once the event is durable. Reads wait until the incidents stage has
+//! processed the stored events.
 
 mod actions;
 mod alerts;
@@ -108,7 +108,7 @@ async fn serve(
     let origin = Origin { via: VIA, key: key(&head.headers, &query) };
     let result = async {
         let integration = inbound.integration(origin.key, StatusCode::UNAUTHORIZED).await?;
-        // A key of any other integration type may only send events, so it cannot be used with this API.
+        // Only Opsgenie integrations may use this API. The keys of other integrations may only send events.
         if integration.source_kind() != IntegrationKind::Opsgenie {
             let error =
                 "this is not an Opsgenie API key: create one with `pd integration add SERVICE opsgenie`";

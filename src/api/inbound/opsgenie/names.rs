@@ -1,4 +1,4 @@
-//! Maps between Opsgenie's alert identifiers and priorities and those of `pd`.
+//! Converts alert identifiers and priorities between Opsgenie's format and `pd`'s.
 
 use pd_domain::id::{AlertPosition, IncidentNumber, LongId, PriorityId};
 use pd_domain::state::State;
@@ -48,8 +48,8 @@ impl Request<'_> {
         let Some(request) = self.path.id.parse::<Uuid>().ok().filter(|_| is_id) else {
             return self.position();
         };
-        // If the server is too busy to provide the decided state, accept the request anyway and treat the ID as an
-        // alias.
+        // If the server is too busy to provide an up-to-date state, accept the request anyway and treat the ID as
+        // an alias.
         let state = self.inbound.intake().decided_state().await;
         Ok(state.and_then(|state| state.request_results.get(&request)?.alert.as_ref().ok().copied()))
     }
@@ -64,7 +64,8 @@ impl Request<'_> {
     }
 }
 
-/// Returns the incident's number, followed by the alert's index for every alert but the first.
+/// Returns an alert's tiny ID, which is the incident number. If the alert is not the incident's first, a dot and
+/// the alert's index are appended.
 pub(super) fn tiny_id(at: AlertPosition) -> String {
     if at.index == 0 { at.number.to_string() } else { format!("{}.{}", at.number, at.index) }
 }

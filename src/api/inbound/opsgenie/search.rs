@@ -20,8 +20,8 @@ pub(super) enum Term {
     Text(String),
 }
 
-/// Parses a query. Unsupported syntax is an error rather than ignored, so that a script never closes more alerts
-/// than it intended.
+/// Parses a query, and fails on unsupported syntax. Ignoring that syntax could make a script close more alerts than
+/// it intended.
 pub(super) fn parse(query: &str) -> Result<Vec<Term>, String> {
     let mut terms = Vec::new();
     for found in TERM.captures_iter(query) {

@@ -1,8 +1,8 @@
 //! Finds the end of an email after `DATA`, and undoes SMTP's dot-stuffing.
 //!
-//! Only CR LF dot CR LF ends an email. A dot between other line endings is rejected, because other servers may
-//! treat it as the end, which would allow a second email to be smuggled inside the first. Bare line endings are
-//! accepted elsewhere, because many devices send them.
+//! Only CR LF dot CR LF ends an email. A dot between other line endings is rejected. Other servers may treat that
+//! sequence as the end of the email, so it could be used to smuggle a second email inside the first. Bare line
+//! endings are accepted elsewhere, because many devices send them.
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Position {

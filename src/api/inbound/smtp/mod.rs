@@ -64,7 +64,8 @@ impl Drop for Connection {
 }
 
 impl Server {
-    /// Serves connections until shutdown. A session that is storing an email at that point still sends its reply.
+    /// Serves connections until shutdown. A session that is storing an email when shutdown begins still sends its
+    /// SMTP reply.
     pub async fn run(self, listener: TcpListener) {
         let server = Arc::new(self);
         let clients = Clients::default();

@@ -13,8 +13,8 @@ pub(super) enum Step {
 }
 
 pub(super) struct Progress {
-    /// The last step that the client reached, or `None` if an email or a rejection was reported and no further
-    /// email has been started.
+    /// The last step that the client reached. It is reset to `None` once an email or a rejection has been reported,
+    /// and stays `None` until the client starts another email.
     step: Option<Step>,
     /// The latest error reply that has not been reported.
     error: Option<String>,

@@ -117,8 +117,8 @@ impl Session<'_> {
                     self.too_large()
                 }
                 Ok(Request::Mail { from }) => self.begin(from.address.into_owned()),
-                // Devices send addresses such as `ups` or `root@(none)`, and the sender address is not
-                // authenticated anyway.
+                // Accept a malformed sender address. Some devices send addresses such as `ups` or `root@(none)`,
+                // and the sender is not authenticated anyway.
                 Err(_) if begins("MAIL FROM") => self.begin("unknown".to_owned()),
                 Ok(Request::Rcpt { to }) => self.recipient(&to.address).await,
                 Err(_) if begins("RCPT TO:") => {

@@ -44,8 +44,8 @@ pub(super) async fn by_team(
     metrics(&cx, request, |user, teams| teams.iter().map(|team| Some((user, *team))).collect()).await
 }
 
-/// Computes the responder metrics. `keys` maps a user and a set of teams to the rows that the user's work counts
-/// toward.
+/// Computes the responder metrics. Given a user and a set of teams, `keys` returns the keys of the rows that the
+/// user's work is added to.
 async fn metrics(
     cx: &RequestContext,
     request: AnalyticsRequest,

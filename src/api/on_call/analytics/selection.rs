@@ -21,7 +21,7 @@ use crate::rest::ranges::parse_precise_time;
 const DAY: Duration = Duration::from_hours(24);
 const DEFAULT_DAYS: u32 = 30;
 const DAYS_MAX: u32 = 366;
-/// An incident is major if its priority is among this many highest priorities.
+/// The number of priorities, counting from the highest, that mark an incident as major.
 const MAJOR_PRIORITIES: usize = 2;
 
 pub(super) struct Selection {

@@ -1,4 +1,5 @@
-//! Validates an ID token and extracts the user's details from it. Providers differ in nearly every claim.
+//! Validates an ID token and extracts the user's details from it. Nearly every claim varies between identity
+//! providers.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,11 +30,11 @@ pub(super) struct Claims {
     nbf: Option<f64>,
     auth_time: Option<f64>,
     nonce: Option<String>,
-    /// Microsoft Entra's account ID, which, unlike `sub`, is the same for all applications.
+    /// Microsoft Entra's account ID. Unlike `sub`, it is the same for all applications.
     oid: Option<String>,
     hd: Option<String>,
     email: Option<String>,
-    /// A boolean, which some providers send as a string.
+    /// Whether the provider has verified the email address. Some providers send this boolean as a string.
     email_verified: Option<Value>,
     preferred_username: Option<String>,
     pub(super) name: Option<String>,
@@ -174,8 +175,8 @@ impl Claims {
         self.email_verified.is_none() && !settings.trust_email
     }
 
-    /// Whether required claims are missing and must be fetched from the userinfo endpoint. In the code flow, ID
-    /// tokens may be minimal.
+    /// Whether required claims are missing and must be fetched from the userinfo endpoint. The authorization code
+    /// flow allows a provider to leave them out of the ID token.
     pub(super) fn needs_user_info(&self, settings: &Settings) -> bool {
         let has_groups =
             self.groups(settings).is_some() || self.elsewhere.contains_key(&settings.groups_claim);

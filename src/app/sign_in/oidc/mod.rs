@@ -34,7 +34,8 @@ pub use self::provider::Provider;
 pub use self::settings::Settings;
 
 const CALLBACK: &str = "/login/oidc/callback";
-/// The cookie name is this prefix plus the start of the sign-in's `state`, so that each tab gets a separate cookie.
+/// The prefix of the cookie name. The start of the sign-in's `state` is appended, so that each tab gets a separate
+/// cookie.
 const COOKIE_PREFIX: &str = "pd_oidc_";
 /// Maximum number of unfinished sign-ins per browser.
 const COOKIES_MAX: usize = 5;
@@ -78,8 +79,8 @@ fn cookie_name(state: &str) -> String {
     COOKIE_PREFIX.chars().chain(state.chars().filter(char::is_ascii_alphanumeric).take(8)).collect()
 }
 
-/// Marks the browser as using HTTPS if `public_url` is an HTTPS URL. The provider redirects the browser to
-/// `public_url`, so that scheme applies regardless of what a proxy reports about this request.
+/// Marks the browser as using HTTPS if `public_url` is an HTTPS URL. The provider sends the browser back to
+/// `public_url`, so the scheme that a proxy reports for the current request does not matter.
 fn at_public_url(mut browser: Browser) -> Browser {
     browser.is_https |= browser.links.external_url("").starts_with("https:");
     browser
@@ -206,8 +207,8 @@ async fn sign_in(
     Ok(browser.finish_sign_in(&session_secret, if attempt.connect { PROFILE_PAGE } else { &attempt.next }))
 }
 
-/// Demotes a user who is no longer in any mapped SSO group to observer. Otherwise the user would keep their role
-/// through existing sessions, tokens or sign-in codes.
+/// Demotes a user to observer because they are no longer in any mapped SSO group. Otherwise, they could keep using
+/// their old role through existing sessions, tokens or sign-in codes.
 async fn demote(deps: &Deps, identity: &Identity) {
     let Some(id) = identity.user_to_demote(&deps.incidents.borrow()) else { return };
     let change = Box::new(UserChange { role: Some(Role::Observer), ..UserChange::default() });

@@ -95,7 +95,7 @@ impl Settings {
     }
 }
 
-/// Whether secrets may be sent to this URL, which requires HTTPS or a loopback address.
+/// Whether it is safe to send secrets to this URL. It must use HTTPS or point to a loopback address.
 pub(super) fn is_safe(url: &Url) -> bool {
     let is_local = match url.host() {
         Some(Host::Ipv4(address)) => address.is_loopback(),

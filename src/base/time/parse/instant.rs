@@ -17,10 +17,10 @@ use crate::zone::Zone;
 /// Which occurrence to choose when the input matches more than one point in time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Direction {
-    /// The first occurrence after this instant, for start and end times. A duration such as `3h` counts forward
-    /// from now.
+    /// The first occurrence after this instant. Used for start and end times. A duration such as `3h` counts
+    /// forward from now.
     Ahead(Timestamp),
-    /// The most recent occurrence, for searches. A duration such as `3h` counts backward.
+    /// The most recent occurrence. Used for searches. A duration such as `3h` counts backward.
     Back,
     /// Like `Back`, but a date without a year resolves to the nearest occurrence. Used for searches that may
     /// include the future.
@@ -156,7 +156,7 @@ fn unknown_word(typed: &str, word: &str) -> TimeError {
     invalid_time(typed)
 }
 
-/// The parts of a time that have been parsed from the input. Each may be given only once.
+/// The parts of a time that have been parsed so far. The input may specify each part only once.
 #[derive(Clone, Debug, Default)]
 struct TimeParts {
     day: Option<Day>,
@@ -171,7 +171,7 @@ struct TimeParts {
     is_midnight: bool,
 }
 
-/// `next` or `last`, before a weekday.
+/// Whether a weekday was preceded by `next` or `last`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum WeekdayChoice {
     Next,
@@ -229,7 +229,7 @@ impl TimeParts {
         }
     }
 
-    /// Parses a bare number, which is a day or a year if the input names a month, and otherwise an hour.
+    /// Parses a bare number. If the input names a month, the number is a day or a year. Otherwise, it is an hour.
     fn take_number(&mut self, word: &str, has_month: bool) -> bool {
         let bare =
             ["st", "nd", "rd", "th", "."].iter().find_map(|end| word.strip_suffix(end)).unwrap_or(word);
@@ -369,7 +369,8 @@ impl TimeParts {
                 let hint = format!("use {date} or {}", date.saturating_add(7.days()));
                 return Err(time_error(format!("`{}` is an ambiguous date", wall.typed), hint));
             }
-            // Called only for its errors: a skipped local time, or a date that falls on a different weekday.
+            // This call is only a check. It fails if the local time is skipped, or if the date falls on the wrong
+            // weekday.
             self.on(wall, date)?;
             return Ok(at);
         }

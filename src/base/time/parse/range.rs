@@ -10,10 +10,10 @@ use crate::time::Timestamp;
 
 const SEPARATORS: [&str; 7] = ["...", "..", "…", "–", " - ", " to ", " until "];
 const DAY: Duration = Duration::from_hours(24);
-/// If the next occurrence of a start date without a year is further ahead than this, the date is taken to mean its
-/// occurrence in the last few weeks.
+/// How far in the future a start date without a year may fall. If its next occurrence is further away than this,
+/// the user probably means the occurrence a few weeks ago, so that one is used.
 const AHEAD_MAX: Duration = Duration::from_hours(330 * 24);
-/// If a range is longer than this and its end has no year, its start and end were most likely swapped.
+/// Maximum length of a range whose end has no year. In a longer range, the start and end were most likely swapped.
 const LENGTH_MAX: Duration = Duration::from_hours(300 * 24);
 
 type Range = (Timestamp, Timestamp);
@@ -42,7 +42,8 @@ impl TimeParser {
         Ok((start, end))
     }
 
-    /// Parses the range with its start and end swapped, to offer as a suggestion when [`Self::range`] rejects it.
+    /// Parses a range with its start and end swapped. When [`Self::range`] rejects the input, the result can be
+    /// offered as a suggestion.
     pub fn reversed_range(&self, typed: &str) -> Option<Range> {
         let (first, last) = split(typed).or_else(|| split_at_hyphen(typed))?;
         self.range(&format!("{last}..{first}")).ok()

@@ -10,7 +10,7 @@ use super::{Direction, TimeError, TimeParser, length, time_of_day};
 use crate::time::Timestamp;
 use crate::zone::Zone;
 
-/// A Friday, 18:48 in Berlin.
+/// The current time in these tests: a Friday, at 18:48 in Berlin.
 const FRIDAY: &str = "2026-12-18T17:48:00Z";
 
 fn berlin() -> TimeZone {

@@ -42,7 +42,7 @@ pub(super) struct TimeOfDay {
 }
 
 impl TimeOfDay {
-    /// Creates a named time on the hour, such as `noon`.
+    /// Creates a time on the hour, for words such as `noon`.
     pub(super) fn full_hour(hour: i8) -> Self {
         Self { time: Time::constant(hour, 0, 0, 0), is_next_day: false, has_am_pm: true, offset: None }
     }

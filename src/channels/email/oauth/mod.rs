@@ -24,8 +24,8 @@ pub use self::settings::OAuthSettings;
 use crate::provider_client::{ProviderClient, ProviderResponse};
 use crate::{Proxy, read_secret};
 
-/// A token is renewed this long before it expires, so that a short outage of the authorization server does not
-/// block email.
+/// How long before its expiry a token is renewed. Renewing early keeps a short outage of the authorization server
+/// from blocking email.
 const RENEW_AHEAD: Duration = Duration::from_secs(300);
 /// The token lifetime to assume if the authorization server does not specify one.
 const LIFETIME_DEFAULT: Duration = Duration::from_secs(3600);
@@ -86,8 +86,8 @@ impl fmt::Debug for TokenSource {
 }
 
 impl TokenSource {
-    /// Creates a token source. `timeout` applies to each request. Fails if a secret file is unusable, so that the
-    /// problem is noticed at startup.
+    /// Creates a token source. `timeout` applies to each request. The secret files are checked here, so that an
+    /// unusable file is reported at startup.
     pub(super) fn new(
         settings: OAuthSettings,
         user: String,
@@ -215,8 +215,8 @@ impl TokenSource {
 
 type Form = Vec<(&'static str, String)>;
 
-/// Saves a newly issued refresh token to its file. Returns the new token if it could not be saved and must be kept
-/// in memory.
+/// Saves a newly issued refresh token to its file. If that fails, returns the token for the caller to keep in
+/// memory.
 ///
 /// Microsoft issues a new refresh token with each access token, and the old refresh token in the file expires after
 /// 90 days.

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::OAuthSettings;
 use crate::read_secret;
 
-/// The lifetime of an assertion, which is the longest that Google accepts.
+/// The lifetime of an assertion, in seconds. This is the maximum that Google accepts.
 const ASSERTION_SECONDS: u16 = 3600;
 
 pub(super) struct ServiceAccount {

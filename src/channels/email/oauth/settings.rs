@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn provider_defaults_are_applied_and_invalid_settings_are_rejected() {
+    fn oauth_settings_are_validated_and_completed_with_provider_defaults() {
         let microsoft = "provider = 'microsoft', tenant = 'example.com', client_id = 'id'";
         for (keys, expected) in [
             (

@@ -122,7 +122,7 @@ fn rejections_are_classified_by_cause() {
         (Phase::End, "554 5.6.0 spam", Message),
         (Phase::Rcpt, "550 5.7.1 Prohibited by policy", Message),
         (Phase::Rcpt, "552 5.2.2 Mailbox full", Recipient),
-        // Problems with the account at the relay.
+        // The account on the relay has a problem.
         (Phase::End, "554 Message rejected", Configuration(Account)),
         (Phase::End, "554 Message rejected: Email address is not verified.", Configuration(Sender)),
         (Phase::Data, "550 5.4.5 Daily user sending limit exceeded.", Configuration(Account)),

@@ -1,4 +1,4 @@
-//! Tests the blocks that are sent to Slack, and that they never exceed Slack's limits.
+//! Tests the content of the blocks sent to Slack, and checks that they stay within Slack's limits.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use std::sync::Arc;

@@ -39,7 +39,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 /// The scenario's users, each with an authenticated client.
 #[derive(Debug)]
 pub(super) struct Actors {
-    /// The client for Ann, who owns the demo's context.
+    /// The client for Ann, the user that the demo's CLI context is signed in as.
     owner: Client,
     others: BTreeMap<String, Client>,
     /// User IDs by name.
@@ -212,7 +212,8 @@ impl Actors {
     ) -> anyhow::Result<()> {
         let id = self.wait_for(|| self.incident_id(problem.incident_key())).await?;
         match self.client_of(who)?.execute(call(&id)).await {
-            // The person watching may already have resolved or merged the incident, which must not stop the demo.
+            // Ignore a rejection, because the person watching the demo may already have resolved or merged the
+            // incident.
             Ok(_) | Err(Error::Rejected { .. }) => Ok(()),
             Err(error) => Err(error.into()),
         }

@@ -18,7 +18,7 @@ use tokio::sync::oneshot;
 
 /// How long to wait for the server to start listening.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long to wait for the server to exit after it has failed to start listening. After this time, it is assumed
+/// How long to wait for the server to exit after it fails to start listening. A server that takes longer is assumed
 /// to be hung.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long to wait for a graceful shutdown.
@@ -71,7 +71,8 @@ impl Server {
         fs::write(&config, "# The demo uses the default settings.\n")
             .context("cannot write the demo configuration")?;
         let log = File::create(folder.0.join("log")).context("cannot create the demo log file")?;
-        // The server prints pages to its terminal, so it needs a pseudo-terminal to deliver any pages.
+        // The demo's pages are printed to the server's terminal. Without a pseudo-terminal, the server could not
+        // deliver them.
         let (ours, theirs) = open_pty().context("cannot create a terminal for the server")?;
         let mut command = Command::new(std::env::current_exe().context("cannot locate the pd binary")?);
         command
@@ -130,8 +131,8 @@ impl Server {
     }
 }
 
-/// Waits for the server to report that it is listening, and returns `false` if it exits first. Later output is read
-/// and discarded, so that the server never blocks on a write.
+/// Waits for the server to report that it is listening. Returns `false` if the server exits first. A background
+/// thread keeps draining the output afterward, so the server never blocks on a write.
 async fn starts_listening(terminal: File) -> bool {
     let (tx, rx) = oneshot::channel();
     let mut tx = Some(tx);

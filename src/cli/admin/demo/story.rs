@@ -42,13 +42,13 @@ pub(super) struct Problem {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum StepAction {
     Trigger(&'static Problem),
-    /// Triggers the given number of events, each with its own numbered dedup key and source.
+    /// Sends the given number of trigger events, each with its own numbered dedup key and source.
     Storm(&'static Problem, usize),
     Acknowledge(&'static str, &'static Problem),
     /// A user becomes the incident's lead.
     Lead(&'static str, &'static Problem),
     Bridge(&'static str, &'static Problem, &'static str),
-    /// A user requests these responders.
+    /// A user asks the two named responders for help.
     RequestHelp(&'static str, &'static Problem, [&'static str; 2]),
     Join(&'static str, &'static Problem),
     /// A user merges the second problem's incident into the first problem's incident.
@@ -284,8 +284,8 @@ impl Pace {
         length.div_f64(self.0)
     }
 
-    /// Scales a configured duration to this speed, rounding down to whole seconds because the server accepts
-    /// nothing finer.
+    /// Scales a configured duration to this speed. The result is rounded down, because the server accepts only
+    /// whole seconds.
     fn seconds(self, length: &DurationValue, min_seconds: u64) -> DurationValue {
         let seconds = match length {
             DurationValue::Seconds(seconds) => *seconds,

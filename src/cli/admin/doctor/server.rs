@@ -24,7 +24,7 @@ const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(2);
 const SLOW_RESPONSE: Duration = Duration::from_secs(1);
 /// Age in seconds after which pending work is overdue.
 const OVERDUE_SECONDS: f64 = 60.0;
-/// Downtime after which a server is assumed to have been removed on purpose.
+/// How long a server must be down before it is assumed to have been removed on purpose.
 const REMOVED_AFTER: Duration = Duration::from_hours(24);
 /// Maximum number of `pd check` findings to include in the report.
 const CHECK_FINDINGS_MAX: usize = 10;
@@ -104,7 +104,8 @@ async fn check_url(session: &Session, target: Target) -> (Finding, bool) {
             | Error::InvalidResponse { .. }
             | Error::Setup(_)),
         ) => (Finding::fail("server", error.to_string(), fix), false),
-        // Another server with a compatible API may not have this endpoint, but it did respond.
+        // A different product with a compatible API may lack the health endpoint. Any response shows that the
+        // server is reachable.
         Err(_) => (Finding::ok("server", format!("{shown} responded, but did not report its health")), true),
     }
 }
@@ -175,7 +176,8 @@ async fn token_owner(client: &Client) -> Finding {
     }
 }
 
-/// Compares the server's clock with the local clock, which was read before and after the request.
+/// Compares the server's clock with the local clock. `before` and `after` are the local times at which the request
+/// started and finished.
 fn clock(status: &Status, before: Timestamp, after: Timestamp) -> Option<Finding> {
     let theirs = Timestamp::parse(&status.now)?;
     let round_trip = after.since(before);
@@ -270,8 +272,8 @@ fn status_findings(status: &Status) -> Vec<Finding> {
     findings
 }
 
-/// Checks the outage buffer of every server. For other servers, the data comes from their last status report and
-/// may be stale, because they cannot update that report during an outage.
+/// Checks the outage buffer of every server. The data about a peer comes from its last status report. That report
+/// may be stale, because a server cannot update it during an outage.
 fn outage_buffers(status: &Status) -> Vec<Finding> {
     let peers = status.processes.iter().map(|report| &report.process);
     let servers =

@@ -6,8 +6,8 @@ use pd_commands::error::CliError;
 use pd_commands::session::Session;
 use rustix::termios::{self, LocalModes, OptionalActions};
 
-/// Asks a question and parses the answer. After an invalid answer, the question is repeated only on a terminal,
-/// because the next line of piped input is meant for the next question.
+/// Asks a question and parses the answer. On a terminal, an invalid answer repeats the question. With piped input
+/// it is an error, because the next line is meant for the next question.
 pub(super) fn ask<T>(
     session: &mut Session,
     question: &str,

@@ -1,5 +1,5 @@
-//! Handles the placeholder user that the server creates on first start, whose only contact method is the console.
-//! `pd setup` turns this user into the account of the person who is running the setup.
+//! Handles the placeholder user that the server creates on first start. This user's only contact method is the
+//! console. `pd setup` turns the placeholder into the account of the person who is running the setup.
 
 use pd_client::{Client, Typed};
 use pd_commands::lookup;
@@ -10,13 +10,13 @@ use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::user::{User, UserUpdate};
 
-/// The service for the server's own incidents, and its initial escalation policy.
+/// The names of the service for the server's own incidents and of that service's initial escalation policy.
 const OWN_SERVICE: &str = "pd";
 const FIRST_POLICY: &str = "default";
 const CONSOLE: &str = "console";
 
-/// The placeholder user that was created on first start, provided that it is still the last resort and nobody has
-/// taken it over.
+/// The placeholder user that was created on first start. It counts as a placeholder only while it is the last
+/// resort and nobody has taken it over.
 pub(super) struct FirstUser {
     user: Typed<User>,
     /// Whether the person running the setup takes over the placeholder user. This is the case if they do not have
@@ -64,8 +64,8 @@ impl FirstUser {
         })
     }
 
-    /// Gives the placeholder user the person's name and email. Call this before creating the team, so that the
-    /// person in the plan is matched to this user.
+    /// Gives the placeholder user the person's name and email. Call this before creating the team. Otherwise,
+    /// applying the plan would create a second user for the person.
     pub(super) async fn rename(&self, client: &Client, person: &file::User) -> anyhow::Result<()> {
         if self.is_taken_over {
             let update = UserUpdate {

@@ -87,8 +87,8 @@ impl ServerSettings {
         self.replace(&self.file, &self.before, 0o777)
     }
 
-    /// Replaces the file at `path`. The new file gets the configuration file's owner and permissions (limited to
-    /// `mask`), so that the server can read it.
+    /// Replaces the file at `path`. The new file gets the same owner and permissions as the configuration file, so
+    /// that the server can read it. Permission bits outside `mask` are cleared.
     fn replace(&self, path: &Path, text: &str, mask: u32) -> anyhow::Result<()> {
         let write = || {
             let metadata = fs::metadata(&self.file)?;

@@ -5,7 +5,7 @@ use pd_base::zone::Zone;
 use pd_commands::output::escape;
 use pd_wire::configuration::{Configuration, DurationValue, Layer, Policy, Schedule, Service, User};
 
-/// The channels that setup can configure for new users, but that only work once the server has a provider for them.
+/// The channels that setup can assign to new users but that need a provider on the server in order to work.
 const NEED_PROVIDER: [&str; 3] = ["email", "sms", "phone"];
 
 pub(super) fn describe(plan: &Configuration) -> String {

@@ -31,8 +31,8 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let format = status.format.max(1);
     let newest = status.target_format();
     let now = session.now();
-    // Check here as well as on the server, because the server's check does not run in a dry run, or if that server
-    // is itself the outdated one.
+    // The server checks this too, but its check is not enough. A dry run never reaches that check, and the server
+    // that receives the request may itself be the outdated one.
     if let Some(reason) = status.upgrade_blocker() {
         return Err(CliError::failed(reason).into());
     }

@@ -17,7 +17,7 @@ use crate::session::{Session, env};
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for a context's token command.
 const TOKEN_COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum retry delay that a server can request.
+/// The longest `Retry-After` delay that is honored.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(10 * 60);
 
 /// Retry queued events until the server accepts them
@@ -68,14 +68,14 @@ pub(crate) fn start(session: &Session) -> bool {
             command.env_remove(name);
         }
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        // The command exits immediately, leaving its detached child running.
+        // The spawned command detaches a child of its own and exits immediately, so this does not block.
         Ok(command.status()?.success())
     };
     spawn().unwrap_or(false)
 }
 
-/// Respawns the command as an independent process. It runs in a new session, so that it survives the terminal
-/// closing, and inherits no file descriptors that other processes may be waiting on.
+/// Respawns the command as an independent process. The new process runs in its own session, so it keeps running
+/// after the terminal closes. It also inherits no file descriptors that other processes may be waiting on.
 pub fn detach() -> anyhow::Result<Exit> {
     // `setsid` fails if a shell made this process a group leader. In that case, put the child in a new process
     // group instead.
@@ -101,7 +101,7 @@ fn without_inherited(program: &Path) -> Command {
     let open = std::fs::read_dir("/dev/fd").into_iter().flatten().flatten();
     let mut open: Vec<u32> = open.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
     open.retain(|descriptor| *descriptor > 2);
-    // Only bash accepts descriptors above 9. A plain shell would parse the number as a command.
+    // Only bash can close descriptors above 9. A plain `sh` would parse the number as a command.
     let bash = ["/bin/bash", "/usr/bin/bash", "/usr/local/bin/bash"]
         .into_iter()
         .find(|path| Path::new(path).exists());
@@ -118,8 +118,8 @@ fn without_inherited(program: &Path) -> Command {
 pub(crate) async fn run(session: &mut Session) -> anyhow::Result<Exit> {
     let spool = session.spool()?;
     let clock = session.clock().clone();
-    // Check the spool again after releasing the lock. A command that queued an event while the lock was held did
-    // not start a background process, so this process must send that event.
+    // Check the spool again after releasing the lock. Another command may have queued an event while this process
+    // held the lock. That command would not have started a background process, so this process must send the event.
     while !spool.due(session.now())?.is_empty() {
         let Some(lock) = spool.lock_background(HANDOVER_TIMEOUT, &*clock).await? else {
             session
@@ -184,8 +184,8 @@ async fn flush(session: &mut Session, spool: &Spool) -> anyhow::Result<FlushResu
     Ok(total)
 }
 
-/// Resolves the server that an event is addressed to. A token is needed only if the event identifies its service by
-/// name.
+/// Resolves the server that an event is addressed to. A token is needed only if the event specifies a service name
+/// instead of a routing key.
 fn target(session: &Session, entry: &Entry) -> anyhow::Result<Target> {
     let needs_token = entry.event.get(pd_client::events::SERVICE_FIELD).is_some();
     let (selected_context, selected_urls) = session.explicit_target()?;

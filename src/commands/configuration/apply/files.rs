@@ -75,8 +75,8 @@ impl Files {
                 files.add(&file.display().to_string(), &text, format, &mut bytes_left)?;
             }
         }
-        // Reject empty input. A failed export leaves an empty file, and its plan would show no changes against any
-        // server.
+        // Reject empty input. A failed export leaves an empty file, and applying that file would misleadingly
+        // report that there are no changes.
         if files.lists.is_empty() {
             let hint = "check the command that wrote the input; nothing was changed";
             return Err(CliError::usage("the input contains no configuration", hint).into());
@@ -142,7 +142,7 @@ impl FileFormat {
 }
 
 /// Guesses the format from the content. Text that starts with a brace is JSON, and text with a colon after its
-/// first key is YAML. Neither is valid TOML.
+/// first key is YAML. Valid TOML never starts in either of these ways.
 fn guess_format(text: &str) -> FileFormat {
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let first = lines.next().unwrap_or_default();
@@ -182,8 +182,8 @@ fn unreadable(path: &Path, error: &std::io::Error) -> anyhow::Error {
     CliError::usage(format!("cannot read {}: {error}", path.display()), hint).into()
 }
 
-/// Adds `path` to `found` if it is a file. For a directory, adds its .toml and .json files in name order, skipping
-/// hidden ones.
+/// Adds `path` to `found` if it is a file. If it is a directory, adds the `.toml` and `.json` files under it in
+/// name order. Hidden files are skipped.
 fn find(
     path: &Path,
     depth: usize,
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn directory_is_read_recursively_and_each_object_remembers_its_file() {
+    fn objects_from_nested_directories_are_traced_to_their_files() {
         let merged = files(&[
             ("b.toml", "[[services]]\nname = \"api\"\nescalation_policy = \"default\"\n"),
             ("deep/a.json", r#"{"users": [{"email": "ann@example.org", "name": "Ann"}]}"#),
@@ -362,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn json_toml_and_yaml_are_detected_and_yield_same_configuration() {
+    fn json_toml_and_yaml_yield_the_same_configuration() {
         let json = r#"{"services": [{"name": "Kühlung", "escalation_policy": "default"}]}"#;
         let toml = "# all of it\n[[services]]\nname = \"Kühlung\"\nescalation_policy = \"default\"\n";
         let yaml = "# all of it\nservices:\n  - name: Kühlung\n    escalation_policy: default\n";

@@ -139,7 +139,7 @@ impl FieldChange {
         let overhead = path.chars().count() + ": ".len() + " -> ".len();
         let room = width.saturating_sub(overhead).max(2 * SHOWN_MIN);
         let length = |text: &str| text.chars().count();
-        // If the old or the new value is short, the other value can use the leftover width.
+        // Split the width between the old and new values. If one is short, the other gets the leftover width.
         let share = |other: &str| room.saturating_sub(length(other)).max(room / 2);
         let common_prefix_len = before.chars().zip(after.chars()).take_while(|(a, b)| a == b).count();
         format!(
@@ -156,7 +156,8 @@ fn excerpt(text: &str, common_prefix_len: usize, room: usize) -> String {
     if length <= room {
         return text.to_owned();
     }
-    // Start a few characters before the difference, but early enough to use all of the available width.
+    // Start a few characters before the difference. Near the end of the text, start earlier so that the excerpt
+    // fills the available width.
     let from =
         if common_prefix_len < room / 2 { 0 } else { (common_prefix_len - room / 4).min(length - room + 1) };
     let head = if from > 0 { "…" } else { "" };

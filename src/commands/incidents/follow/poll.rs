@@ -1,4 +1,5 @@
-//! Gets updates from a server that has no event stream, by polling at a fixed interval and comparing the results.
+//! Gets updates from a server that has no event stream. It polls at a fixed interval and compares each result with
+//! the previous one.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -11,7 +12,7 @@ use pd_wire::{endpoints, param};
 
 use super::{ConnectionChange, POLL_INTERVAL, SeenIds, Update, UpdateFilter};
 
-/// Maximum number of open incidents, and of new timeline entries, fetched per poll.
+/// Maximum numbers of open incidents and new timeline entries to fetch per poll.
 const INCIDENTS_MAX: usize = 1_000;
 const ENTRIES_MAX: usize = 500;
 /// Maximum number of closed incidents fetched per poll.
@@ -20,7 +21,7 @@ const CLOSED_MAX: usize = 50;
 #[derive(Debug)]
 pub(super) struct Poller {
     filter: UpdateFilter,
-    /// The open incidents by ID, or only the followed incident if the filter names one.
+    /// The open incidents, keyed by ID. If the filter selects a single incident, only that incident is tracked.
     known: BTreeMap<String, Typed<Incident>>,
     seen: SeenIds,
     /// Time of the newest entry seen.

@@ -24,7 +24,7 @@ use crate::time_args;
 const DRAW_MIN: Duration = Duration::from_millis(200);
 const DRAW_MAX: Duration = Duration::from_secs(15);
 
-/// The list's filters that can be evaluated on the client, from the incident alone.
+/// The list filters that the client can evaluate by looking only at the incident.
 #[derive(Clone, Debug)]
 pub(super) struct ListFilter {
     statuses: Vec<String>,
@@ -87,8 +87,9 @@ struct List(BTreeMap<Reverse<u64>, Typed<Incident>>);
 impl List {
     /// Applies an incident update and returns whether the list changed.
     ///
-    /// An incident may be in the list for a reason that only the server knows, such as the dedup key of a later
-    /// alert, or a handoff. Such an incident stays in the list unless one of the other filters excludes it.
+    /// The server may list an incident for a reason that the client cannot see. For example, one of its later
+    /// alerts may have the requested dedup key, or it may have been handed off to the user. Such an incident stays
+    /// in the list as long as it passes the remaining filters.
     fn observe(&mut self, incident: Typed<Incident>, filter: &ListFilter) -> bool {
         let number = Reverse(incident.incident_number);
         let known = self.0.get(&number);
@@ -129,7 +130,7 @@ pub(super) async fn run(
         LiveList { filter, list: List::default(), lines: BTreeMap::new(), listed: false, footer: None };
     let clock = session.clock().clone();
     let can_redraw = session.out.can_redraw();
-    // When the first change since the last redraw happened.
+    // When the screen became out of date, or `None` if nothing has changed since the last redraw.
     let mut stale_since: Option<Duration> = None;
     loop {
         let now = clock.monotonic();
@@ -210,8 +211,8 @@ impl LiveList {
         Ok(false)
     }
 
-    /// Prints an incident as one line, unless the screen can be redrawn. In human-readable formats, a line that has
-    /// not changed is skipped.
+    /// Prints an incident as one line. Does nothing if the list is redrawn in place instead. Human-readable formats
+    /// skip a line that has not changed.
     fn print(&mut self, session: &mut Session, incident: &Typed<Incident>) -> anyhow::Result<()> {
         if session.out.can_redraw() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! The top of `pd show`: the incident's status, who is working on it, and what may have caused it.
+//! Renders the top section of `pd show`: the incident's status, who is working on it, and what may have caused it.
 
 use pd_base::text;
 use pd_wire::rest::incident::Incident;

@@ -66,8 +66,8 @@ impl Jobs {
                         return failure;
                     }
                 }
-                // No job is running, which means that the queue is empty too. The caller calls this function again
-                // after the next `add`.
+                // No job is running, so the queue is empty too. Staying pending is safe, because this function is
+                // called again after the next `add`.
                 None => return std::future::pending().await,
             }
         }
@@ -143,7 +143,7 @@ impl Job {
     }
 }
 
-/// A process and its children, which are killed when this is dropped.
+/// A guard that kills a process and its children when it is dropped.
 struct ProcessGroup(Option<Pid>);
 
 impl ProcessGroup {

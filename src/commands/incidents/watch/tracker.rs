@@ -27,7 +27,8 @@ enum Status {
 #[derive(Debug, Default)]
 pub(super) struct Tracker {
     known: BTreeMap<String, Status>,
-    /// When tracking started. Incidents that were opened before then are not reported as new.
+    /// When tracking started. An incident that is already resolved when first seen is reported only if it was
+    /// opened after this time.
     started_at: Option<Timestamp>,
     /// Known incidents that the current sync has not yet confirmed as open, or `None` if no sync is in progress.
     unconfirmed: Option<BTreeSet<String>>,

@@ -160,8 +160,8 @@ async fn replace(session: &mut Session, client: &Client, args: &Set) -> anyhow::
         old.end.clone_from(&new.start);
     }
     layers.insert(index + 1, new);
-    // Drop layers that now end immediately, because the new layer takes their place. Also drop future layers that
-    // would end before they start.
+    // Drop layers that have ended by now, including any that the new layer replaces immediately. Also drop future
+    // layers that would end before they start.
     layers.retain(|layer| time(&layer.end).is_none_or(|end| end > now && time(&layer.start) < Some(end)));
     found.save(session, client, args.dry).await
 }

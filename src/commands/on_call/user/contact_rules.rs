@@ -1,5 +1,5 @@
-//! `pd user contact` and `pd user rule`: manage a user's contact methods and notification rules. These commands use
-//! the REST endpoints, so that users can edit their own settings.
+//! `pd user contact` and `pd user rule`: manage a user's contact methods and notification rules. These commands
+//! call the user endpoints directly, which allow users to edit their own settings.
 
 use std::time::Duration;
 
@@ -336,8 +336,8 @@ impl Edit {
         Ok(Exit::Ok)
     }
 
-    /// Sends `call`, which adds an object if it has a body and removes one otherwise. Returns the object from the
-    /// response.
+    /// Sends `call` and returns the object from the response, or `None` in a dry run. A call with a body is
+    /// reported as an addition, and a call without one as a removal.
     async fn submit<R>(
         &self,
         session: &mut Session,

@@ -174,8 +174,8 @@ fn split_addresses(input: &str) -> Vec<&str> {
     if parts.iter().all(|part| part.contains('@')) { parts } else { vec![input] }
 }
 
-/// Returns an error if the flags contradict an existing user. Matching flags are accepted so that an interrupted
-/// invitation, which may already have created the user, can be retried.
+/// Returns an error if the flags conflict with the existing user's settings. Matching flags are accepted, because
+/// an interrupted invitation may already have created the user and must be safe to retry.
 fn check_flags_match(session: &Session, args: &Invite, user: &User) -> anyhow::Result<()> {
     let mut mismatches = Vec::new();
     if args.name.as_ref().is_some_and(|name| name.trim() != user.name) {

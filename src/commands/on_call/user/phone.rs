@@ -90,8 +90,8 @@ impl NewPhone {
         ))
     }
 
-    /// Whether the user already has a number for SMS or for voice calls. If so, the missing channel is not added,
-    /// because the user may have deliberately chosen only one of the two.
+    /// Whether the user already has a number for SMS or for voice calls. If they have only one of the two, `save`
+    /// does not add the other, because the omission may be deliberate.
     fn has_number(&self) -> bool {
         CHANNELS.iter().any(|(channel, _)| self.methods_of(*channel).next().is_some())
     }

@@ -1,4 +1,5 @@
-//! `pd user set`: updates a user. This command uses the REST endpoints, so that users can edit their own settings.
+//! `pd user set`: updates a user. This command calls the user endpoints directly, which allow users to edit their
+//! own settings.
 
 use pd_base::kind::Kind;
 use pd_wire::endpoints;

@@ -6,8 +6,8 @@ use pd_wire::endpoints;
 use pd_wire::rest::drill::Drill;
 use pd_wire::rest::envelope::One;
 
-/// The number of attempts per server. It is high enough to reach every server, even if the load balancer picks
-/// servers at random.
+/// How many requests to send per server. This is enough to make it very likely that every server is reached, even
+/// if the load balancer picks servers at random.
 const ATTEMPTS_PER_SERVER: usize = 10;
 const ATTEMPTS_MAX: usize = 100;
 

@@ -5,9 +5,8 @@ use pd_wire::status::{ProcessReport, Status, Store};
 
 use crate::output::{TimeFormat, Tone, escape};
 
-/// Returns the suffix for a store's line, which says how many nodes are up and how many more can fail. For a store
-/// without nodes, the suffix shows the primary host and the risk, if there are any. It is therefore empty for a
-/// SQLite file.
+/// Returns the suffix for a store's status line. For a store with nodes, it says how many are up and how many more
+/// can fail. Otherwise, it shows the primary host and the risk, if any. A SQLite store has an empty suffix.
 pub(super) fn nodes_line(store: &Store, with_risk: bool) -> String {
     let nodes = &store.nodes;
     if nodes.is_empty() {

@@ -18,7 +18,7 @@ use crate::object::with_field;
 use crate::output::escape;
 use crate::session::Session;
 
-/// Maximum size of the input file. This matches the server's default size limit for an email.
+/// Maximum size of the input file in bytes. This matches the server's default size limit for an email.
 const FILE_BYTES_MAX: u64 = 64 << 20;
 const EXAMPLES: &str = "\
 Examples:
@@ -90,8 +90,8 @@ fn read(path: &Path) -> std::io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Describes the result of parsing the input. The result is untyped JSON, because an event may be passed through
-/// from the alert source without validation, and so may not fit any type.
+/// Describes the result of parsing the input. The result is untyped JSON, because events that are passed through
+/// from the alert source are not validated and may have any shape.
 fn describe(result: &Value) -> String {
     let mut lines = Vec::new();
     for event in result["events"].as_array().into_iter().flatten() {

@@ -94,8 +94,9 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             let now = session.now();
             session.out.print_item("arrival", record, &COLUMNS, now)?;
         }
-        // `is_following` enables the warning about gaps in the IDs. Do not set it after a `since` request: that
-        // response omits other services, so its highest ID may not be the latest overall.
+        // `is_following` enables the warning about gaps in the IDs. Do not set it after a request with `since`. The
+        // response to such a request omits other services, so their records would look like a gap in the next
+        // response.
         is_following |= !new.is_empty() && (since.is_none() || last.is_some());
         last = new.iter().filter_map(number).max().or(last).or(Some(0));
         session.clock().sleep(POLL_INTERVAL).await;

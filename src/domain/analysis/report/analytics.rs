@@ -29,7 +29,7 @@ pub struct Involvement {
     pub engaged_at: Option<Timestamp>,
     pub notifications: u64,
     pub pages: Vec<Timestamp>,
-    /// Transfers away from the user before they acknowledged.
+    /// Transfers that took the incident away from the user before they acknowledged it.
     pub transfers_from: Vec<Transfer>,
     pub transfers_to: Vec<Transfer>,
 }
@@ -160,7 +160,8 @@ pub struct Effort {
     /// For each engagement, the time until the incident was resolved.
     pub engaged: Vec<Duration>,
     pub notifications: u64,
-    /// Transfers away from the responders. Each incident counts once per user and kind of transfer.
+    /// The number of transfers away from the responders, by kind. An incident counts at most once per user and
+    /// kind.
     pub transfers_from: BTreeMap<Transfer, u64>,
     pub transfers_to: BTreeMap<Transfer, u64>,
     pages: BTreeMap<UserId, Vec<Timestamp>>,

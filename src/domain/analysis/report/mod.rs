@@ -19,12 +19,12 @@ use pd_base::time::Timestamp;
 use crate::id::UserId;
 use crate::incident::{Incident, LogEntryKind, NotifyOutcome};
 
-/// Pages within this interval count as one interruption. The interval is shorter than the bundling window, so two
-/// separate messages always count as two interruptions.
+/// Pages that are less than this far apart count as one interruption. This is shorter than the bundling window, so
+/// pages that were sent in separate messages count as separate interruptions.
 const SAME_INTERRUPTION: Duration = Duration::from_secs(15);
 
-/// Returns each occasion on which a user was paged and a message was sent. Further messages for the same page are
-/// not counted.
+/// Returns the user and time of each page for which a message was sent. A page counts once, even if it led to
+/// several messages.
 pub fn pages(incident: &Incident) -> Vec<(UserId, Timestamp)> {
     let mut paged = BTreeSet::<UserId>::new();
     let mut pages = Vec::new();

@@ -16,20 +16,19 @@ pub struct AlertCost {
     pub title: Arc<str>,
     pub incidents: u64,
     pub pages: usize,
-    /// The number of times that the alert fired again from the same source within a day of being resolved, or that
-    /// its incident was reopened.
+    /// How many times the alert re-fired. This counts reopened incidents, and alerts that fired again from the same
+    /// source within a day of being resolved.
     pub fired_again: usize,
     /// Number of incidents that were resolved without anyone doing more than acknowledging them.
     pub without_action: usize,
     pub worth_it: usize,
     pub not_worth_it: usize,
-    /// When the alert was last resolved, by source.
+    /// When the alert was last resolved, keyed by source.
     resolved_at: BTreeMap<Arc<str>, Timestamp>,
 }
 
-/// Alert costs, keyed by service name and by the title with its numbers removed. Neither the dedup key nor the
-/// exact title can identify an alert, because many alert sources use a new dedup key every time and put
-/// measurements in the title.
+/// Alert costs, keyed by service name and by the title with its numbers removed. The dedup key is not used, because
+/// many alert sources generate a new one every time. Numbers are removed because titles often contain measurements.
 #[derive(Debug, Default)]
 pub struct Noise(pub BTreeMap<(Arc<str>, String), AlertCost>);
 

@@ -20,8 +20,8 @@ pub struct Night {
     pub end: u32,
 }
 
-/// The category of a moment in time. If several categories apply, the last one listed wins, so that no time is
-/// counted twice toward on-call pay.
+/// The category of a moment in time. If several variants apply, the one declared last wins. This ensures that no
+/// time counts twice toward on-call pay.
 #[derive(Clone, Copy)]
 enum TimeKind {
     Day,

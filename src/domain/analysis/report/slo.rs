@@ -15,7 +15,7 @@ use crate::state::State;
 use crate::system::activity::{Disruption, DisruptionKind, Ledger, hour_of};
 use crate::user::{Channel, Urgency};
 
-/// The target latency from the acceptance of an event until a provider accepts the first message.
+/// The target latency from when `pd` accepts an event to when a provider accepts the first message.
 pub const PAGE_WITHIN: Duration = Duration::from_secs(5);
 /// How long to wait before counting a page as missed if no message has been recorded for it. The wait is needed
 /// because messages appear in the timeline with a delay.
@@ -149,7 +149,7 @@ pub fn first_page(state: &State, incident: &Incident, now: Timestamp) -> FirstPa
     let decided_late = (waited > PAGE_WITHIN / 2).then_some(MissCause::DecidedLate(waited));
     let cause = decided_late.or(failure).or_else(|| waiting_rule(state, users)).unwrap_or(MissCause::Waited);
     let cause = match cause {
-        // A server failure shows up in the timeline as one of these causes, so check whether a recorded disruption
+        // Any of these causes can be the symptom of a server failure, so check whether a recorded disruption
         // explains the delay.
         MissCause::DecidedLate(_) | MissCause::Unconfirmed { .. } | MissCause::Waited => {
             delaying_disruption(&state.ledger, owed_at, took).map_or(cause, MissCause::Disruption)
@@ -187,8 +187,8 @@ fn delaying_disruption(
     Some(longest.kind.clone())
 }
 
-/// Returns a rule delay as the cause of a miss, if even the shortest initial notification delay among `users`
-/// exceeds the target time.
+/// Returns a rule delay as the cause of the miss if the notification rules of every user in `users` delay their
+/// first message beyond the target latency.
 fn waiting_rule(state: &State, users: &[UserId]) -> Option<MissCause> {
     let delay_of = |id: &UserId| {
         let steps = page_steps(state.users.get(id)?, Urgency::High, Timestamp::EPOCH);
@@ -270,8 +270,8 @@ impl IntakeStats<'_> {
     }
 }
 
-/// Computes intake statistics for `range`. Accepted events are stored per hour, so both accepted and rejected
-/// events are counted from the start of the range's first hour.
+/// Computes intake statistics for `range`. Accepted events are only stored as hourly totals, so both the accepted
+/// and the rejected counts begin at the start of the range's first hour.
 pub fn intake_stats(ledger: &Ledger, range: Span) -> IntakeStats<'_> {
     let mut rejected = 0;
     let mut down_spans = Vec::new();

@@ -113,8 +113,8 @@ fn policy_that_reaches_nobody_is_reported() {
 
 #[test]
 fn gap_is_reported_only_where_impact_is_highest() {
-    // Level 2 reaches someone, so the finding is for level 1, which never reaches anyone, rather than for its
-    // schedule.
+    // Level 2 covers the policy, so there is no policy finding. Level 1 never reaches anyone, so the gap is
+    // reported for the level rather than for its schedule.
     check("policy @nobody 10m / ann 10m", "! level 1: nobody by nobody");
     check("policy ann,@nobody 10m", "? gap of nobody");
 }
@@ -133,7 +133,7 @@ fn service_without_event_source_is_reported() {
 
 #[test]
 fn coverage_gap_is_reported_with_exact_start_and_end() {
-    // Bob has the second half of the week.
+    // Bob cannot be reached, and he is on call for the second half of the week.
     check(
         "silent bob; schedule ops ann,bob 84h; override ops ann 5100m 5110m; policy @ops 30m",
         "! policy two of 1 services: bob unreachable 5040m-5100m 5110m-10080m
@@ -149,10 +149,11 @@ fn coverage_gap_is_reported_with_exact_start_and_end() {
 }
 
 #[test]
-fn one_unreachable_round_robin_candidate_is_enough_to_cause_gap() {
+fn one_unreachable_user_in_round_robin_causes_gap() {
     // Bob has no contact method, so the round robin skips him.
     check("silent bob; policy rr:ann,bob 30m", "! user bob: no contact method");
-    // A user whose contact method has no provider can still be selected. Eve is left with only the console.
+    // The round robin can still select a user whose contact method has no provider. Eve's email addresses are
+    // deleted, leaving only the console, which has no provider here.
     let (mut world, _) = run("policy rr:ann,eve 30m");
     let eve = world.user("eve");
     let emails: Vec<_> = world.state.users[&eve]
@@ -187,7 +188,7 @@ fn user_without_notification_rule_falls_back_to_first_contact_method() {
 
 proptest::proptest! {
     #![proptest_config(proptest::test_runner::Config::with_cases(48))]
-    /// The check's result for any instant matches the result of triggering an event at that instant.
+    /// For any instant, the coverage check agrees with a dry run of an event that is triggered at that instant.
     #[test]
     fn coverage_check_agrees_with_event_dry_run(
         first in "@ops|@nobody|ann|@ops,bob|rr:@ops,bob|rr:ann,bob",
@@ -218,7 +219,7 @@ proptest::proptest! {
     }
 }
 
-/// Checks a large installation. The duration is not asserted, because it varies between machines.
+/// Runs the check on a large installation. The running time is not asserted, because it varies between machines.
 #[test]
 fn coverage_check_scales_to_a_thousand_users() {
     let (world, _) = run("schedule ops ann,bob 12h; policy @ops 30m / ann 30m");
@@ -261,7 +262,7 @@ fn coverage_check_scales_to_a_thousand_users() {
     let found = run_check(&state, Channel::ALL, Span { start: START, end: START.plus(4 * WEEK) });
     let kinds: Vec<bool> = found.iter().map(Finding::is_problem).collect();
     // One finding is for the user without a contact method, and one is for the level that targets that user's
-    // schedule. Ann covers the next level.
+    // schedule. There is no policy finding, because Ann covers the next level.
     assert_eq!(kinds, [true, false], "{found:?}");
     assert!(matches!(found[0].kind, FindingKind::UserUnreachable { user, .. } if user == users[3]));
     assert_eq!(

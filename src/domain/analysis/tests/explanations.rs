@@ -83,8 +83,8 @@ fn describe(world: &World, person: &UserExplanation) -> String {
     )
 }
 
-/// Builds the notify stage's state by replaying the incidents stage's facts, including the outcomes that they
-/// record.
+/// Builds the notify stage's state by replaying the facts of the incidents stage, including the recorded delivery
+/// outcomes.
 pub(super) fn notify_state(world: &World) -> State {
     let mut state = State::default();
     for (at, fact) in &world.log {
@@ -211,7 +211,7 @@ fn explanation_says_why_user_was_skipped_or_not_reached() {
 
 #[test]
 fn delayed_message_shows_due_time_and_cause() {
-    // The second incident on the service also pages Ann, so its message is bundled.
+    // The second incident pages Ann shortly after the first, so its message is delayed for bundling.
     let (world, _) = run("0m trigger db; 10s trigger web; 11s");
     let notify = notify_state(&world);
     let incident = world.state.incidents.values().nth(1).unwrap();

@@ -11,7 +11,7 @@ use crate::event::EventAction;
 use crate::notify::state::State;
 use crate::user::Channel;
 
-/// Simulates a trigger at the offset `at` from the start, and compares the resulting messages and their times with
+/// Simulates a trigger that occurs `at` after the start, and compares the resulting messages and their times with
 /// `expected`.
 #[track_caller]
 fn check_with_channels(story: &str, at: &str, channels: &[Channel], expected: &str, end: SimulationEnd) {
@@ -118,7 +118,7 @@ fn suppressed_dropped_or_duplicate_event_causes_no_extra_pages() {
 }
 
 #[test]
-fn recent_message_delays_the_next_one() {
+fn recent_message_to_user_delays_simulated_page() {
     let (world, _) = run("policy ann 5m; 0m trigger web; 10s");
     let notify = super::explanations::notify_state(&world);
     check_in(

@@ -32,8 +32,8 @@ pub(crate) fn origin(draft: &Draft, actor: Actor) -> Result<Option<Origin>, Reje
     origin_in(&draft.state, actor)
 }
 
-/// Rejects the command if the store is still in format 6, which cannot store the limits that a sign-in code or a
-/// feed inherits from the token that creates it.
+/// Rejects the command if the store is still in format 6. That format cannot store the limits that a sign-in code
+/// or a feed inherits from the token that creates it.
 pub(crate) fn check_limits_can_be_stored(draft: &Draft) -> Result<(), Rejection> {
     if draft.state.has_format_7() {
         return Ok(());
@@ -52,8 +52,8 @@ fn origin_in(state: &State, actor: Actor) -> Result<Option<Origin>, Rejection> {
     Ok(Some(Origin::of(token)))
 }
 
-/// Checks the changes to users since the savepoint. Comparing the two states ensures that no command can change a
-/// sign-in method unchecked.
+/// Checks the changes to users since the savepoint. The check compares the old and new states, so it catches a
+/// changed sign-in method no matter which command made the change.
 pub(crate) fn check_since(draft: &mut Draft, before: &Savepoint, actor: Actor) -> Result<(), Rejection> {
     let old_state = before.state();
     if old_state.users.ptr_eq(&draft.state.users) {
@@ -157,7 +157,8 @@ fn retire_addresses(draft: &mut Draft, old_state: &State, old: &User, new: &User
         .filter(|method| !method.is_oversized())
         .filter(|method| method.channel != Channel::WebPush && method.health.opted_out_at().is_none());
     let mut former: Vec<_> = reachable.map(page::former_contact).collect();
-    // The first user starts with a made-up address such as `root@localhost`, and is paged on the console instead.
+    // The first user starts with a placeholder email such as `root@localhost` and is paged on the console. Do not
+    // send a notice to the placeholder.
     let was_placeholder = !old_state.sign_ins.contains_key(&old.id)
         && old.contact_methods.iter().all(|method| method.channel == Channel::Console);
     if is_email_changed && !was_placeholder {

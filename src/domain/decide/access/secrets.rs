@@ -19,8 +19,8 @@ pub(crate) fn revoke_links(draft: &mut Draft) -> Result<CommandOutput, Rejection
     Ok(CommandOutput::Changed)
 }
 
-/// Replaces the sealed keys of users, and of the other objects that have a key, with resealed versions. Skips keys
-/// that were already renewed or removed, since several processes may submit the same renewal.
+/// Replaces the sealed data keys of users and other objects with resealed copies. Skips keys that were already
+/// renewed or removed, since several processes may submit the same renewal.
 pub(crate) fn renew_user_keys(draft: &mut Draft, keys: &[ResealedKey]) -> Result<CommandOutput, Rejection> {
     for key in keys {
         let user = draft.state.users.get(&UserId::from(key.owner)).filter(|user| user.key == key.before);

@@ -28,8 +28,8 @@ use crate::user::{Channel, ContactMethod, Role, User};
 const DAY: Duration = Duration::from_hours(24);
 /// Maximum number of codes kept per user and kind.
 const CODES_MAX: usize = 3;
-/// Maximum number of unused codes that are sent to a user's phone per day. Further codes are sent by email, because
-/// SMS messages cost money and wake people up.
+/// Maximum number of codes sent to a user's phone per day without a successful sign-in. Further codes are sent by
+/// email, because SMS messages cost money and wake people up.
 const PHONE_CODES_PER_DAY_MAX: usize = 6;
 /// Maximum number of sessions per user. The least recently used session is evicted first.
 const SESSIONS_MAX: usize = 20;
@@ -105,8 +105,8 @@ fn code_origin(
     if origin.is_restricted() && kind != CodeKind::Invitation(Some(CodeChannel::Email)) {
         credentials::check_limits_can_be_stored(draft)?;
     }
-    // When the code is for another user, redeeming it counts as a fresh sign-in by that user. Otherwise a new
-    // colleague could not add a phone, which requires a recent sign-in.
+    // When the code is for another user, redeeming it counts as a fresh sign-in by that user. Adding a phone
+    // requires a recent sign-in, so a new colleague could not add one otherwise.
     if origin.user != Some(user) {
         origin.signed_in_at = None;
     }
@@ -246,8 +246,8 @@ fn resolve_user(draft: &mut Draft, sign_in: &ProviderSignIn) -> Result<UserId, R
     }
 }
 
-/// Checks that the current session is allowed to add a sign-in method. Linking an SSO account grants access that
-/// outlives the session.
+/// Checks that the current session is allowed to add a sign-in method. The check is needed because a linked SSO
+/// account grants access even after the session ends.
 fn check_linking_session(draft: &Draft, user: UserId, session: &NewSession) -> Result<(), Rejection> {
     let current =
         session.replaces.and_then(|id| draft.state.tokens.get(&id)).filter(|token| token.user == Some(user));

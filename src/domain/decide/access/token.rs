@@ -16,10 +16,10 @@ use crate::fact::Fact;
 use crate::id::{TokenId, UserId};
 use crate::user::User;
 
-/// Maximum number of API tokens that the account and all admins can have in total.
+/// Maximum total number of account tokens and admins' API tokens.
 const TOKENS_MAX: usize = 10_000;
-/// Maximum number of API tokens for each non-admin user. The quota is per user, so that one user cannot exhaust it
-/// for the others.
+/// Maximum number of API tokens for each non-admin user. The quota is per user, so that one user cannot prevent
+/// others from creating tokens.
 const TOKENS_PER_USER_MAX: usize = 100;
 
 pub(crate) fn create(draft: &mut Draft, actor: Actor, new: &NewToken) -> Result<CommandOutput, Rejection> {
@@ -117,7 +117,8 @@ fn is_revoked_with(token: &Token, owner: UserId, code: &Code) -> bool {
         // An invitation must stay valid after the admin who sent it signs out.
         (CodeKind::Invitation(_), _) if token.session.is_some() => false,
         (_, Some(origin)) => origin.token == token.id,
-        // Format 6 does not record which session authorized a terminal.
+        // Format 6 does not record which session authorized a terminal, so revoking any of the user's sessions
+        // revokes the code.
         (CodeKind::Terminal, None) => token.user == Some(owner) && token.session.is_some(),
         (_, None) => false,
     }

@@ -69,8 +69,8 @@ fn changed_subjects(old: &State, new: &State) -> Vec<Subject> {
     changed
 }
 
-/// Whether the subject is a past maintenance window. Users cannot delete past windows, but creating a window may
-/// evict one.
+/// Whether the subject is a past maintenance window. Creating a window may evict a past one. Such an eviction is
+/// not audited as a deletion, because users cannot delete past windows.
 fn is_expired(subject: Subject, state: &State, now: Timestamp) -> bool {
     let Subject::Object(Kind::Window, id) = subject else { return false };
     state.windows.get(&MaintenanceWindowId::from(id)).is_some_and(|window| window.is_past(now))

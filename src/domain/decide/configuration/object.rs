@@ -122,8 +122,8 @@ pub(crate) fn check_references(draft: &Draft, before: &Savepoint) -> Result<(), 
     errors.into_in_use()
 }
 
-/// Validation rules for a generic object, whose kind has no dedicated facts or operations. Unique keys and
-/// references are checked the same way for all such kinds.
+/// Validation rules for a generic object, which is an object whose kind has no dedicated facts or operations.
+/// Unique keys and references are checked the same way for all such kinds.
 pub(crate) trait ObjectRules: AnyObject {
     /// Maximum number of objects of this kind.
     fn count_max(&self) -> usize;

@@ -15,7 +15,8 @@ use crate::object::tag::{
 use crate::object::validation::Errors;
 use crate::state::State;
 
-/// Maximum number of tags per command, so that the resulting facts fit into one journal entry.
+/// Maximum number of tags that one command can add or remove. The limit keeps the resulting facts within one
+/// journal entry.
 const CHANGES_MAX: usize = 50;
 
 /// Adds and removes an object's tags. Removals are applied first, to make room for the additions.
@@ -29,7 +30,7 @@ pub(crate) fn change(draft: &mut Draft, change: &TagChange) -> Result<CommandOut
         return Err(check::invalid(format!("too many tags in one request: {count} (maximum {CHANGES_MAX})")));
     }
     for id in remove {
-        // Deleting a tag has already removed it from everything.
+        // If the tag has been deleted, it is already gone from every object.
         let Some(mut tag) = draft.state.tags.get(id).map(|tag| Tag::clone(tag)) else { continue };
         tag.entities.retain(|tagged| tagged != entity);
         object::save(draft, Some(*id), &tag.stored())?;

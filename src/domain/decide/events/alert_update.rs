@@ -1,4 +1,4 @@
-//! Applies an alert source's updates to an alert, with the same validation as users' commands.
+//! Applies an alert source's updates to an alert. They are validated in the same way as commands from users.
 
 use crate::access::actor::Agent;
 use crate::command::{CommandOutput, IncidentChange, Rejection, StatusChange};

@@ -12,7 +12,7 @@ use crate::id::IncidentNumber;
 use crate::incident::Incident;
 use crate::service::{Grouping, Service};
 
-/// Maximum number of alerts in an incident. The next alert opens a new incident.
+/// Maximum number of alerts in an incident. Once it is reached, the next alert opens a new incident.
 pub(crate) const ALERTS_MAX: usize = 1_000;
 
 /// Returns the alert's grouping keys, or an empty list if the alert is not grouped.

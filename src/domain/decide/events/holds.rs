@@ -1,4 +1,4 @@
-//! Decides whether an event holds its incident, or releases one that is held.
+//! Decides whether an event puts its incident on hold or releases it.
 
 use std::sync::Arc;
 
@@ -10,8 +10,8 @@ use crate::id::IncidentNumber;
 use crate::incident::{Hold, HoldReason, Incident, ReleaseReason};
 use crate::service::Service;
 
-/// Releases an incident from its maintenance hold if no window covers this repeat. For example, a window for
-/// warnings must not hold a critical alert.
+/// Releases an incident from its maintenance hold if no window covers this repeated trigger. For example, a window
+/// for warnings must not hold a critical alert.
 pub(super) fn release_if_uncovered(
     draft: &mut Draft,
     number: IncidentNumber,
@@ -21,7 +21,7 @@ pub(super) fn release_if_uncovered(
     let Some(incident) = draft.open_incident(number) else { return };
     let Some(Hold { reason: HoldReason::Maintenance(_), until }) = incident.hold else { return };
     let Some(service) = draft.state.services.get(&incident.service) else { return };
-    // An expired hold is left for its timer to end.
+    // If the hold has already expired, its timer will end it.
     let is_over = until.is_some_and(|until| until <= draft.now);
     if is_over || evaluated.paging == PagingDecision::Suppress || !draft.state.has_format_8() {
         return;
@@ -34,7 +34,7 @@ pub(super) fn release_if_uncovered(
     }
 }
 
-/// Releases a suppressed incident at the first repeat that no rule suppresses.
+/// Releases a suppressed incident as soon as a repeated trigger is not suppressed by any rule.
 pub(super) fn release_suppressed(draft: &mut Draft, number: IncidentNumber, evaluated: &RulesResult) {
     let suppressed = |incident: &&Arc<Incident>| {
         incident.hold.as_ref().is_some_and(|hold| hold.reason == HoldReason::Suppressed)

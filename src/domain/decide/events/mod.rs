@@ -89,8 +89,8 @@ fn route(
             draft.state.shared_alert(integration, alert_ref).filter(is_open)
         }
         None => draft.state.open_alert(integration, &evaluated.dedup_key).or_else(|| {
-            // A rule that rewrote this event's dedup key may not have matched the trigger, in which case the alert
-            // still has the source's original key.
+            // A rule may have rewritten this event's dedup key but not the trigger's. The alert then still has the
+            // key that the source sent.
             (event.action != EventAction::Trigger)
                 .then(|| draft.state.open_alert(integration, &event.dedup_key))?
         }),
@@ -169,8 +169,8 @@ fn apply(
                 return draft.leave_unapplied(integration, event, Reason::Outdated);
             }
             note_assumptions(draft, number, integration, event);
-            // An earlier trigger may still be unread in another intake, and the resolve must also apply to that
-            // trigger.
+            // Record when the resolve was accepted. Another intake may still hold an earlier trigger that has not
+            // been read yet, and the resolve must also apply to that trigger.
             let close = fact::Close { accepted_at: event.accepted_at, address: event.address };
             resolve_alert(draft, number, index, Agent::Integration(integration), Some(close));
         }
@@ -198,8 +198,9 @@ fn note_assumptions(draft: &mut Draft, number: IncidentNumber, integration: Inte
     }
 }
 
-/// Whether the event is a retry of one that was already accepted. A source retries when the response is lost, and
-/// the alert may have been resolved in the meantime. If the event is new, it is recorded as seen.
+/// Whether the event is a retry of one that was already accepted. If it is not, records it as seen.
+///
+/// A source retries when the response is lost. By then, the alert may already have been resolved.
 fn is_retry(draft: &mut Draft, event: &Event) -> bool {
     let Some(sent_as) = event.sent_as else { return false };
     let is_seen = draft.state.seen_events.contains(&sent_as);
@@ -209,9 +210,9 @@ fn is_retry(draft: &mut Draft, event: &Event) -> bool {
     is_seen
 }
 
-/// Quarantines an event that cannot be applied. The event was already accepted, so a trigger still pages someone.
-/// The integration was probably deleted on purpose, so all triggers with the same routing key share a single
-/// incident.
+/// Quarantines an event that cannot be applied. Because the event was already accepted, a quarantined trigger still
+/// pages someone. All such triggers with the same routing key share one incident, since their integration was
+/// probably deleted on purpose.
 fn quarantine(draft: &mut Draft, event: &Event, reason: String) {
     let address = event.address;
     let at = draft.now;
@@ -227,7 +228,8 @@ fn quarantine(draft: &mut Draft, event: &Event, reason: String) {
     );
 }
 
-/// Raises the urgency if a repeat is more severe than the alert was. Returns whether the repeat is more severe.
+/// Raises the incident's urgency if a repeated trigger is more severe than the alert was. Returns whether it is
+/// more severe.
 fn apply_severity(
     draft: &mut Draft,
     number: IncidentNumber,
@@ -378,8 +380,9 @@ fn update_reopened(
     }
 }
 
-/// Whether an alert should open its own incident instead of joining incident `number`. This is true if the alert
-/// would be held on its own, whereas joining would raise the urgency of an incident that is paging.
+/// Whether an alert should open its own incident instead of joining incident `number`. This is the case if the
+/// alert would be held in an incident of its own, but joining would raise the urgency of an incident that is
+/// paging.
 fn needs_own_incident(
     draft: &Draft,
     number: IncidentNumber,

@@ -21,7 +21,7 @@ use crate::service::Service;
 /// The alert that an event was applied to, or the reason why it was not applied.
 pub(super) type Applied = Result<AlertPosition, Arc<str>>;
 
-/// Returns the service's newest incident that the event's alert can join, if the event asks to join one.
+/// If the event asks to join an existing incident, returns the service's newest incident that its alert can join.
 pub(super) fn incident_to_join(draft: &Draft, service: ServiceId, event: &Event) -> Option<IncidentNumber> {
     event.options.as_ref().filter(|options| options.joins_open)?;
     let mut open = draft
@@ -37,8 +37,8 @@ pub(super) fn incident_to_join(draft: &Draft, service: ServiceId, event: &Event)
 /// Evaluates the rules of each service that the event names. If the event names no services, evaluates the rules of
 /// `own`.
 ///
-/// The first service that pages gets the incident, and the others are added as responders. One service cannot
-/// silence or delay a page for another service or responder.
+/// The incident is opened on the first service whose rules allow a page, and the other such services are added as
+/// responders. One service's rules cannot silence or delay a page for another service or responder.
 pub(super) fn evaluate(
     draft: &mut Draft,
     own: &Arc<Service>,

@@ -13,8 +13,8 @@ use crate::incident::responder::ResponderReply;
 use crate::incident::{Alert, Hold, Incident, LogEntryKind, Status};
 use crate::service::Service;
 
-/// Maximum number of a service's snoozed incidents that are searched for an alert. If a flapping alert belongs to
-/// an incident beyond this limit, it pages again.
+/// Maximum number of snoozed incidents per service to search for a flapping alert, newest first. If the alert's
+/// incident is not among them, the alert pages again.
 const SNOOZED_SEARCH_MAX: usize = 64;
 
 /// Reopens the alert's latest incident if it was resolved within the service's reopen window. Returns the incident
@@ -43,8 +43,8 @@ pub(super) fn reopen(
     Some((number, alert))
 }
 
-/// Resumes the snooze of an incident that has just been reopened, if it was snoozed when its source resolved it.
-/// Returns whether the snooze was resumed. `hold` is the hold that the incident would get otherwise.
+/// Resumes the snooze of a newly reopened incident that was snoozed when the alert source resolved it. Returns
+/// whether the snooze was resumed. `hold` is the hold that the incident would get otherwise.
 pub(super) fn resume_snooze(draft: &mut Draft, number: IncidentNumber, hold: Option<&Hold>) -> bool {
     let Some(incident) = draft.incident(number) else { return false };
     let Some((by, until)) = interrupted_snooze(incident) else { return false };
@@ -72,8 +72,8 @@ pub(super) fn resume_snooze(draft: &mut Draft, number: IncidentNumber, hold: Opt
     true
 }
 
-/// Finds an open, snoozed incident in which this alert recently resolved. A flapping alert rejoins that incident so
-/// that it stays snoozed.
+/// Finds an open, snoozed incident in which this alert was recently resolved. A flapping alert rejoins that
+/// incident, and is therefore still covered by the snooze.
 pub(super) fn find_snoozed(
     draft: &Draft,
     service: &Service,
@@ -144,7 +144,7 @@ fn find_reopenable(
     let within = service.reopen_within?;
     let incident = draft.state.closed_incidents(integration, dedup_key).next_back()?;
     let Status::Resolved { at, .. } = incident.status else { return None };
-    // A merge may have moved the alert to another service's incident, which is not reopened.
+    // A merge may have moved the alert to another service's incident. Do not reopen that incident.
     let recent = incident.service == service.id && draft.now.since(at) <= within;
     let alert = incident.alerts.iter().rposition(|alert| has_key(alert, integration, dedup_key))?;
     // Another incident with the same incident key may have been opened in the meantime.

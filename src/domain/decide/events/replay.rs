@@ -11,8 +11,8 @@ use crate::event::{Event, EventAction};
 use crate::id::{AlertPosition, IntegrationId};
 use crate::incident::{EscalateReason, Incident, Status, UnacknowledgeReason};
 
-/// Once an alert has been buffered for this long, the outage page for it has been sent, assuming the default
-/// settings.
+/// How long an alert must have been buffered before its outage page is assumed to have been sent. The value is
+/// based on the default settings.
 const OUTAGE_PAGE_SENT_AFTER: Duration = Duration::from_secs(15);
 const WAIT_FOR_RESOLVE: Duration = Duration::from_secs(10);
 
@@ -27,8 +27,9 @@ pub(crate) fn page_delay(draft: &Draft, incident: &Incident) -> Duration {
 
 /// Pages again if a replayed resolve shows that the alert recovered and then fired again.
 ///
-/// The resolve itself is ignored, because a later trigger was read first. In their real order, the two events would
-/// have closed the incident and opened a new one, so an incident that has stopped paging must page again.
+/// The resolve itself is ignored, because a later trigger was read first. Had the two events been read in order,
+/// they would have closed the incident and opened a new one. An incident that has stopped paging must therefore
+/// page again.
 pub(super) fn page_if_fired_again(
     draft: &mut Draft,
     integration: IntegrationId,

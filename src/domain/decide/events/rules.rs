@@ -16,7 +16,7 @@ use crate::service::Service;
 use crate::state::State;
 
 const DEDUP_KEY_CHARS_MAX: usize = 255;
-/// Maximum length of a value that a rule sets. Longer values are truncated.
+/// Maximum length of a value that a rule sets, in characters. Longer values are truncated.
 const FIELD_CHARS_MAX: usize = 1_024;
 const FAILURE_CHARS_MAX: usize = 300;
 
@@ -125,7 +125,8 @@ pub(super) fn evaluate(
     mut trace: Option<&mut Vec<RuleStep>>,
 ) -> RulesResult {
     let mut evaluated = RulesResult::unchanged(service, integration, event);
-    // The event names a service other than the one that owns its integration.
+    // The event may name a service other than the one that owns its integration. In that case, build the fields
+    // from the owning service, but set `service` to the named one.
     if service.integration(integration).is_none()
         && let Some((owning_service, _)) = draft.state.integration(integration)
     {
@@ -165,7 +166,7 @@ fn evaluate_orchestration(
     else {
         return;
     };
-    // Parses the body, unless a global rule already has.
+    // Parse the body, unless a global rule has already done so.
     evaluated.fields(event);
     let scope = RuleScope::Service(service.id);
     orchestration.run(|rule| {
@@ -248,8 +249,8 @@ fn evaluate_list(
     }
 }
 
-/// Returns the effect that `rule` would have had on one of an alert's events. A new rule is evaluated against the
-/// event as modified by the existing rules.
+/// Returns the effect that `rule` would have had on one of an alert's events. If the rule does not exist yet, it
+/// sees the event with the existing rules' changes applied.
 pub fn try_rule(
     state: &State,
     scope: RuleScope,
@@ -310,8 +311,8 @@ fn failed(reason: &str) -> RuleResult {
     RuleResult::Failed(ellipsis(reason, FAILURE_CHARS_MAX))
 }
 
-/// Applies the rule's actions, or none of them if a template fails. For an acknowledge or resolve event, only the
-/// dedup key is set, so that an open alert can always be closed.
+/// Applies all of the rule's actions, or none of them if a template fails. For an acknowledge or resolve event,
+/// only the action that sets the dedup key is applied. This ensures that an open alert can always be closed.
 fn apply(
     state: &State,
     evaluated: &mut RulesResult,

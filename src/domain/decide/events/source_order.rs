@@ -47,8 +47,8 @@ pub(super) fn record_position(draft: &mut Draft, integration: IntegrationId, eve
     position
 }
 
-/// Whether a resolve was accepted before the alert's latest trigger even though it is read after that trigger. This
-/// can happen if the resolve's intake journal was unavailable.
+/// Whether a resolve was accepted before the alert's latest trigger, but read after it. This can happen if the
+/// resolve's intake journal was unavailable.
 ///
 /// Events from the same intake are ordered by their journal position. Events from different intakes are ordered by
 /// timestamp, with no tolerance for clock skew. When in doubt, the alert stays open and someone is paged.
@@ -67,9 +67,9 @@ pub(super) fn is_stale_resolve(draft: &Draft, alert: AlertPosition, event: &Even
 
 /// Records that triggers from two intakes are too close in time to be ordered.
 ///
-/// An alert keeps only its latest trigger. If that trigger was replayed, a trigger from another intake may in fact
-/// be later. Remembering the other trigger prevents the resolve that follows the replayed trigger from closing the
-/// alert.
+/// An alert normally keeps only its latest trigger. If that trigger was replayed, a trigger from another intake may
+/// in fact have been later. That other trigger is remembered, so that a subsequent replayed resolve does not close
+/// the alert by mistake.
 pub(super) fn record_overlap(draft: &mut Draft, alert: AlertPosition, trigger: &Event) {
     let Some((previous, previous_at)) = draft.latest_trigger(alert) else { return };
     let latest = if trigger.accepted_at >= previous_at { trigger.address } else { previous };
@@ -84,8 +84,8 @@ pub(super) fn record_overlap(draft: &mut Draft, alert: AlertPosition, trigger: &
     }
 }
 
-/// Whether a replayed trigger belongs to an incident that its source or a user resolved after the trigger arrived.
-/// Without this check, each buffered repeat would open another incident.
+/// Whether a replayed trigger belongs to an incident that was resolved after the trigger arrived, either by the
+/// alert source or by a user. Without this check, each buffered repeat would open another incident.
 pub(super) fn is_replay_of_closed_alert(
     draft: &Draft,
     integration: IntegrationId,
@@ -97,15 +97,15 @@ pub(super) fn is_replay_of_closed_alert(
         return false;
     }
     let Some(incident) = draft.state.closed_incidents(integration, key).next_back() else { return false };
-    // `status_changed_at` is when the resolve was decided. A user acted at that same time, but an alert source may
-    // have sent its resolve much earlier.
+    // `status_changed_at` is when the resolve was decided. If a user resolved the incident, this is also when they
+    // acted. An alert source, however, may have sent its resolve much earlier.
     let was_resolved_later = incident.status_changed_at > trigger.accepted_at.plus(CLOCK_SKEW_MAX);
     let was_resolved_by_user = incident.status_changed_by.user().is_some();
     was_resolved_later && (was_resolved_by_user || later_close == Some(CloseKind::Resolve))
 }
 
-/// Whether another intake accepted an acknowledge event before the alert's first trigger. Such an event was meant
-/// for an earlier alert, so it must not stop this alert from paging.
+/// Whether this acknowledge event was accepted before the alert's first trigger, and by a different intake. Such an
+/// event was meant for an earlier alert, so it must not stop this alert from paging.
 pub(super) fn is_stale_acknowledge(draft: &Draft, alert: AlertPosition, event: &Event) -> bool {
     let alert = draft.state.alert(alert);
     alert.is_some_and(|(_, open_alert)| {

@@ -8,8 +8,8 @@ use crate::event::rule::AmendedFields;
 use crate::fact::Fact;
 use crate::id::AlertPosition;
 
-/// Sets the alert's summary, and with it the incident's title, to this event's summary. Does nothing if a user has
-/// changed the title.
+/// Copies this event's summary to the alert's summary and the incident's title. Does nothing if a user has changed
+/// the title.
 pub(super) fn update_from_event(draft: &mut Draft, at: AlertPosition, event: &Event, judged: &RulesResult) {
     let Some(summary) =
         judged.amended.summary.clone().or_else(|| Some(one_line(&event.digest.as_ref()?.summary)))

@@ -75,8 +75,8 @@ pub fn amend_archived(
         _ => return Err(Rejection::AlreadyResolved { number }),
     };
     let mut amended = Incident::clone(&*check::incident(&draft, number)?);
-    // Advance the revision by at most one. Concurrent changes then get the same revision, and the archive keeps
-    // only the first, so they cannot overwrite each other.
+    // Advance the revision by at most one, so that concurrent changes get the same revision. The archive accepts
+    // only the first of them, which prevents one change from overwriting another.
     amended.revision = amended.revision.min(incident.revision.saturating_add(1));
     Ok(AmendedIncident { follow_up: follow_up(&amended, &output), incident: amended, output })
 }

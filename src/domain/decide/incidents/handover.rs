@@ -20,8 +20,8 @@ use crate::state::State;
 use crate::state::tables::InState;
 use crate::user::team::Team;
 
-/// Maximum number of incidents that are rechecked after one change, so that the facts fit into one journal entry.
-/// The rest are checked at the time when their shift was originally due to end.
+/// Maximum number of incidents that are rechecked after one change. The limit keeps the facts within one journal
+/// entry. Any remaining incidents are checked when the shift was originally due to end.
 const RECHECKED_MAX: usize = 4_000;
 
 /// Hands over the incident if the users who acknowledged it are no longer on call for its level, but someone else
@@ -53,8 +53,8 @@ fn keeps_responders(incident: &Incident, on_call: &[UserId]) -> bool {
     on_call.is_empty() || acknowledgers.is_empty() || acknowledgers.iter().any(|user| on_call.contains(user))
 }
 
-/// Schedules an immediate handover check for each acknowledged incident where the command changed who is on call or
-/// when the shift ends.
+/// Schedules an immediate handover check for each acknowledged incident that the command affects. An incident is
+/// affected if its on-call users or the end of their shift changed.
 pub(crate) fn recheck(draft: &mut Draft, before: &Savepoint) {
     let old = before.state();
     let state = &draft.state;

@@ -25,9 +25,9 @@ const TITLE_MAX: usize = 1024;
 const DETAILS_CHARS_MAX: usize = 1024;
 const ASSIGNEES_MAX: usize = 100;
 const KEY_MAX: usize = 255;
-/// Maximum number of incidents per command, so that the resulting facts fit into one journal entry.
+/// Maximum number of incidents per command. The limit keeps the resulting facts within one journal entry.
 pub(super) const CHANGES_MAX: usize = 500;
-/// Maximum number of incidents that are resolved when their service is deleted, so that the facts fit into one
+/// Maximum number of incidents that deleting a service can resolve. The limit keeps the resulting facts within one
 /// journal entry.
 const RESOLVED_MAX: u64 = 1_000;
 
@@ -126,7 +126,7 @@ pub(crate) fn update(
     for change in changes {
         let incident = check::incident(draft, change.number)?;
         if !incident.is_open() {
-            // Repeating a request is not an error.
+            // Resolving an incident that is already resolved is not an error.
             if change.if_open || only_resolves(change) {
                 continue;
             }

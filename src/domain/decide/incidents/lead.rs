@@ -52,8 +52,8 @@ pub(crate) fn set(
     Ok(())
 }
 
-/// Clears the lead when that user declines the request. Notifies whoever appointed them, so that nobody assumes
-/// that the incident still has a lead.
+/// Clears the lead when that user declines the responder request. Notifies the person who appointed them, who would
+/// otherwise assume that the incident still has a lead.
 pub(super) fn decline(draft: &mut Draft, number: IncidentNumber, request: &Responder) {
     let user = request.user;
     // Someone else may have requested the user as a responder before they were made the lead.

@@ -1,5 +1,5 @@
-//! Merges incidents. The target incident takes over the source incidents' alerts and the people involved, as well
-//! as their highest priority and urgency. The source incidents are resolved.
+//! Merges incidents. The target incident takes over the alerts and the people from the source incidents, and gets
+//! the highest priority and urgency among them. The source incidents are resolved.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -58,7 +58,7 @@ pub(crate) fn merge(
         }
         let source = check::incident(draft, *number)?;
         match source.status {
-            // Repeating a request is not an error.
+            // Repeating a merge into the same target is not an error.
             Status::Resolved { reason: ResolveReason::Merged { into: merged_into }, .. }
                 if merged_into == into => {}
             Status::Resolved { reason: ResolveReason::Merged { into: merged_into }, .. } => {
@@ -82,9 +82,9 @@ fn is_more_urgent(source: &Incident, target: &Incident) -> bool {
     source.hold.is_none() && source.urgency == Urgency::High && target.urgency == Urgency::Low
 }
 
-/// Ensures that merging into a less important incident does not silence a page. The target gets the higher urgency,
-/// and its acknowledgment or snooze is ended because it applied only to the less important problem. `target` is the
-/// incident as it was before the merge.
+/// Ensures that merging into a less important incident does not silence a page. The target gets the higher urgency.
+/// Its acknowledgment or snooze is ended, because the responder had only seen the less important problem. `target`
+/// is the incident as it was before the merge.
 fn keep_paging(draft: &mut Draft, by: Agent, target: &Incident, sources: &[Arc<Incident>]) {
     if sources.iter().any(|source| is_more_urgent(source, target)) {
         urgency::change(draft, target.number, by, Urgency::High);
@@ -97,8 +97,8 @@ fn keep_paging(draft: &mut Draft, by: Agent, target: &Incident, sources: &[Arc<I
     }
 }
 
-/// Whether the target must restart its escalation, because the merge ends the source's retries and the target has
-/// nobody left to page.
+/// Whether the target must restart its escalation. Merging ends the retries of a source that has reached no one, so
+/// the target has to start over if it has no levels left to page.
 fn restarts_escalation(source: &Incident, target: &Incident) -> bool {
     source.has_reached_nobody() && target.status == Status::Triggered && target.escalation.is_out_of_levels()
 }
@@ -124,8 +124,8 @@ pub(crate) fn wakes_target(state: &State, into: IncidentNumber, sources: &[Incid
 fn has_higher_priority(state: &State, source: &Incident, target: &Incident) -> bool {
     match (state.priority_level(source.priority), state.priority_level(target.priority)) {
         (Some(source), Some(target)) => source < target,
-        // A target without a priority sorts as if it had the default priority, so adopting a lower priority would
-        // move it down every list.
+        // A target without a priority sorts as if it had the default priority. Do not adopt a priority below the
+        // default, because that would move the target down in every list.
         (Some(source), None) => source <= DEFAULT_PRIORITY,
         (None, _) => false,
     }

@@ -13,7 +13,7 @@ use crate::id::IncidentNumber;
 const DURATION_MIN: Duration = Duration::from_secs(1);
 const DURATION_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-/// Snoozes the incidents atomically, relying on the caller to roll back after a rejection.
+/// Snoozes all of the incidents or none of them. The caller must roll back the draft if this returns a rejection.
 pub(crate) fn snooze(
     draft: &mut Draft,
     by: Agent,

@@ -91,7 +91,7 @@ pub(crate) fn undo(draft: &mut Draft, by: Agent) -> Result<CommandOutput, Reject
         let why = not_undone.first().map_or_else(String::new, |first| reason_text(draft, first));
         return Err(cannot_undo(format!("nothing was undone: {why}")));
     }
-    // Now that the merged incidents have been split off again, restore the target's hold or acknowledgment.
+    // Now that the merge has been undone, restore the target incident's hold or acknowledgment.
     if not_undone.is_empty()
         && let Some(target) = woken
         && draft.open_incident(target.number).is_some()
@@ -121,8 +121,8 @@ fn merge_target(draft: &Draft, action: &LastAction) -> Option<IncidentNumber> {
     action.before.iter().filter(|_| action.what == ActionKind::Merge).find_map(into)
 }
 
-/// Returns the previous state of a merge's target, if the merge ended the target's hold or acknowledgment and
-/// nobody has changed the target since.
+/// Returns the state of the target incident before a merge, if the merge ended its hold or acknowledgment and
+/// nobody has changed the incident since.
 fn released_target(draft: &Draft, action: &LastAction, target: Option<IncidentNumber>) -> Option<UndoState> {
     let before = action.before.iter().find(|before| Some(before.number) == target)?;
     let incident = draft.open_incident(before.number).filter(|incident| incident.hold.is_none())?;
@@ -268,7 +268,8 @@ fn page_again(draft: &mut Draft, number: IncidentNumber, before: &UndoState, sin
     }
     let raised = |entry: &LogEntry| entry.what == LogEntryKind::UrgencyChanged { urgency: Urgency::High };
     if incident.timeline.iter().rev().take_while(|entry| entry.at > since).any(raised) {
-        // The urgency has been raised since, and the earlier pages used the low-urgency notification rules.
+        // The urgency was raised after the action, so start new pages. The earlier pages used the low-urgency
+        // notification rules.
         let incident = incident.clone();
         return urgency::page_again(draft, &incident);
     }

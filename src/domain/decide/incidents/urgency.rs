@@ -16,9 +16,9 @@ use crate::incident::{
 use crate::notification::purpose::Purpose;
 use crate::user::Urgency;
 
-/// Changes an incident's urgency. If it is raised after the assignees were paged and before anyone acknowledged,
-/// cancels pending notifications and pages the assignees again using their high-urgency rules. Lowering the urgency
-/// does not affect existing pages.
+/// Changes an incident's urgency. Raising the urgency of an unacknowledged incident that has already paged its
+/// assignees cancels the pending notifications, and pages the assignees again using their high-urgency rules.
+/// Lowering the urgency does not affect existing pages.
 pub(super) fn change(draft: &mut Draft, number: IncidentNumber, by: Agent, urgency: Urgency) {
     let Some(incident) = draft.open_incident(number).filter(|incident| incident.urgency != urgency).cloned()
     else {
@@ -56,8 +56,9 @@ pub(crate) fn max_severity(incident: &Incident) -> Option<Severity> {
     incident.alerts.iter().filter(|alert| alert.moved.is_none()).map(Alert::severity).min()
 }
 
-/// Whether a repeated trigger is more severe than its alert. A suppressed repeat does not count unless the incident
-/// itself is suppressed. This lets the next unsuppressed repeat raise the severity instead.
+/// Whether a repeated trigger is more severe than the alert that it repeats. A suppressed trigger counts only if
+/// the incident is also suppressed. Otherwise it would raise the alert's severity, and a later unsuppressed trigger
+/// would no longer count as more severe.
 pub(crate) fn is_more_severe(
     draft: &Draft,
     number: IncidentNumber,
@@ -83,7 +84,8 @@ pub(crate) fn record_severity(draft: &mut Draft, number: IncidentNumber, alert: 
     let before = existing.amended.as_deref().cloned().unwrap_or_default();
     let amended = Box::new(AmendedFields { severity: Some(severity), ..before });
     draft.emit(Fact::AlertAmended { number, alert, amended, at: draft.now });
-    // The fact also reapplies any title that a rule set, so restore the title if a user has changed it since.
+    // `AlertAmended` also reapplies any title that a rule set. If that overwrote a title that a user chose, restore
+    // the user's title.
     if draft.incident(number).is_some_and(|amended_incident| amended_incident.title != incident.title) {
         let by = Agent::Service(incident.service);
         let title = incident.title.clone();
@@ -112,8 +114,8 @@ pub(crate) fn raises_urgency(
 
 /// Raises the urgency if an event is more severe than all earlier ones.
 ///
-/// The assignees are then paged again or, if the incident is acknowledged, the users who acknowledged it get a
-/// single reminder. Any snooze is ended. A held incident stays held, and pages with the new urgency once it is
+/// The assignees are then paged again. If the incident is acknowledged, the users who acknowledged it get a single
+/// reminder instead. Any snooze is ended. A held incident stays held, and pages with the new urgency once it is
 /// released.
 pub(crate) fn raise(
     draft: &mut Draft,

@@ -17,11 +17,11 @@ use crate::user::channel::PUSH_SUBSCRIPTION_GONE;
 use crate::user::consent::{Consent, ConsentChange};
 use crate::user::{Channel, ContactHealth, ContactMethod};
 
-/// Minimum interval between records of the same result. Recording the result of every page would double the size of
-/// the journal.
+/// How long to wait before recording the same delivery result again. Recording the result of every page would
+/// double the size of the journal.
 const RECORD_EVERY: Duration = Duration::from_secs(3600);
-/// Minimum interval between records of failures with different reasons. Providers may put IDs in their error
-/// messages, so the reason can differ every time.
+/// How long to wait before recording another failure that has a different reason. Providers may put IDs in their
+/// error messages, so the reason can differ every time.
 const RECORD_REASON_EVERY: Duration = Duration::from_secs(60);
 
 /// Selects which delivery results are recorded.

@@ -1,5 +1,5 @@
-//! Informational messages, which report an incident's status without paging anyone. These are posts in team
-//! channels, and the messages that users' notification rules request when an incident is acknowledged or resolved.
+//! Informational messages, which report an incident's status without paging anyone. They include posts in team
+//! channels, and the messages that users can opt to receive when an incident is acknowledged or resolved.
 //!
 //! Informational messages are decided at the end of a batch, so that each recipient gets only one message.
 
@@ -99,7 +99,7 @@ pub fn audience_users(state: &State, incident: &Incident) -> Vec<UserId> {
 }
 
 /// Returns the subscribers to notify when the incident is resolved. Subscribers of a service or team are included
-/// only if there was a status update. Otherwise they would hear about every short-lived alert.
+/// only if there was a status update, so that they are not notified about every short-lived alert.
 fn resolution_subscribers(state: &State, incident: &Incident) -> BTreeSet<UserId> {
     if !is_over(incident) {
         BTreeSet::new()
@@ -153,8 +153,8 @@ fn notify_users(draft: &mut Draft, old: &Incident, new: &Incident) {
     }
 }
 
-/// Announces that an incident has reopened to its lead, its responders and everyone who was notified of the
-/// resolution. Skips users who are being paged.
+/// Notifies the incident's lead, its responders and everyone who was notified of its resolution that the incident
+/// has reopened. Skips users who are being paged.
 fn announce_reopening(draft: &mut Draft, old: &Incident, new: &Incident) {
     let joined = old.responders.iter().filter(|responder| responder.reply == ResponderReply::Joined);
     let mut users = resolution_subscribers(&draft.state, old);
@@ -165,7 +165,8 @@ fn announce_reopening(draft: &mut Draft, old: &Incident, new: &Incident) {
     }
 }
 
-/// Returns the recipient as it appears in timelines, or `None` if it was deleted or timelines do not show it.
+/// Returns the recipient as it appears in timelines. Returns `None` if the recipient was deleted, or is of a kind
+/// that timelines do not show.
 pub(crate) fn audience(state: &State, recipient: Recipient) -> Option<Audience> {
     match recipient {
         Recipient::User(id) => state.users.contains_key(&id).then_some(Audience::User(id)),

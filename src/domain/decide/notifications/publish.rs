@@ -1,5 +1,4 @@
-//! Publishes events to the objects that subscribe to them. The events are derived from the state changes at the end
-//! of each batch.
+//! Publishes events to their subscribers. The events are derived from the state changes at the end of each batch.
 
 use imbl::ordmap::DiffItem;
 
@@ -12,8 +11,8 @@ use crate::notification::purpose::Purpose;
 use crate::state::State;
 use crate::state::subscribers::Subscriber;
 
-/// Once a fact would produce this many messages, further events go into a new fact. The limit is needed because the
-/// notify stage plans all of a fact's messages in one journal entry.
+/// Number of messages that one fact can produce before further events go into a new fact. The limit is needed
+/// because the notify stage plans all of a fact's messages in one journal entry.
 const MESSAGES_PER_FACT: usize = 16;
 
 /// Publishes an event to subscribers for each incident change since `before`.

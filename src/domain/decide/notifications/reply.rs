@@ -65,7 +65,7 @@ pub(crate) fn execute_reply(
 ) -> Result<CommandOutput, Rejection> {
     let user = actor.user.map(|user| check::find::<User>(draft, user)).transpose()?;
     let method = user.as_ref().and_then(|user| Some((user.id, user.contact_method(contact_method)?.channel)));
-    // A user who loses a phone removes its contact method, so replies from a removed method must be rejected.
+    // Reject replies from a contact method that has been removed, because the user may have lost that phone.
     let (user, channel) = method.ok_or_else(|| check::not_found("contact method", contact_method))?;
     operations.iter().try_for_each(|operation| check_reply(incidents, operation))?;
     let before = draft.savepoint();
@@ -111,9 +111,9 @@ fn check_reply(incidents: &[IncidentNumber], operation: &Operation) -> Result<()
     }
 }
 
-/// Records that a message was not delivered. The report is recorded for each incident whose timeline shows the
-/// message as sent, and for test messages, which have no timeline. If the user still needs to respond, paging
-/// continues.
+/// Records that a message was not delivered, in each incident whose timeline shows the message as sent. If the user
+/// still needs to respond, paging continues. A test message has no incident, so its failure is recorded only on the
+/// contact method.
 pub(crate) fn report_undelivered(
     draft: &mut Draft,
     incidents: &[IncidentNumber],

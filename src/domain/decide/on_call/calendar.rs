@@ -85,8 +85,8 @@ pub(crate) fn delete(draft: &mut Draft, id: CalendarId) -> Result<CommandOutput,
     Ok(CommandOutput::Changed)
 }
 
-/// Records the result of fetching a calendar's URL. `address` is the fingerprint of the URL that was fetched, since
-/// the calendar's URL may have changed in the meantime.
+/// Records the result of fetching a calendar's URL. `address` is the fingerprint of the fetched URL, and is used to
+/// detect whether the calendar's URL changed during the fetch.
 pub(crate) fn record_reading(
     draft: &mut Draft,
     id: CalendarId,

@@ -23,8 +23,7 @@ pub(super) fn is_expected(state: &State, schedule: ScheduleId) -> bool {
         || state.team_channels.referrers(schedule).next().is_some()
 }
 
-/// Returns the schedules that are not yet watched, but have something to hand over because of the facts in this
-/// batch.
+/// Returns the unwatched schedules whose next handoff now needs a message because of the facts in this batch.
 pub(super) fn newly_expected(draft: &Draft) -> BTreeSet<ScheduleId> {
     let state = &draft.state;
     let mut policies = BTreeSet::new();

@@ -41,13 +41,13 @@ pub(crate) fn keep_past(draft: &mut Draft, before: &Savepoint) {
     if old.has_format_7() {
         draft.emit_first(before, fact);
     } else {
-        // This command is the upgrade to format 7. The fact goes last, because no fact in the new format may
-        // precede the upgrade. That is safe because the upgrade changes only how stand-ins are chosen.
+        // This command is the upgrade to format 7. Emit the fact last, because no fact in the new format may
+        // precede the upgrade. Emitting it last is safe, because the upgrade changes only how stand-ins are chosen.
         draft.emit(fact);
     }
 }
 
-/// The objects whose on-call history may have changed. The sets may also contain the IDs of other objects.
+/// The objects whose on-call history may have changed. Each set may also contain the IDs of other kinds of objects.
 #[derive(Default)]
 struct Changed {
     schedules: BTreeSet<ScheduleId>,

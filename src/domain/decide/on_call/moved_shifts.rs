@@ -12,8 +12,8 @@ use crate::on_call::schedule::moves::Move;
 use crate::query::on_call::moved_shifts::moved_shifts;
 use crate::state::State;
 
-/// A user who gains a shift that starts within this time is also notified on their phone, because they may not see
-/// an email soon enough.
+/// If a newly assigned shift starts within this time, the user is also notified on their phone, because they may
+/// not see an email soon enough.
 const SOON: Duration = Duration::from_hours(12);
 
 pub(crate) fn notify(draft: &mut Draft, before: &State, by: Option<UserId>) {

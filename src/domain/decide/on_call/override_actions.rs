@@ -1,4 +1,5 @@
-//! Undoes a user's change to an override. See `docs/guides/incidents.md` for the rules.
+//! Creates and deletes overrides as undoable actions, and undoes them. See `docs/guides/incidents.md` for the
+//! rules.
 
 use super::overrides;
 use crate::command::{CommandOutput, Rejection};

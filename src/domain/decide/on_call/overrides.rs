@@ -16,8 +16,8 @@ use crate::user::User;
 /// Maximum number of overrides per schedule, including those that have ended.
 const OVERRIDES_MAX: usize = 1_000;
 
-/// Creates an override. The past cannot be changed, so an override that starts in the past starts now instead, and
-/// one that has already ended is rejected.
+/// Creates an override. The past cannot be changed, so a start time in the past is moved to now. An override that
+/// has already ended is rejected.
 pub(crate) fn create(draft: &mut Draft, id: ScheduleId, new: &NewOverride) -> Result<Override, Rejection> {
     let schedule = check::find::<Schedule>(draft, id)?;
     let NewOverride { user, start, end } = *new;

@@ -19,7 +19,8 @@ use crate::user::team::Team;
 const LOOPS_MAX: u8 = 9;
 const RULES_MAX: usize = 20;
 const TARGETS_MAX: usize = 10;
-/// Maximum number of users that one level can page, so that its pages fit into one journal entry.
+/// Maximum number of users that one level can page. The limit ensures that a level's pages fit into one journal
+/// entry.
 const LEVEL_USERS_MAX: usize = 100;
 const DELAY_MIN: Duration = Duration::from_secs(1);
 const DELAY_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);
@@ -166,7 +167,7 @@ pub(crate) fn check_team_size(draft: &Draft, team: TeamId) -> Result<(), Rejecti
 }
 
 /// Returns how many users the targets could page. Team members are counted regardless of their account role,
-/// because a role can change without going through this check.
+/// because the size limit is not checked again when a role changes.
 fn level_size(state: &State, targets: &[Target]) -> usize {
     let size = |target: &Target| match target {
         Target::User(_) | Target::Schedule(_) => 1,

@@ -14,8 +14,8 @@ use crate::on_call::schedule::rotation::RotationChange;
 use crate::on_call::schedule::{Layer, Schedule};
 use crate::user::User;
 
-/// Formats before 7 keep no history. In those formats, changing a layer that is older than this splits the layer in
-/// two, to preserve its past shifts.
+/// Minimum age at which changing a layer splits it in two, to preserve its past shifts. This applies only to
+/// formats before 7, which keep no history.
 const SPLIT_AFTER: Duration = Duration::from_hours(1);
 
 pub(crate) fn change(

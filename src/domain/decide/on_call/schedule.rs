@@ -27,8 +27,8 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// Minimum shift length. With shorter shifts, a year of the schedule would be too long to display.
 const TURN_MIN: Duration = Duration::from_secs(15 * 60);
 const TURN_MAX: Duration = Duration::from_secs(366 * DAY.as_secs());
-/// How long layers and overrides are kept after they end. After this time, they are removed the next time their
-/// schedule changes.
+/// How long layers and overrides are kept after they end. Older ones are removed the next time their schedule
+/// changes.
 pub(crate) const ENDED_KEPT_FOR: Duration = Duration::from_secs(400 * DAY.as_secs());
 /// The error for deleting a schedule that is in use. Terraform matches on this exact text.
 const IN_USE: &str = "Schedule can't be deleted if it's being used by escalation policies";
@@ -144,7 +144,8 @@ fn check_layer(draft: &Draft, old: Option<&Schedule>, path: &str, layer: &LayerF
     errors.unless(layer.users.len() <= USERS_MAX, || {
         format!("{path}.users has too many entries: {} (maximum {USERS_MAX})", layer.users.len())
     });
-    // Clients send ended layers back unchanged, and those may still list deleted users.
+    // Skip this check for layers that have ended. Clients send those back unchanged, so they may still list deleted
+    // users.
     for (index, user) in layer.users.iter().enumerate().filter(|_| !(ended && existing.is_some())) {
         errors.exists::<User>(draft, format_args!("{path}.users[{index}]"), *user);
     }

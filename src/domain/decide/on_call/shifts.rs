@@ -28,7 +28,7 @@ use crate::user::{Occasion, Urgency};
 const CHECKS_MAX: usize = 64;
 /// Maximum number of handoffs that a check looks ahead.
 const HANDOFFS_MAX: usize = 200;
-/// After an outage, no notices are sent for handoffs that are older than this.
+/// Maximum age of a handoff for which a notice is still sent, for example after an outage.
 const LATE_MAX: Duration = Duration::from_secs(3600);
 /// How far each check overlaps the previous check. The time of a change that takes effect immediately is rounded
 /// down to the second, so the change may appear to precede the previous check.
@@ -85,7 +85,7 @@ fn save(draft: &mut Draft, schedule: ScheduleId, watch: ShiftWatch) {
 }
 
 /// Returns the schedules whose handoffs or notice recipients may have changed. The set may also contain the IDs of
-/// other objects.
+/// other kinds of objects.
 fn affected(old: &State, new: &State) -> BTreeSet<ScheduleId> {
     let mut found: BTreeSet<ObjectId> = BTreeSet::new();
     let schedules_of_user =
@@ -100,7 +100,8 @@ fn affected(old: &State, new: &State) -> BTreeSet<ScheduleId> {
         match kind {
             Kind::Schedule => _ = found.insert(id),
             Kind::User => {
-                // Compare only the rules, because recording a message's outcome also changes the user.
+                // Compare only the notification rules, because the user object also changes whenever a message's
+                // outcome is recorded.
                 let [before, after] =
                     [old, new].map(|state| Some(&state.users.get(&UserId::from(id))?.notification_rules));
                 found.extend(schedules_of_user(id).filter(|_| before != after));
@@ -110,7 +111,8 @@ fn affected(old: &State, new: &State) -> BTreeSet<ScheduleId> {
                 found.extend(references(kind, id).flat_map(|id| references(Kind::Policy, id).chain([id])));
             }
             Kind::TeamChannel => {
-                // Compare only the handoffs, because recording a message's outcome also changes the channel.
+                // Compare only `handoffs`, because the team channel object also changes whenever a message's
+                // outcome is recorded.
                 let [before, after] = [old, new].map(|state| Some(&state.team_channels.get(&id)?.handoffs));
                 found.extend(references(kind, id).filter(|_| before != after));
             }
@@ -131,8 +133,8 @@ fn affected(old: &State, new: &State) -> BTreeSet<ScheduleId> {
     found
 }
 
-/// Returns the policies through which this schedule is in use. Users are notified of their shifts only if there is
-/// at least one.
+/// Returns the escalation policies that actively use this schedule. If there are none, users are not notified of
+/// their shifts in it.
 pub(super) fn policies_in_use(state: &State, id: ScheduleId) -> impl Iterator<Item = &Arc<EscalationPolicy>> {
     state
         .policies
@@ -195,8 +197,7 @@ fn check(draft: &mut Draft, id: ScheduleId) {
             .filter(|handoff| handoff.concerns(interest) && handoff.at <= now.plus(interest.advance));
         let due = due.map(|handoff| Announcement { interest: *interest, at: handoff.at });
         let new: Vec<_> = due.filter(|announcement| !watch.announced.contains(announcement)).collect();
-        // Several announcements can be due at once only after a change, and one notice for the first of them is
-        // enough.
+        // After a configuration change, several announcements can be due at once. Send a notice only for the first.
         if let Some(first) = new.first() {
             let notice = ShiftNotice { schedule: id, kind: interest.kind, at: first.at };
             messages.entry((interest.user, notice)).or_default().extend(methods);

@@ -72,7 +72,7 @@ fn change_absences(
     Ok(())
 }
 
-/// Removes the period of time off from the user's overrides, because an override applies even while its user is
+/// Cuts the time off out of the user's overrides, which would otherwise keep the user on call while they are
 /// absent. An override is left alone if nobody would be on call without it.
 fn cut_overrides(
     draft: &mut Draft,

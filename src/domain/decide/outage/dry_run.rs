@@ -25,9 +25,9 @@ use crate::user::Urgency;
 /// events stay in the buffer and are replayed as usual.
 pub const ALERTS_PER_SERVICE_MAX: usize = 500;
 
-/// Delay before the assignees get a single reminder about a repeated trigger. An apparent repeat may be a new
-/// occurrence, if the resolve in between went to another server. The delay limits reminders to long outages, so
-/// that a failover does not wake everyone who has acknowledged an incident.
+/// Delay before the assignees get a single reminder about a repeated trigger. What looks like a repeat may be a new
+/// occurrence, because another server may have received a resolve event in between. The delay limits reminders to
+/// long outages, so that a failover does not wake everyone who has acknowledged an incident.
 const REMINDER_AFTER: Duration = Duration::from_secs(5 * 60);
 
 /// Maximum number of timer rounds per call, which bounds the work after a long downtime.
@@ -55,7 +55,7 @@ impl AlertStatus {
     }
 }
 
-/// An unresolved alert in the buffer. Alerts that are grouped into one incident have one summary.
+/// An unresolved alert in the buffer. Alerts that are grouped into one incident share a single summary.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AlertSummary {
     pub title: Arc<str>,
@@ -67,7 +67,7 @@ pub struct AlertSummary {
 /// A request from the rules to page one user.
 pub(super) struct PageRequest {
     pub(super) number: IncidentNumber,
-    /// The page's ID, or `None` if the rules do not wait for its result.
+    /// The page's ID, or `None` if the incident rules do not need the page's result.
     pub(super) id: Option<PageId>,
     pub(super) user: UserId,
     pub(super) level: u8,
@@ -120,7 +120,7 @@ impl DryRun {
         self.skipped
     }
 
-    /// Decides an input as of its arrival time, so that escalation keeps its timing when the dry run is repeated
+    /// Decides an input as of its arrival time. This gives the same escalation times when the dry run is repeated
     /// after a restart.
     pub(super) fn add(&mut self, position: u64, input: &Input, now: Timestamp) {
         let (address, arrived_at) = match input {

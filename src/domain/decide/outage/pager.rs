@@ -17,8 +17,8 @@ use crate::notification::limits::{BUNDLE_WINDOW, CALL_WINDOW, HOUR, LIMITED_URGE
 use crate::notification::page::{PageContact, PageStep, page_contact};
 use crate::state::State;
 
-/// After a user has received this many outage pages in an hour, each of their contact methods gets at most one page
-/// every five minutes.
+/// Number of outage pages that a user can receive in an hour before throttling starts. After that, each of their
+/// contact methods gets at most one page every five minutes.
 pub const MESSAGES_PER_HOUR: usize = 10;
 
 /// An outage page to send now.
@@ -39,8 +39,8 @@ enum Delivery {
     NotConfirmed,
 }
 
-/// Identifies a notification. The key omits the alert's arrival time, because a different trigger may appear to be
-/// the first one after a restart.
+/// Identifies a notification. The key omits the alert's arrival time, which can change after a restart if a
+/// different trigger is then the first to be read from the buffer.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct NotificationKey(ContactMethodId, PageItem);
 
@@ -51,7 +51,7 @@ impl NotificationKey {
     }
 }
 
-/// A request whose notifications have not all been sent.
+/// A page request that still has notifications to send.
 struct OpenPage {
     request: PageRequest,
     has_reached: bool,
@@ -238,7 +238,8 @@ impl Pager {
         } else {
             BUNDLE_WINDOW
         };
-        // A message dated far in the future means that the clock was set back, which must not block pages.
+        // A send time far in the future means that the clock was set back. Ignore such messages, so that they do
+        // not block pages.
         let is_within_pause = |sent_at: Timestamp| now < sent_at.plus(pause) && sent_at < now.plus(pause);
         let is_capped = messages.iter().any(|(sent_at, to)| *to == contact.id && is_within_pause(*sent_at));
         is_capped && !mutants::is(Mutant::OutagePagesUncapped)

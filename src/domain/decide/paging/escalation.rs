@@ -15,7 +15,8 @@ use crate::on_call::policy::{EscalationPolicy, EscalationRule};
 use crate::query::on_call::level::{self, AbsentUsers, LevelUsers, unreachable_reason};
 use crate::state::State;
 
-/// Minimum time per level, regardless of the policy, so that a decision cannot cycle through levels forever.
+/// Minimum time spent at a level, regardless of the policy. This keeps a single decision from cycling through
+/// levels forever.
 pub(crate) const DELAY_MIN: Duration = Duration::from_secs(1);
 
 /// Enters an escalation level. Levels that cannot reach anyone are skipped, and if no level remains, the last
@@ -188,9 +189,9 @@ fn purpose(reason: EscalateReason) -> Purpose {
 
 /// Handles a round in which no level reached anyone.
 ///
-/// The last resort is always paged, even if an earlier round reached someone, because that person has not
-/// responded. Repeating the round immediately would fail in the same way. However, a receiver may recover or a
-/// shift may start in the meantime, so the next round begins when the last level's timer expires.
+/// The last resort is paged even if an earlier round reached someone, because that person has not responded. The
+/// next round does not begin immediately, since it would fail in the same way. It begins when the last level's
+/// timer expires, by which time a receiver may have recovered or a new shift may have started.
 fn end_unreached_round(draft: &mut Draft, incident: &Incident, has_next_round: bool) {
     draft.cancel_page(incident.number);
     page_last_resort(draft, incident.number);
@@ -236,8 +237,8 @@ fn page_last_resort(draft: &mut Draft, number: IncidentNumber) {
     }
 }
 
-/// Returns the last-resort user, unless the policy has just paged that user. If the outcome of that page is
-/// unknown, the user is paged once more, and the new page is marked as a possible duplicate.
+/// Returns the last-resort user, or `None` if the policy has just paged that user. A page with an unknown outcome
+/// does not count, so the user is paged once more and the new page is marked as a possible duplicate.
 fn untried_fallback_user(state: &State, incident: &Incident, now: Timestamp) -> Option<UserId> {
     let user = state.last_resort()?;
     state.users.get(&user)?;

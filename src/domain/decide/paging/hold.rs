@@ -114,8 +114,8 @@ pub(crate) fn release_and_page(draft: &mut Draft, incident: &Incident, reason: R
     escalation::enter_level(draft, number, 1, 0, EscalateReason::Opened, by);
 }
 
-/// Shortens an incident's hold after an alert was added or changed, so that it lasts no longer than `alert_hold`,
-/// which is the hold that the alert would get in a separate incident.
+/// Shortens an incident's hold after an alert was added or changed, so that it lasts no longer than `alert_hold`.
+/// `alert_hold` is the hold that the alert would get if it had its own incident.
 pub(crate) fn shorten(
     draft: &mut Draft,
     number: IncidentNumber,

@@ -17,9 +17,10 @@ const ATTEMPTS_MAX: u8 = 3;
 /// The time between attempts, unless the policy's first level has a shorter delay.
 const INTERVAL_MAX: Duration = Duration::from_secs(5 * 60);
 
-/// Starts the first attempt of a manual page. Call this whenever manually chosen assignees are paged. It does
-/// nothing unless the incident is a manual page: as in PagerDuty, other manually assigned incidents do not repeat
-/// their pages.
+/// Starts the first attempt of a manual page. Call this whenever manually chosen assignees are paged.
+///
+/// Does nothing unless the incident is a manual page. As in PagerDuty, other manually assigned incidents do not
+/// repeat their pages.
 pub(crate) fn start(draft: &mut Draft, number: IncidentNumber) {
     attempt(draft, number, 1);
 }

@@ -9,8 +9,8 @@ use crate::incident::outage_page::{BufferedAlert, OutagePageReport};
 use crate::incident::{Alert, Incident, LogEntryKind};
 use crate::state::State;
 
-/// Number of recent incidents to search when looking for an incident that has no alerts. Such incidents are not
-/// indexed once they are resolved.
+/// Number of recent incidents to scan for an incident that has no alerts. A scan is needed because such incidents
+/// are not indexed once they are resolved.
 const INCIDENTS_SEARCHED: usize = 2_000;
 
 /// Records an outage page in its incidents' timelines. Reporting the same page again has no effect.
@@ -39,8 +39,8 @@ fn find_incident<'state>(state: &'state State, buffered: &BufferedAlert) -> Opti
         .closed_incidents(integration, &buffered.key)
         .filter(|incident| incident.status_changed_at >= buffered.arrived_at)
         .chain(open.and_then(|number| state.incidents.get(&number)));
-    // A flapping alert has several incidents, so pick the latest incident that began before the trigger arrived. If
-    // all of them began later, another server's trigger was processed first, so pick the earliest.
+    // A flapping alert has several incidents, so pick the latest one that began before this trigger arrived. If
+    // there is none, pick the earliest incident. That can happen when another server's trigger was processed first.
     let began_earlier =
         |alert: &Alert| alert.dedup_key == buffered.key && alert.created_at <= buffered.arrived_at;
     let candidates: Vec<_> = candidates.collect();

@@ -27,7 +27,7 @@ pub(crate) fn decide(draft: &mut Draft, fact: &notify::Fact) {
             id: _,
         } => {
             let recipient = Recipient::of(recipient, channel, contact_method);
-            // A message without an incident may be a test, whose result is always recorded.
+            // A message without an incident may be a test message, and the results of those are always recorded.
             let recorded = if number.is_none() { Recorded::Always } else { Recorded::IfChanged };
             record_outcome(draft, (recipient, contact_method), outcome, recorded);
             if matches!(recipient, Recipient::Subscription(_)) {
@@ -65,7 +65,8 @@ pub(crate) fn decide(draft: &mut Draft, fact: &notify::Fact) {
             let Some(number) = number.filter(|number| draft.incident(*number).is_some()) else { return };
             draft.flush_repeats(number);
             let count = u32::try_from(ids.len()).unwrap_or(u32::MAX);
-            // Messages to recipients other than users are only canceled once their incident is archived.
+            // The recipient must be a user here. Messages to other recipients are canceled only after their
+            // incident is archived, in which case we returned above.
             let user = recipient.assume_user();
             draft.emit(Fact::CancellationNoted { number, user, count, reason, at });
         }
@@ -134,8 +135,8 @@ fn settle_page(draft: &mut Draft, number: IncidentNumber, page: PageId, reached:
     if is_current && reached_nobody && escalation::is_triggered(incident) {
         escalation::escalate_unreached(draft, number, UnreachedReason::EveryMessageFailed);
         if is_undelivered && was_exhausted {
-            // The last resort was skipped when the escalation ended, because the user appeared to have been
-            // reached.
+            // Page the last resort now. It was skipped when the escalation ended, because this page appeared to
+            // have reached its user.
             escalation::page_last_resort_if_unreached(draft, number);
         }
     }

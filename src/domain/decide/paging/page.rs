@@ -20,14 +20,15 @@ use crate::object::sealed::Sealed;
 use crate::query::access::destinations::is_account_email;
 use crate::user::{Channel, ContactMethod, Urgency, User};
 
-/// Maximum number of notices for one command, so that its facts fit into one journal entry.
+/// Maximum number of notices that one command can send. The limit ensures that the command's facts fit into one
+/// journal entry.
 pub(crate) const NOTICES_MAX: usize = 300;
 
 /// Pages the assignees of all incidents that were opened or escalated in this batch and are still triggered.
 /// Incidents that exceed the budget are deferred to later decisions.
 pub(crate) fn decide(draft: &mut Draft) {
-    // A user may have lost their last contact method during the batch. That causes an escalation, which may add
-    // more pages.
+    // Loop because paging can queue more pages. If a user lost their last contact method during the batch, paging
+    // them escalates the incident.
     loop {
         let mut pending = draft.take_pending_pages().into_iter();
         if pending.len() == 0 {
@@ -151,8 +152,8 @@ pub(crate) fn send_to_user(
     send(draft, Recipient::User(user.id), contacts, about, purpose, urgency(about));
 }
 
-/// Sends verification codes to the selected contact methods. These use low urgency because, unlike a test, they
-/// need not wake anyone.
+/// Sends verification codes to the selected contact methods. Unlike a test message, a code does not need to wake
+/// anyone, so it is sent with low urgency.
 pub(crate) fn send_codes(draft: &mut Draft, user: &User, is_selected: impl Fn(&ContactMethod) -> bool) {
     let contacts = usable_methods(user).filter(|method| is_selected(method)).map(page_contact).collect();
     send(draft, Recipient::User(user.id), contacts, None, Purpose::Ping, Urgency::Low);
@@ -165,8 +166,8 @@ pub(crate) fn notify(draft: &mut Draft, user: UserId, notice: Notice) {
     }
 }
 
-/// Sends a time-sensitive notice to the user's high-urgency contact methods, excluding calls, so that it does not
-/// sit unread in a mailbox.
+/// Sends a time-sensitive notice, which must not sit unread in an inbox. Uses the user's high-urgency contact
+/// methods, excluding calls.
 pub(crate) fn notify_promptly(draft: &mut Draft, user: UserId, notice: Notice) {
     if let Some(user) = draft.state.users.get(&user).cloned() {
         send_notice(draft, &user, notice, &first_written_methods(&user, Urgency::High));

@@ -16,23 +16,24 @@ use crate::incident::unreached::{RETRY_PAUSE_MIN, ReportWait, RetryPace};
 use crate::incident::{CancelReason, EscalateReason, Incident, LogEntryKind, NotifyOutcome};
 use crate::state::State;
 
-/// Number of a policy's incidents that are retried together as a probe while nobody can be reached. Probing with
-/// several incidents ensures that one incident whose message is always rejected does not block the others.
+/// Maximum number of incidents per policy that are retried in each probe while nobody can be reached. A probe uses
+/// several incidents, so that one whose message is always rejected does not block the rest.
 const PROBES_MAX: usize = 3;
 /// The initial backoff between probes. It doubles with each probe.
 const PROBE_PAUSE_FIRST: Duration = Duration::from_secs(10);
 /// The maximum backoff between probes. It is short enough that a page arrives within 90 s of a provider's recovery,
 /// even if the page is then delayed for bundling.
 const PROBE_PAUSE_MAX: Duration = Duration::from_secs(25);
-/// Number of a policy's incidents that are retried per [`CATCH_UP_PAUSE`] once a page has gotten through.
+/// Maximum number of incidents per policy that are retried in each [`CATCH_UP_PAUSE`] once a page has been
+/// delivered.
 const CATCH_UP_MAX: usize = 200;
 const CATCH_UP_PAUSE: Duration = Duration::from_secs(1);
 /// How long to wait for a provider to report that a retried page was also undelivered.
 pub(crate) const REPORT_WAIT: Duration = Duration::from_mins(2);
 const DOUBTED_METHODS_MAX: usize = 32;
 
-/// Restarts the escalations that are due. Call this after the batch's pages are planned, because until then an
-/// incident whose last resort is about to be paged looks unreached.
+/// Restarts the escalations that are due. Call this after the batch's pages are planned. Before then, an incident
+/// can appear to have reached nobody even though its last resort is about to be paged.
 pub(crate) fn decide(draft: &mut Draft, before: &State) {
     if !draft.state.has_format_8() || draft.state.unreached.is_empty() {
         return;
@@ -138,8 +139,9 @@ fn begin_catch_up(draft: &mut Draft, policy: PolicyId) {
     draft.emit(Fact::RetryScheduled { policy, pace: RetryPace { not_before, probes: 0, reached_at: now } });
 }
 
-/// Makes the next retry cover the policy's whole backlog, because the provider may have recovered. The backoff is
-/// not reset, because the provider may also fail to deliver this page and still bill for it.
+/// Makes the next retry cover the policy's whole backlog, because the provider accepted a page and may have
+/// recovered. The backoff is not reset, since the provider may again fail to deliver the page and still bill for
+/// it.
 fn include_backlog(draft: &mut Draft, policy: PolicyId) {
     if draft.state.unreached.of_policy(policy).next().is_none() {
         return;
@@ -216,8 +218,8 @@ fn wait_for_reports(draft: &mut Draft, number: IncidentNumber, contact_methods: 
     draft.emit(Fact::ReportWaitSet { number, wait: Some(Box::new(wait)), at: draft.now });
 }
 
-/// Restarts the wait for a delivery report when a provider accepts a page. A page from a later level of the retry
-/// is sent well after the wait began, but still needs the full waiting time.
+/// Restarts the wait for a delivery report when a provider accepts a page. During a retry, later levels are paged
+/// well after the wait began, and their reports need just as long to arrive.
 pub(super) fn extend_report_wait(draft: &mut Draft, number: IncidentNumber, method: ContactMethodId) {
     let Some(incident) = draft.open_incident(number) else { return };
     let doubted = incident.doubted_contact_methods().to_vec();

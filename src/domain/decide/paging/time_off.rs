@@ -11,7 +11,7 @@ use crate::on_call::policy::EscalationPolicy;
 use crate::query::on_call::level::AbsentUsers;
 use crate::state::State;
 
-/// Returns how the levels of an incident's escalation currently treat users on time off.
+/// Returns whether users on time off are paged or skipped at this point in the incident's escalation.
 pub(super) fn in_escalation(
     state: &State,
     incident: &Incident,

@@ -9,7 +9,8 @@ use crate::fact::Fact;
 use crate::id::ObjectId;
 use crate::service::dependency::{DEPENDENCIES_MAX, Dependency};
 
-/// Maximum number of dependencies per command, so that the resulting facts fit into one journal entry.
+/// Maximum number of dependencies per command. The limit ensures that the command's facts fit into one journal
+/// entry.
 const CHANGES_MAX: usize = 100;
 
 pub(crate) fn add(draft: &mut Draft, dependencies: &[Dependency]) -> Result<CommandOutput, Rejection> {

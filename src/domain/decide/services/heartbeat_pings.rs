@@ -1,9 +1,8 @@
 //! Heartbeat pings and deadlines. A missed or failed heartbeat opens an incident, and the next successful ping
 //! resolves it.
 //!
-//! A deadline is extended only if `pd` could not have received the ping, either because it rejected the ping or
-//! because a recorded outage overlaps the time when the ping was expected. The heartbeat then counts as having
-//! pinged at the end of the outage.
+//! A deadline is extended only if `pd` rejected the ping, or if a recorded outage overlaps the time when the ping
+//! was expected. After an outage, the heartbeat counts as having pinged when the outage ended.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,9 +26,9 @@ use crate::span::Span;
 use crate::state::State;
 use crate::system::activity::{Disruption, DisruptionKind};
 
-/// If a timer is processed later than this, `pd` is assumed to have been down.
+/// If a timer is overdue by more than this, `pd` is assumed to have been down.
 const OUTAGE_AFTER: Duration = Duration::from_secs(60);
-/// If a check runs later than this, the cause may be a store outage that no server has reported yet.
+/// If a check is overdue by more than this, the cause may be a store outage that no server has reported yet.
 const LATE_AFTER: Duration = Duration::from_secs(5);
 const TITLE_CHARS_MAX: usize = 300;
 
@@ -42,8 +41,8 @@ pub(crate) fn ping(draft: &mut Draft, ping: &Ping) {
         let reason = format!("heartbeat not found for key {}…", &ping.key.as_str()[..4]);
         return draft.emit(Fact::InputQuarantined { address, command: false, reason: reason.into(), at });
     };
-    // Ignore a ping that was delayed in a client's spool and is older than the latest recorded ping, unless the
-    // clock has since been set back.
+    // Ignore a ping that is older than the latest recorded one, which happens when a client's spool delays it. The
+    // exception is when the clock has been set back since the recorded ping.
     let is_later =
         |last_at| last_at > ping.at && !crate::decide::system::clock::is_from_wrong_clock(last_at, draft.now);
     if heartbeat.beat.last.as_ref().is_some_and(|last| is_later(last.at)) {
@@ -119,7 +118,8 @@ pub(crate) fn store_recovered(draft: &mut Draft) {
 
 fn record_stall(draft: &mut Draft, span: Span) {
     draft.emit(Fact::OutageNoticed { until: span.end });
-    // If more heartbeats are due than fit into one decision, several decisions see the same stall.
+    // Record each stall only once. If more heartbeats are due than fit into one decision, several decisions see the
+    // same stall.
     let is_recorded = draft.state.ledger.disruptions.back().is_some_and(|latest| {
         // The recorded stall may be in the future if the clock has since been set back.
         let distance = span.end.since(latest.span.end).max(latest.span.end.since(span.end));

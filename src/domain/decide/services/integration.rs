@@ -15,13 +15,13 @@ use crate::id::{IntegrationId, ObjectId, ServiceId};
 use crate::service::{FormerKey, Integration, IntegrationSetup, Service};
 
 const INTEGRATIONS_MAX: usize = 100;
-/// Maximum combined JSON size of the settings of a service's integrations. The limit is needed because one fact
+/// Maximum total size of a service's integration settings, in bytes of JSON. The limit is needed because one fact
 /// holds the whole service.
 const SETTINGS_BYTES_MAX: usize = 128 << 10;
 const OVERLAP_MAX: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 const FORMER_KEYS_MAX: usize = 10;
-/// Minimum time that a former key is remembered after it expires, because events that were accepted with it may
-/// still be queued.
+/// Minimum time that a former key is remembered after it expires. Events that were accepted with the key may still
+/// be queued.
 const FORMER_KEY_KEPT_FOR: Duration = Duration::from_secs(60 * 60);
 
 pub(crate) fn create(

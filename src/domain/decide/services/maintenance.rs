@@ -108,7 +108,7 @@ fn apply_change(
 }
 
 /// Returns the earliest time at which an occurrence may start after a change to `old`. An edit must not restore
-/// occurrences that were skipped on purpose, because they would suppress pages unexpectedly.
+/// occurrences that were skipped on purpose, since a restored occurrence would suppress pages unexpectedly.
 fn earliest_occurrence(old: &MaintenanceWindow, start: Option<Timestamp>, now: Timestamp) -> Timestamp {
     if let Some(start) = start.filter(|start| *start > now) {
         return start.min(now.plus(LENGTH_MAX));

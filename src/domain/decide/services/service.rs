@@ -219,7 +219,7 @@ fn is_groupable(field: &str) -> bool {
         || ["summary", "source", "severity", "component", "group", "class"].contains(&field)
 }
 
-/// Rejects the deletion while rules route to the service or heartbeats belong to it.
+/// Checks that the service can be deleted: no rule routes to it, and no heartbeat belongs to it.
 fn check_unused(draft: &Draft, id: ServiceId) -> Result<(), Rejection> {
     let mut errors = Errors::default();
     let rules = draft.state.rules.get(&RuleScope::Global).map(|rules| rules.as_slice()).unwrap_or_default();

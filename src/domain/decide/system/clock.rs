@@ -1,9 +1,9 @@
 //! Corrects the timers that were set while the clock was ahead.
 //!
 //! Normally the deciding process measures how far the clock stepped back. If no process measured the step, for
-//! example after a failover, it is detected from changes that are timestamped in the future. How far those
-//! timestamps lie in the future is only a lower bound on the step. In that case, the corrected timers are still
-//! late by the real time that has passed since the latest change.
+//! example after a failover, the step is inferred from changes that are timestamped in the future. Those timestamps
+//! give only a lower bound on its size. The corrected timers are then still late by the real time that has passed
+//! since the latest change.
 
 use std::time::Duration;
 
@@ -19,15 +19,15 @@ use crate::service::heartbeat::{Heartbeat, PingKind};
 use crate::state::State;
 use crate::system::clock_step::{ClockCorrection, ClockStep};
 
-/// A change that is timestamped further in the future than this cannot be explained by skew between two healthy
-/// clocks.
+/// If a change is timestamped further in the future than this, the clock is assumed to have been set back. Skew
+/// between two healthy clocks cannot explain such a difference.
 const SET_BACK_AFTER: Duration = Duration::from_secs(60);
 
 pub(crate) fn is_from_wrong_clock(recorded_at: Timestamp, now: Timestamp) -> bool {
     recorded_at.since(now) > SET_BACK_AFTER
 }
 
-/// Whether timers need correcting, which requires a decision even if no timer is due.
+/// Whether any timers need correcting. If so, a decision must run even though no timer may be due.
 pub fn has_timers_to_correct(state: &State, now: Timestamp) -> bool {
     due_correction(state, &[], now).is_some()
 }
@@ -60,7 +60,7 @@ fn due_correction(state: &State, batch: &[Input], now: Timestamp) -> Option<Cloc
         // Restart the correction with both steps combined. Timers that were already corrected then fire early,
         // which is safer than leaving the other timers late.
         (Some(measured), Some(unfinished)) => unfinished.step.followed_by(measured),
-        // The measurement is too small if the step spans a crash, so use at least the lower bound.
+        // The measured step is too small if a crash interrupted the measurement, so use at least the lower bound.
         (Some(measured), None) => ClockStep { back_by: measured.back_by.max(lower_bound), ..measured },
         (None, None) if is_from_wrong_clock(latest_change, now) => {
             ClockStep { back_by: lower_bound, correct_until: now }
@@ -115,8 +115,7 @@ fn corrected_deadline(heartbeat: &Heartbeat, step: ClockStep, now: Timestamp) ->
         let deadline = deadline_after(ping.at.minus(step.back_by).min(now)).max(now);
         return (deadline < due_at).then_some(deadline);
     }
-    // When the clock jumped forward, the jump looked like an outage, so the deadline may have been extended past
-    // it.
+    // The clock's earlier jump forward looked like an outage, so the deadline may have been extended too far.
     let latest = deadline_after(now);
     is_from_wrong_clock(due_at, latest).then_some(latest)
 }

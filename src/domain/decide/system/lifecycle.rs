@@ -23,8 +23,8 @@ use crate::span::Span;
 use crate::state::State;
 use crate::system::activity::{Disruption, DisruptionKind};
 
-/// Incident key for quarantined inputs. A service has one open incident for each quarantined alert, plus one
-/// incident that all other quarantined inputs share.
+/// The key of incidents about quarantined inputs. A service has one open incident for each quarantined alert, plus
+/// one that all of its other quarantined inputs share.
 const POISON_KEY: &str = "pd/quarantine";
 const KEY_CHARS_MAX: usize = 255;
 const REASON_CHARS_MAX: usize = 1024;

@@ -9,7 +9,7 @@
 //!   `late=3s` sets how long ago it was accepted.
 //! - `ann ack 1` and similar steps are commands from a user.
 //! - `page 1 reached|failed|unknown` reports the outcome of a page.
-//! - `undelivered 1` reports that the page's message was not delivered after all.
+//! - `undelivered 1` reports that the provider accepted the page's message but then failed to deliver it.
 //!
 //! Setup steps have no time, and come before the timed steps:
 //!
@@ -197,7 +197,7 @@ fn target(world: &World, name: &str) -> crate::on_call::policy::Target {
     }
 }
 
-/// `ops ann,bob,~cid` creates the team or replaces its members; `~` marks an observer.
+/// Creates a team, or replaces its members, from text such as `ops ann,bob,~cid`. A `~` marks an observer.
 fn team(world: &mut World, text: &str) {
     let (name, members) = text.split_once(' ').unwrap_or((text, ""));
     let member = |name: &str| DesiredMember {
@@ -291,8 +291,10 @@ fn command(world: &mut World, user: &str, words: &[&str]) -> Input {
 }
 
 /// Parses the commands that are not incident updates: `snooze 1,2 1h`, `merge 1 2,3`, `ask 1 bob,cid`, `join 1`,
-/// `decline 1`, `cancel 1`, `subscribe 1 bob`, `tell 1 soon`, `cover ops cid 5m 20m` (creates an override, with
-/// times relative to the start), `uncover ops 1` (deletes the schedule's first override) and `undo`.
+/// `decline 1`, `cancel 1`, `subscribe 1 bob`, `tell 1 soon`, `cover`, `uncover` and `undo`.
+///
+/// `cover ops cid 5m 20m` creates an override, with times relative to the start of the scenario. `uncover ops 1`
+/// deletes the schedule's first override.
 fn other_operation(world: &World, words: &[&str]) -> Option<Operation> {
     let incident = IncidentNumber::new(words.get(1).and_then(|word| word.parse().ok()).unwrap_or(0));
     let numbers = |text: &str| text.split(',').map(|n| IncidentNumber::new(n.parse().unwrap())).collect();

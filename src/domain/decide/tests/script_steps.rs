@@ -194,7 +194,7 @@ pub(super) fn undelivered(world: &mut World, page: u64) -> Input {
         let page = incident.escalation.pages.iter().find(|known| known.id.n() == page)?;
         Some((incident.number, page.user))
     });
-    // An acknowledged incident keeps its pages; a resolved one does not.
+    // The lookup fails for a resolved incident, which no longer has its pages. An acknowledged incident keeps them.
     let (number, user) = found.unwrap_or_else(|| panic!("no page {page}"));
     let contact_method = world.state.users[&user].contact_methods[0].id;
     let incidents = vec![number];

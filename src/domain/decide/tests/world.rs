@@ -40,7 +40,7 @@ pub(crate) struct World {
     pub(crate) policy: PolicyId,
     /// Service IDs by name.
     pub(crate) services: Vec<(String, ServiceId)>,
-    /// All facts so far.
+    /// Every fact decided so far, with the time of its decision.
     pub(crate) log: Vec<(Timestamp, Fact)>,
     ids: u128,
     seq: u64,
@@ -109,8 +109,8 @@ pub(crate) fn layer(users: &[UserId], shift_length: Duration) -> LayerFields {
 }
 
 impl World {
-    /// Creates an account that `eve` set up, with the users `ann`, `bob` and `cid`. The service `web` pages `ann`
-    /// and escalates to `bob` after 30 minutes.
+    /// Creates an account that was set up by `eve` and also has the users `ann`, `bob` and `cid`. The service `web`
+    /// pages `ann` and escalates to `bob` after 30 minutes.
     pub(crate) fn new() -> Self {
         let mut world = Self {
             state: State::default(),

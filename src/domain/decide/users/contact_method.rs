@@ -27,8 +27,8 @@ pub(crate) fn test(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rej
 /// Applies a change to a user's contact methods. If the user made the change themselves, also sends a verification
 /// code to each new address.
 ///
-/// If someone else made the change, the code is only sent with the next test message, so that applying a file with
-/// many users does not message all of them.
+/// If someone else made the change, the code is not sent until the next test message. Otherwise, applying a
+/// configuration file with many users would message all of them.
 pub(crate) fn with_verification_codes(
     draft: &mut Draft,
     actor: Actor,

@@ -22,7 +22,8 @@ pub(crate) fn add(
 ) -> Result<CommandOutput, Rejection> {
     let token = check::find::<Token>(draft, session)?;
     let id = token.user.ok_or_else(|| check::invalid("this session has no user"))?;
-    // If the session expired, push notifications would either outlive it or stop without warning.
+    // Reject a session that has an expiry time. When it expired, push notifications would either outlive it or stop
+    // without warning.
     if token.expires_at.is_some() {
         return Err(check::invalid(
             "this session expires with the token that created it, so it cannot receive push notifications: sign in with \
@@ -76,7 +77,7 @@ pub(crate) fn add(
     Ok(CommandOutput::Object(created))
 }
 
-/// Returns the session's existing push contact method if it is in use and the browser has since replaced its
+/// Returns the session's push contact method if a notification rule uses it and the browser has since replaced its
 /// subscription. Updating that method in place preserves its notification rules.
 fn rotated_method(
     draft: &Draft,

@@ -150,7 +150,8 @@ fn hand_over_level(
                 rule.targets.splice(index..index, successor);
                 rule.targets.retain(|target| *target != Target::User(from));
             }
-            // The user is not a direct target, but was the last responder in the level's teams.
+            // The user is not a direct target, but was the last responder in the teams that this level pages. Add
+            // the successor as a direct target.
             None => rule.targets.extend(successor),
         }
     }

@@ -18,7 +18,7 @@ const TEAMS_MAX: usize = 1_000;
 const MEMBERS_MAX: usize = 1_000;
 const NAME_MAX: usize = 100;
 
-/// Maximum number of teams per schedule or policy.
+/// Maximum number of teams that can own one schedule or policy.
 const OWNERS_MAX: usize = 100;
 
 /// An object that teams can own.
@@ -76,7 +76,7 @@ pub(crate) fn create_or_update(
     crate::decide::on_call::policy::check_team_size(draft, id)
 }
 
-/// Checks that all teams exist.
+/// Checks that the owning teams exist, and that there are not too many of them.
 pub(crate) fn check_owners(draft: &Draft, teams: Option<&[TeamId]>, errors: &mut Errors) {
     let teams = teams.unwrap_or_default();
     errors.unless(teams.len() <= OWNERS_MAX, || {

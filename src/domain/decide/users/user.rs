@@ -96,7 +96,7 @@ pub(crate) fn update(draft: &mut Draft, id: UserId, change: &UserChange) -> Resu
         draft.emit(Fact::UserUpdated(Box::new(new.clone())));
     }
     if is_email_changed {
-        // Revoke outstanding codes, because an invitation may have been sent to the wrong address.
+        // Revoke outstanding sign-in codes, because an invitation may have been sent to the old address by mistake.
         crate::decide::access::sign_in::change(draft, id, |sign_ins| sign_ins.codes.clear());
         move_default_email(draft, &old, &new)?;
     }
@@ -267,8 +267,8 @@ fn check_method(user: &User, method: &ContactMethod, errors: &mut Errors) {
     errors.unless(!is_duplicate, || "User Contact method must be unique".to_owned());
 }
 
-/// Clears the fields that do not apply to the method's channel. Clients send back whole objects, so such fields may
-/// be set.
+/// Clears the fields that do not apply to the method's channel. They may be set because clients send back whole
+/// objects.
 fn without_unused_fields(mut method: ContactMethod) -> ContactMethod {
     let extra = method.channel.spec().extra;
     method.country_code = method.country_code.filter(|_| extra == Some(ExtraField::CountryCode));

@@ -10,7 +10,8 @@ use super::work::{WORK_MAX, Work};
 use crate::event::EventExcerpt;
 use crate::event::rule::AmendedFields;
 
-/// The names that an expression can use. `event` is the entire event as received, and the others are parts of it.
+/// The field names that an expression can use. `event` is the entire event as received, and every other field is a
+/// part of the event.
 pub const FIELD_NAMES: &[&str] = &[
     "action",
     "class",
@@ -70,14 +71,14 @@ impl Fields {
         fields
     }
 
-    /// Creates the fields for a webhook's templates, where `group` is the entire webhook body.
+    /// Creates the fields for a webhook's templates. The `group` field holds the entire webhook body.
     pub fn of_webhook(body: &serde_json::Value) -> Self {
         let mut fields = Self::default();
         fields.put("group", serde::Deserialize::deserialize(body).ok());
         fields
     }
 
-    /// Returns a copy in which `event` is one of the webhook's alerts. The copy has a separate work limit.
+    /// Returns a copy with the `event` field set to one of the webhook's alerts. The copy has its own work limit.
     #[must_use]
     pub fn with_event(&self, event: &serde_json::Value) -> Self {
         let bytes = event.to_string().len() as u64;

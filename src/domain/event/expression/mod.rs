@@ -3,9 +3,9 @@
 //!
 //! An expression has no loops, assignments, functions or regular expressions. It is limited to 1,000 characters and
 //! [`FUEL`] evaluation steps. Together, the expressions evaluated for one event may read at most [`WORK_MAX`]
-//! bytes, which is checked before each evaluation. As a result, evaluation finishes quickly, needs little memory,
-//! and gives the same result on every server. A field that is missing from an event is undefined: it is not equal
-//! to any value and does not contain any value.
+//! bytes. This limit is checked before each evaluation. As a result, evaluation finishes quickly, needs little
+//! memory, and gives the same result on every server. A field that is missing from an event is undefined: it is not
+//! equal to any value and does not contain any value.
 //!
 //! `severity == 'critical' and source is startingwith('db-')`
 //! `custom_details.env|default('prod') == 'prod' and 'timeout' in summary|lower`
@@ -29,11 +29,11 @@ pub use fields::{FIELD_NAMES, Fields};
 pub use language::{FILTERS, TESTS};
 pub use work::WORK_MAX;
 
-/// Maximum length of an expression or a template.
+/// Maximum length of an expression or a template, in characters.
 pub const CHARS_MAX: usize = 1_000;
 /// Maximum number of steps in one evaluation.
 pub const FUEL: u64 = 10_000;
-/// Maximum length of a rendered template. Longer output is truncated.
+/// Maximum length of a rendered template, in characters. Longer output is truncated.
 pub(crate) const RENDERED_CHARS_MAX: usize = 4_096;
 
 /// Why an expression is invalid, and where.

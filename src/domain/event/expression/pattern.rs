@@ -11,7 +11,7 @@ pub(super) const CHARS_PER_WORD: usize = 64;
 const ANY: usize = 0;
 
 /// Whether `pattern` matches all of `text`. `*` matches any string and `?` matches one character. Returns `None` if
-/// the pattern exceeds the maximum expression length, which can happen if it was taken from an event.
+/// the pattern is longer than the maximum expression length. That can happen when the pattern comes from an event.
 ///
 /// Each state bit represents a prefix of the pattern that matches the text read so far. Each character of the text
 /// therefore costs one step per [`CHARS_PER_WORD`] characters of the pattern.
@@ -34,7 +34,7 @@ pub(super) fn matches(text: &str, pattern: &str) -> Option<bool> {
             position += 1;
         }
     }
-    // For each character class, the pattern positions that it can advance to.
+    // For each character class, compute the pattern positions that a character of that class can advance to.
     let mut classes: BTreeMap<char, usize> = BTreeMap::new();
     for c in non_stars.iter().filter(|c| **c != '?') {
         let next = classes.len() + 1;

@@ -1,10 +1,11 @@
-//! Estimates how much text an expression will read, based on its tokens and the size of the event's fields.
+//! Estimates how much text an expression will read. The estimate is based on the expression's tokens and the size
+//! of the event's fields.
 
 use super::FIELD_NAMES;
 use super::check::{Token, Tokens};
 use super::pattern::CHARS_PER_WORD;
 
-/// Maximum number of bytes that all expressions together may read for one event, as measured by a conservative
+/// Maximum number of bytes that the expressions for one event may read in total, according to a conservative
 /// estimate. This is about half a second of work, or 2,000 passes over the largest possible event.
 pub const WORK_MAX: u64 = 1 << 30;
 
@@ -30,7 +31,7 @@ impl Work {
                     after_matching = true;
                 }
                 Token::Word(word) => self.names.extend(FIELD_NAMES.iter().find(|name| **name == word)),
-                // These operators concatenate, transform or slice strings, which allocates new ones.
+                // These operators allocate a new string, because they concatenate, transform or slice their input.
                 Token::Other('~' | '+' | '|' | '[') => self.passes += 1,
                 Token::Text | Token::Other(_) => {}
             }

@@ -1,7 +1,7 @@
 //! The queue of events that are waiting to be forwarded.
 //!
-//! An event is sent only after the previous event with the same dedup key is recorded as done. If an event is
-//! resent after a crash, it therefore repeats the last event that the receiver got for that key, and the duplicate
+//! An event is sent only after the previous event with the same dedup key is recorded as done. This makes it safe
+//! to resend an event after a crash. The duplicate repeats the last event that the receiver got for that key, so it
 //! has no effect.
 
 use std::collections::BTreeSet;
@@ -16,7 +16,8 @@ use serde::{Deserialize, Serialize};
 use crate::event::{DedupKey, EventAction, EventAddress, EventExcerpt};
 use crate::id::ObjectId;
 
-/// Limits on the age and size of a backlog. When either is exceeded, the oldest events are skipped.
+/// Maximum age of a queued event. The oldest events are skipped when the backlog exceeds this age or `BACKLOG_MAX`
+/// events.
 pub const BACKLOG_AGE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 pub(crate) const BACKLOG_MAX: usize = 10_000;
 
@@ -46,7 +47,7 @@ pub struct QueueStatus {
     /// Number of events that were permanently rejected or exceeded the backlog limits.
     pub skipped: u64,
     pub last_skipped: Option<(Timestamp, Arc<str>)>,
-    /// The error from the last attempt, while events are waiting to be retried.
+    /// The error from the last attempt. It is set only while events are waiting to be retried.
     pub failure: Option<Arc<str>>,
     /// The node that has the exclusive right to send, and when its claim expires. If two nodes sent at the same
     /// time, events could be delivered out of order.
@@ -67,7 +68,7 @@ pub struct Progress {
 #[serde(rename_all = "snake_case")]
 pub enum Done {
     Sent,
-    /// The event was not sent, because it originated from the receiver or does not apply to it.
+    /// The event was not sent, because it came from the receiver or does not apply to the receiver.
     NotNeeded,
     #[serde(rename = "refused")]
     Rejected(Arc<str>),

@@ -80,7 +80,7 @@ impl SentMessage {
     }
 }
 
-/// Records that the notify stage claimed a message to a user, or learned its outcome.
+/// Records that the notify stage claimed a message to a user or learned the message's outcome.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct MessageNote {
     /// Sequence number within the epoch, starting at 1.
@@ -100,8 +100,8 @@ pub struct DecidedReply {
     pub id: Option<Arc<str>>,
     pub written_at: Timestamp,
     pub at: Timestamp,
-    /// Whether the reply came from an address rather than with a token. Confirmations are sent back to that
-    /// address.
+    /// Whether the author was identified by an address rather than by a token. If so, confirmations are sent back
+    /// to that address.
     pub is_text: bool,
     pub result: ReplyResult,
 }

@@ -1,7 +1,7 @@
 //! Replies to notifications, as received from a channel, and their results.
 //!
-//! [`conversation`] records sent messages and their replies, and `parser` and `quotation` parse reply text.
-//! Interpreting a reply requires the state, so it is done in [`crate::query::replies`].
+//! [`conversation`] records sent messages and their replies, and `parser` and `quotation` parse reply text. Replies
+//! are interpreted in [`crate::query::replies`], because interpreting them requires the state.
 
 pub mod conversation;
 pub(crate) mod grant;
@@ -55,7 +55,7 @@ impl Reply {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Author {
-    /// The author is identified by a message's reply token, whose signature has been verified.
+    /// The author is identified by the reply token of a message. The token's signature has been verified.
     Token(ReplyGrant),
     Address {
         address: Address,
@@ -118,7 +118,7 @@ pub enum Effect {
 
 impl Effect {
     /// Whether the reply acknowledged, resolved or escalated an incident. These actions cannot be repeated
-    /// indefinitely, so such a reply cannot keep a loop with an auto-responder going.
+    /// indefinitely, so such replies cannot sustain a loop with an auto-responder.
     pub(crate) fn is_progress(&self) -> bool {
         let counts = |done: &Done| matches!(done, Done::Acknowledged | Done::Resolved | Done::Escalated);
         matches!(self, Self::Applied { done, .. } if done.iter().any(counts))
@@ -171,10 +171,11 @@ pub enum ReplyRejection {
     NotAbout(IncidentNumber),
     /// The reply is to an informational message.
     OnlyInforms,
-    /// The reply could apply to several incidents. Holds the open incidents that its author can choose from.
+    /// The reply could apply to several incidents. The list contains the open incidents that the author can choose
+    /// from.
     Ambiguous(Listed),
     NoRight(IncidentNumber),
-    /// The incident rules do not allow the action. The string explains why.
+    /// The rules for changing an incident do not allow the action. The string explains why.
     Rejected(Arc<str>),
 }
 
@@ -186,6 +187,7 @@ pub enum Confirmation {
     /// The reply is a duplicate of one that was already processed. A confirmation is only needed if the author sent
     /// the request again because they missed the first confirmation.
     Repeated,
-    /// No confirmation is sent, because some phones auto-reply to every SMS and each confirmation costs money.
+    /// No confirmation is sent. Some phones auto-reply to every SMS, which could start a loop in which each
+    /// confirmation costs money.
     Withheld,
 }

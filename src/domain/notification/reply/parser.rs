@@ -124,8 +124,8 @@ pub(crate) fn mentions_incident(text: &str) -> bool {
     text.split('#').skip(1).any(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
 }
 
-/// Maps a word to its command. The flag is `true` if the word is unlikely to mean anything else, in which case a
-/// note may follow without punctuation.
+/// Maps a word to its command. The flag is `true` if the word is unlikely to mean anything else. Such a word may be
+/// followed by a note with no punctuation in between.
 fn command(word: &str) -> Option<(Choice, bool)> {
     Some(match word {
         "ack" | "acked" | "acknowledge" | "acknowledged" | "ok" | "okay" => (Choice::Acknowledge, true),
@@ -154,8 +154,8 @@ fn target(numbers: BTreeSet<IncidentNumber>, is_all: bool) -> Option<Target> {
 /// Consumes incident numbers, `all` and filler words. Returns whether `all` was present, along with the remaining
 /// input.
 ///
-/// An ordinary sentence can also start with such a word. It is treated as a note if punctuation precedes it
-/// (`ack, 5 minutes`), and as ambiguous otherwise (`ack 5 minutes`).
+/// An ordinary sentence can also start with one of these words. Such a sentence is treated as a note if punctuation
+/// precedes it (`ack, 5 minutes`), and as ambiguous otherwise (`ack 5 minutes`).
 fn take_target<'a>(
     mut reader: Reader<'a>,
     numbers: &mut BTreeSet<IncidentNumber>,
@@ -248,7 +248,7 @@ struct Reader<'a>(&'a str);
 
 #[derive(Clone)]
 struct Token<'a> {
-    /// Lowercased, with full-width characters converted to ASCII and emoji modifiers removed.
+    /// The token's text in lowercase, with full-width characters converted to ASCII and emoji modifiers removed.
     word: String,
     follows_mark: bool,
     follows_line: bool,
@@ -296,7 +296,7 @@ fn is_invisible(c: char) -> bool {
     matches!(c, '\u{1f3fb}'..='\u{1f3ff}' | '\u{fe00}'..='\u{fe0f}' | '\u{20e3}' | '\u{200b}'..='\u{200f}' | '\u{feff}')
 }
 
-/// Converts the full-width letters and digits that Chinese and Japanese keyboards produce to ASCII.
+/// Converts a full-width character, as typed on Chinese and Japanese keyboards, to its ASCII equivalent.
 fn narrow(c: char) -> char {
     if ('\u{ff01}'..='\u{ff5e}').contains(&c) {
         char::from_u32(u32::from(c) - 0xfee0).unwrap_or(c)

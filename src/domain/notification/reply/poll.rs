@@ -10,8 +10,8 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// How long a new owner is protected from takeover, unless it steps down. Other processes may not know yet that the
-/// new owner is running, and would otherwise replace it.
+/// How long a new owner is protected from takeover, unless it steps down. Without this protection, processes that
+/// do not yet know that the new owner is running would replace it.
 pub const TENURE_MIN: Duration = Duration::from_secs(30);
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn first_takeover_wins_and_poll_position_is_preserved() {
+    fn first_takeover_wins_without_losing_the_poll_position() {
         let [a, b, c] = [1, 2, 3].map(Uuid::from_u128);
         let take = |process, from| PollChange::Take { process, from };
         let mut poll = Poll::default().changed(&PollChange::Advance("7".into()), Timestamp::EPOCH);

@@ -41,7 +41,7 @@ fn is_quote_marker(line: &str) -> bool {
 }
 
 /// Whether `lines` start with a header block such as `From: …`, `Sent: …`, `To: …`. A block must have at least
-/// three labeled lines, one of which contains an address or a date.
+/// three labeled lines, and one of them must contain an address or a date.
 fn is_header_block(lines: &[&str]) -> bool {
     let has_label = |line: &&&str| {
         let label = line.split_once([':', '：']).map(|(label, _)| label.trim_matches(['*', ' ', '\u{a0}']));

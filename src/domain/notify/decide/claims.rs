@@ -67,12 +67,12 @@ impl Draft {
         self.note_claim(&ids);
     }
 
-    /// Chooses the next messages to send to a contact method, at most `room` of them.
+    /// Chooses up to `room` messages to send to a contact method next.
     ///
     /// A notification that must be sent unbundled takes priority. Otherwise, on a channel that does not bundle, the
-    /// result is the next notification. On a channel that bundles, the result is all due notifications, urgent ones
-    /// first, including those that earlier messages were delaying. They are split into several bundles only if they
-    /// do not fit in one.
+    /// result is the next notification. On a channel that bundles, the result contains all due notifications, with
+    /// urgent ones first. This includes notifications that earlier messages were delaying. The notifications are
+    /// split into several bundles only if they do not fit in one.
     fn next_messages(
         &self,
         channel: Channel,
@@ -86,8 +86,8 @@ impl Draft {
         let alone = rank_queue.alone.get_min().filter(|(due, id)| *due <= self.now && !excluded.contains(id));
         if let Some(&(alone_due, id)) = alone {
             messages.push(vec![id]);
-            // Claiming this message starts a new bundling window. Older notifications that have just waited out the
-            // previous window must not be delayed again, so in that case they are sent now as well.
+            // Claiming this message starts a new bundling window. If older notifications have just waited out the
+            // previous window, send them now as well, so that they are not delayed again.
             let is_released = rank_queue.window_end.is_none_or(|end| end <= self.now);
             let has_older = rank_queue.waiting.get_min().is_some_and(|(due, _)| *due < alone_due);
             if !(channel.spec().bundles && is_released && has_older) {

@@ -12,7 +12,7 @@ use crate::notify::Fact;
 use crate::notify::state::Progress;
 
 impl Draft {
-    /// Moves an incident's notifications earlier by the same amount as its timers.
+    /// Moves an incident's notifications earlier by `back_by`, to match the incident's timers.
     pub(super) fn correct_notifications(&mut self, number: IncidentNumber, back_by: Duration) {
         let pages: Vec<PageId> = self.state.pages_of(Some(number)).collect();
         for page in pages {
@@ -48,8 +48,8 @@ impl Draft {
         }
     }
 
-    /// Ends bundling windows that were started before the clock was set back. Otherwise a new page would be delayed
-    /// by the size of the clock jump, and that includes the page that reports the jump.
+    /// Ends bundling windows that were started before the clock was set back. Otherwise, new pages would be delayed
+    /// by the size of the clock jump, including the page that reports the jump.
     pub(super) fn end_windows_from_future(&mut self, paged: &UserPaged) {
         for step in &paged.steps {
             let channel = step.contact.channel;

@@ -40,7 +40,8 @@ impl Draft {
         let queue = self.state.queues.get(&(contact.channel, contact.id));
         let waiting = queue.map_or(0, |queue| queue.ordinary.waiting.len());
         let is_next = self.events_to(number, to).next().is_none() || mutants::is(Mutant::EventsOvertake);
-        // A message that must wait gets a due time by which the previous message is certain to have ended.
+        // If the message must wait, set its due time so far ahead that the previous message is certain to have
+        // ended by then.
         let due = if is_next { self.now } else { self.now.plus(2 * EMAIL_RETRY_AGE_MAX) };
         self.plan(&UserPaged {
             page,
@@ -60,8 +61,8 @@ impl Draft {
         }
     }
 
-    /// Makes the subscriber's next event for the same incident due immediately. Called when a message of the page
-    /// `ended` has ended.
+    /// Makes the subscriber's next event for the same incident due immediately. This is called after a message has
+    /// ended, and `ended` is that message's page.
     pub(super) fn send_next_event(&mut self, ended: &Page) {
         if ended.purpose.is_for_user() {
             return;
@@ -86,7 +87,7 @@ impl Draft {
     }
 }
 
-/// Returns a contact with an empty address, because a subscriber's address is looked up when the message is sent.
+/// Returns a subscriber's contact. The address is left empty, because it is looked up when the message is sent.
 fn contact(to: RecipientId) -> PageContact {
     let address = Sealed { text: "".into(), fingerprint: "".into() };
     PageContact {

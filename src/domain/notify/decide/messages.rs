@@ -60,9 +60,9 @@ impl Draft {
         let Progress::Claimed { deadline, .. } = first.progress else { return None };
         let channel = first.contact.channel;
         let contact_method = first.contact.id;
-        // Sign-in codes are not recorded, because anyone can request them and could thereby evict pages from the
-        // recorded messages. Notices to a former sign-in address are not recorded either, because that address
-        // cannot reply.
+        // Sign-in codes are not recorded. Anyone can request a code, so recording them would let an attacker evict
+        // pages from the list of recorded messages. Notices to a former sign-in address are not recorded either,
+        // because that address cannot reply.
         let is_kept = |page: &&Arc<Page>| {
             !matches!(
                 page.purpose,

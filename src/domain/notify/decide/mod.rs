@@ -1,9 +1,9 @@
 //! Computes facts from the inputs and the current time. The computation is pure, and its result only takes effect
 //! once the facts are durable.
 //!
-//! A batch is processed in three phases. First come all inputs other than capacity, in order of arrival. Next come
-//! the claims that expired without an outcome and the pages that a slow provider is delaying. Capacity inputs come
-//! last. The work in the last two phases is limited by the [`Budget`].
+//! A batch is processed in three phases. The first phase handles all inputs other than capacity, in order of
+//! arrival. The second handles claims that expired without an outcome, and pages that a slow provider is delaying.
+//! The third handles capacity inputs. The work in the last two phases is limited by the [`Budget`].
 //!
 //! With this order, a notification that is due immediately is planned and claimed in one entry, and a notification
 //! whose incident is acknowledged in the same batch is not claimed at all.

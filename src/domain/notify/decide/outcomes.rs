@@ -1,7 +1,7 @@
 //! Handles notification outcomes and their consequences.
 //!
-//! An outcome can arrive late, after the notification's claim has expired and its outcome has been recorded as
-//! unknown. Such an outcome is ignored. The page has moved on by then, and the timeline entry that reports an
+//! An outcome can arrive late, after the notification's claim has expired and the outcome has been recorded as
+//! unknown. A late outcome is ignored. The page has moved on by then, and the timeline entry that reports an
 //! unknown outcome is still accurate.
 
 use std::collections::BTreeMap;
@@ -91,8 +91,8 @@ impl Draft {
         self.try_again(ids, &plan, &failed(reason));
     }
 
-    /// Returns facts that mark the pages of these notifications as reached, for pages that were settled as
-    /// unreached while the notifications were still being retried.
+    /// Returns facts that mark the pages of these notifications as reached. Only pages that were settled as
+    /// unreached while their notifications were still being retried need such a fact.
     fn given_up_pages(&self, ids: &[NotificationId]) -> Vec<Fact> {
         let correct = |id: PageId| {
             let page = self.state.pages.get(&id)?;
@@ -120,8 +120,8 @@ impl Draft {
         }
     }
 
-    /// Reports a notification's first error so that it appears in the timeline. The notification may later succeed
-    /// or be canceled, in which case the error would otherwise never be shown.
+    /// Reports a notification's first error so that it appears in the timeline. Without this report, the error
+    /// would never be shown if the notification later succeeded or was canceled.
     fn report_first_failure(&mut self, id: NotificationId, reason: &Arc<str>, was_tried: bool) {
         let Some((message, page)) = self.state.notifications.get(&id).zip(self.state.pages.get(&id.page()))
         else {
@@ -143,8 +143,8 @@ impl Draft {
         }
     }
 
-    /// Ends claims for which no outcome was reported in time. This means that the claiming process has exited or is
-    /// unreachable.
+    /// Ends claims for which no outcome was reported in time. A missing outcome means that the claiming process has
+    /// exited or is unreachable.
     pub(super) fn expire_claims(&mut self) {
         let reason = Arc::from("the server that was sending the notification did not report a result");
         self.budget.repeat(self, |draft| {
@@ -245,8 +245,8 @@ impl Draft {
     }
 
     /// Whether a later page about the same incident is also being retried on this contact method. Only the latest
-    /// page keeps being retried, so that a receiver that recovers does not get one page for every round that it
-    /// missed.
+    /// page keeps being retried. Otherwise, a receiver that recovered would get one page for every round that it
+    /// had missed.
     fn is_superseded(&self, id: NotificationId) -> bool {
         let Some(page) = self.state.pages.get(&id.page()) else { return false };
         let Some(message) = self.state.notifications.get(&id) else { return false };
@@ -325,8 +325,8 @@ struct RetryPlan<'a> {
 }
 
 impl RetryPlan<'_> {
-    /// Whether the retry is for a claim that expired or was released. Only reported outcomes carry random bits for
-    /// jitter, so such a plan has none.
+    /// Whether the retry is for a claim that expired or was released. Such a plan can be recognized by its missing
+    /// jitter, because only reported outcomes carry random bits.
     fn is_for_lost_claim(&self) -> bool {
         self.jitter.is_none()
     }

@@ -185,8 +185,8 @@ impl Draft {
         self.emit_cancelled(page, ids, reason);
         match reason {
             CancelReason::ContactRemoved => self.try_next_contact(page),
-            // Cancel the rest of the page as well, since it is not needed either. The fact from the incidents stage
-            // that would cancel it may not have been read yet.
+            // The rest of the page is not needed either, so cancel it now. The incidents stage has a fact that
+            // would cancel it, but this stage may not have read that fact yet.
             CancelReason::Acknowledged
             | CancelReason::Resolved
             | CancelReason::Reassigned
@@ -211,7 +211,7 @@ impl Draft {
     }
 
     /// Moves a page on to the user's next contact method immediately, if the page has not reached the user and no
-    /// notification is due or being sent. Called after a notification has ended, been planned or been deferred.
+    /// notification is due or being sent. This is called after a notification ends, is planned or is deferred.
     ///
     /// The first choice is a planned contact method that has not been tried. The second is an unplanned contact
     /// method, but only if a message has an unknown outcome. The last choice is any planned contact method. If
@@ -252,8 +252,8 @@ impl Draft {
         }
     }
 
-    /// Records a page's result exactly once, when the user is reached or when all notifications have ended without
-    /// reaching them.
+    /// Records a page's result exactly once: either when the user is reached, or when all notifications have ended
+    /// without reaching the user.
     pub(super) fn settle(&mut self, id: PageId) {
         let ended = |page: &&Arc<Page>| !page.settled && (page.reached || page.open.is_empty());
         if self.state.pages.get(&id).filter(ended).is_some() {
@@ -281,8 +281,8 @@ impl Draft {
     }
 }
 
-/// Returns the next spare contact method, which is one that no notification rule uses. Spare methods are only used
-/// after an unknown outcome.
+/// Returns the next spare contact method. A spare method is one that no notification rule uses, and it is only
+/// tried after an unknown outcome.
 fn next_spare(page: &Page) -> Option<PageContact> {
     let untried = |contact: &&PageContact| !page.tried.contains(&contact.id);
     page.spare.iter().filter(|_| page.unknown).find(untried).cloned()

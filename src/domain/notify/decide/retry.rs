@@ -35,8 +35,7 @@ pub(super) fn is_deferred(message: &Notification, now: Timestamp) -> bool {
 }
 
 /// Returns the delay before the next attempt. This is the delay that the provider requested, up to a limit, plus
-/// exponential backoff with full jitter. If `patient` is set, the backoff has the higher cap that is used for
-/// email.
+/// exponential backoff with full jitter. If `patient` is set, the backoff uses the higher cap for email.
 pub(super) fn pause(attempts: u32, after: Duration, random_bits: Option<u64>, patient: bool) -> Duration {
     let doubled = RETRY_BASE.saturating_mul(1u32.checked_shl(attempts.saturating_sub(1)).unwrap_or(u32::MAX));
     let cap = if patient { EMAIL_RETRY_CAP } else { RETRY_CAP };

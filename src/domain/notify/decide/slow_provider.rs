@@ -1,6 +1,6 @@
-//! Keeps urgent pages from waiting for an unresponsive provider, by trying the next contact method while the first
-//! outcome is still pending. This also applies when a message has not been sent yet because it is queued behind
-//! others for such a provider.
+//! Keeps urgent pages from waiting for an unresponsive provider. The page tries its next contact method while the
+//! first message's outcome is still pending. It does the same if the first message has not been sent yet because it
+//! is queued behind other messages to that provider.
 
 use pd_base::time::Timestamp;
 
@@ -32,8 +32,8 @@ impl Draft {
         }
     }
 
-    /// Returns the page's next notification on a different contact method, along with the time at which to stop
-    /// waiting and send it early.
+    /// Returns the page's next notification on a different contact method, and the time at which the page should
+    /// stop waiting and send that notification early.
     fn alternative(&self, id: PageId) -> Option<(Timestamp, NotificationId)> {
         let page = self.state.pages.get(&id).filter(|page| !page.settled && page.rank() == Rank::Urgent)?;
         if page.open.len() < 2 {

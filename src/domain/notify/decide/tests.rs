@@ -58,7 +58,7 @@ fn page_id(n: u64) -> PageId {
     PageId::new(0, n)
 }
 
-/// Builds page `n`, which is about incident `n` on service `n % 10` and goes to user `n / 1000`.
+/// Builds page `n`. The page is about incident `n`, belongs to service `n % 10`, and goes to user `n / 1000`.
 fn paged(n: u64, at: Timestamp, steps: &[(u64, Channel)], spare: &[Channel]) -> UserPaged {
     let user_n = n / 1_000;
     let step = |(delay_s, channel): &(u64, Channel)| PageStep {

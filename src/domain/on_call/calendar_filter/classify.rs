@@ -12,7 +12,8 @@ use super::{
 const AVAILABILITY: Phrases = &["busy", "free", "frei", "tentative", "private appointment"];
 /// The event titles that denote a working location.
 const LOCATIONS: Phrases = &["home", "office"];
-/// The description that Google has used for out-of-office events. Its feeds have no property that identifies them.
+/// The description that Google has used for out-of-office events. Google's feeds have no property that identifies
+/// these events.
 const GOOGLE_OUT_OF_OFFICE: &str = "This is an out-of-office event";
 
 pub(super) struct Classifier<'a> {
@@ -21,9 +22,9 @@ pub(super) struct Classifier<'a> {
     /// Whether the feed lists the holidays of a single place. If so, a place named in an event does not restrict
     /// that event.
     is_for_one_place: bool,
-    /// Whether the feed lists shifts or other work, in which case an unlabeled event may also be work.
+    /// Whether the feed lists shifts or other work. If so, an unlabeled event may also be work.
     has_work: bool,
-    /// Whether the feed is someone's everyday calendar, in which only explicitly marked events are time off.
+    /// Whether the feed is someone's everyday calendar. If so, only explicitly marked events are time off.
     pub(super) is_personal: bool,
     pub(super) has_appointments: bool,
 }
@@ -199,8 +200,8 @@ fn is_work(event: &CalendarEvent, title: &Title) -> bool {
     title.has(vocabulary::WORK) || title.has_segment(&["overtime"]) || is_one_on_one
 }
 
-/// Whether the title mentions leave that is someone else's or is on other days. `Ann covers Bob's vacation` and
-/// `Ann's last day before PTO` are both days on which Ann works.
+/// Whether the title mentions someone else's leave, or leave on other days. For example,
+/// `Ann covers Bob's vacation` and `Ann's last day before PTO` are both days on which Ann works.
 fn is_about_other_leave(title: &Title) -> bool {
     let is_leave_at = |start: &usize| {
         [vocabulary::LEAVE, vocabulary::LEAVE_IF_ALL_DAY]
@@ -226,8 +227,8 @@ fn first_line(event: &CalendarEvent) -> &str {
     event.description.lines().next().unwrap_or_default().trim()
 }
 
-/// Whether the event is a Google observance. Google translates the word "Observance", but in every language the
-/// next line gives the menu path for hiding observances.
+/// Whether the event is an observance from a Google calendar. Google translates the word "Observance" in the
+/// description. In every language, however, a later line gives the menu path for hiding observances.
 pub(super) fn is_observance(event: &CalendarEvent) -> bool {
     let mut rest = event.description.lines().skip(1);
     let has_menu_path = rest.any(|line| line.contains("Google") && line.contains(" > "));
@@ -235,8 +236,8 @@ pub(super) fn is_observance(event: &CalendarEvent) -> bool {
         || ["observance", "gedenktag"].iter().any(|word| first_line(event).eq_ignore_ascii_case(word))
 }
 
-/// Whether the event is a regional holiday. Google describes these as `Public holiday in Scotland`, and Personio
-/// names the location in the type prefix.
+/// Whether the event is a regional holiday. Google describes such a holiday as `Public holiday in Scotland`.
+/// Personio names the location in the title's prefix, next to the event type.
 fn is_regional_holiday(event: &CalendarEvent, title: &Title) -> bool {
     let prefix = title.segments.first().filter(|_| title.has_type_prefix);
     let has_location = prefix.is_some_and(|prefix| {
@@ -261,8 +262,8 @@ pub(super) fn contains_term(text: &str, terms: &[String]) -> bool {
     let normalized = format!(" {}", words(text).join(" "));
     terms.iter().any(|term| {
         let needle = words(term).join(" ");
-        // Also match non-ASCII terms as substrings, because emoji are not words and some scripts do not separate
-        // words.
+        // Also match non-ASCII terms as substrings, because emoji are not words and some writing systems do not put
+        // spaces between words.
         (!term.is_ascii() && text.contains(term))
             || (!needle.is_empty() && normalized.contains(&format!(" {needle}")))
     })

@@ -51,8 +51,8 @@ const PLACES: Phrases = &[
     "korea", "philippines", "australia", "new zealand", "canada", "mexico", "brazil", "argentina", "new york", "san francisco",
     "munich", "bangalore",
 ];
-/// Time zone regions that are searched for city names. Excludes `Pacific` and `Indian`, which have zones called
-/// Easter and Christmas.
+/// The time zone regions that are searched for city names. `Pacific` and `Indian` are left out because they have
+/// zones called Easter and Christmas, which are also holiday names.
 const ZONE_REGIONS: [&str; 5] = ["Europe", "America", "Asia", "Australia", "Africa"];
 
 /// Whether a holiday applies to only one place, as in `Company holiday - India` and `Berlin office closed`.
@@ -90,7 +90,7 @@ pub(super) fn has_unexplained_words(title: &Title) -> bool {
     title.has(vocabulary::PUBLIC_HOLIDAY) && !others.all(is_explained)
 }
 
-/// The level of confidence that a feed's unlabeled events are holidays for everyone.
+/// How confident we are that a feed's unlabeled events are holidays for everyone.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum FeedKind {
     /// The feed identifies itself as a list of public holidays.
@@ -100,11 +100,11 @@ pub(super) enum FeedKind {
     Other,
 }
 
-/// Evidence about the kind of a feed, taken from event properties other than whether the titles resemble holidays.
+/// Evidence of what kind of feed this is, apart from how many of its titles resemble holidays.
 #[derive(Clone, Copy)]
 pub(super) struct FeedSignals {
-    /// Whether the feed has events that are marked as observances, as Google's holiday feeds do in every language.
-    /// A title such as `Halloween` does not count, because teams also add such days to their own calendars.
+    /// Whether any event is marked as an observance. Google's holiday feeds have such events in every language. A
+    /// title such as `Halloween` does not count, because teams also add such days to their own calendars.
     pub(super) has_marked_observances: bool,
     pub(super) has_personal_leave: bool,
 }
@@ -144,7 +144,8 @@ impl FeedKind {
                     || title.segments.len() < 2
                     || !title.has_segment(vocabulary::HOLIDAY)
             }
-            // Reject a title with an extra name, because `Good Friday - Yara` names the person who is on duty.
+            // A title with an extra name is not a holiday for everyone. For example, `Good Friday - Yara` names the
+            // person who is on duty.
             Self::MostlyHolidays => {
                 let is_explained = |segment: &Vec<Word>| {
                     is_named_day(segment)

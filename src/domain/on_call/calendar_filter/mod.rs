@@ -25,7 +25,7 @@ pub use self::directory::Directory;
 /// The maximum number of terms in a filter.
 const TERMS_MAX: usize = 50;
 const ALIASES_MAX: usize = 200;
-/// The maximum length of a term or an alias.
+/// The maximum length of a term or an alias, in characters.
 const TERM_CHARS_MAX: usize = 100;
 
 /// How a calendar's feed is interpreted.
@@ -57,14 +57,14 @@ pub struct CalendarFilter {
 }
 
 impl CalendarFilter {
-    /// Returns a filter that reproduces the behavior of earlier releases, which imported calendars without a
-    /// filter.
+    /// Returns a filter that accepts all events for all users. This matches earlier releases, which imported
+    /// calendars without a filter.
     pub fn unfiltered() -> Self {
         Self { events: EventMode::All, people: PeopleMode::All, ..Self::default() }
     }
 
-    /// Whether this filter reveals no more about a feed's event titles than `other` does. A filter can leak the
-    /// text of titles through the events that it selects.
+    /// Whether this filter reveals no more about a feed's event titles than `other` does. Someone who can edit a
+    /// filter could work out the titles by observing which events it selects.
     pub fn reveals_no_more_than(&self, other: &Self) -> bool {
         let has_same_terms =
             self.include == other.include && self.exclude == other.exclude && self.only == other.only;
@@ -173,7 +173,7 @@ pub enum TimeOffKind {
     PublicHoliday,
     /// The title says "holiday", which can mean either personal leave or a public holiday.
     Holiday,
-    /// The event has no label, and the feed contains no meetings.
+    /// The event has no label, but counts as time off because the feed contains no meetings.
     Unlabeled,
     Included,
     /// The filter counts all events.
@@ -192,7 +192,8 @@ pub enum IgnoreReason {
     Celebration,
     Observance,
     RegionalHoliday,
-    /// The event has no label, and the feed also contains meetings or explicitly labels its time off.
+    /// The event has no label. A label is required because the feed also contains meetings or explicitly labels its
+    /// time off.
     NotMarked,
     NoName,
     /// The event names no user and is not clearly a holiday for everyone.
@@ -225,7 +226,7 @@ pub fn is_leave_title(title: &str) -> bool {
 }
 
 /// Classifies and assigns each event in a feed, for a calendar with these `users`. Names are looked up among all
-/// users in `directory`, so that another colleague's leave is never attributed to one of the calendar's users.
+/// users in `directory`, so that the leave of someone outside the calendar is never attributed to one of its users.
 pub fn decide(
     feed: &FeedContent,
     filter: &CalendarFilter,

@@ -62,8 +62,8 @@ impl Title {
         self.segments.iter().any(|segment| vocabulary::starts_with(segment, phrases) == Some(segment.len()))
     }
 
-    /// Returns the words that directly follow a leave term and may change its meaning, such as `shift` in
-    /// `holiday shift`.
+    /// Returns the words that directly follow a leave term. Such words may change the term's meaning, as `shift`
+    /// does in `holiday shift`.
     pub(super) fn words_after_leave(&self) -> impl Iterator<Item = &[Word]> {
         self.segments.iter().flat_map(|segment| {
             let segment = &segment[..stand_in_position(segment).unwrap_or(segment.len())];
@@ -183,8 +183,7 @@ fn is_date(segment: &[Word], position: usize) -> bool {
         || vocabulary::contains(segment, vocabulary::LEAVE_IF_ALL_DAY)
 }
 
-/// Whether a segment ends with a second person's name. In `Zed OOO / Bob`, Zed is the absent person and Bob is
-/// someone else.
+/// Whether a segment ends with a second person's name. In `Zed OOO / Bob`, for example, only Zed is absent.
 pub(super) fn ends_with_other_name(segment: &[Word], names: &[&[Word]]) -> bool {
     let [first, .., last] = names else { return false };
     let is_first_at_start = first.as_ptr_range().start == segment.as_ptr_range().start;

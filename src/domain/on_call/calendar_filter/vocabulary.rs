@@ -15,8 +15,8 @@ pub(super) const LEAVE: Phrases = &[
 /// Abbreviations that mean leave at the end of a title. They match only in uppercase, because Al is also a name.
 pub(super) const LEAVE_CODES: Phrases = &["AL", "LSL", "RDO"];
 
-/// Words that mean leave only on an all-day event. They also occur in appointments such as "Leave for the airport"
-/// and "Drop off the car".
+/// Words that mean leave only on an all-day event. In a shorter event they can mean something else, as in "Leave
+/// for the airport" and "Drop off the car".
 pub(super) const LEAVE_IF_ALL_DAY: Phrases = &["leave", "away", "off", "out", "unavailable", "frei"];
 
 #[rustfmt::skip]
@@ -65,7 +65,7 @@ pub(super) const UNAPPROVED: Phrases = &[
     "beantragt",
 ];
 pub(super) const COVERING: Phrases = &["cover", "covering", "vertretung fur"];
-/// Observances, which appear in holiday feeds but are working days.
+/// Names of observances. An observance appears in holiday feeds but is a working day.
 #[rustfmt::skip]
 pub(super) const OBSERVANCES: Phrases = &[
     "groundhog day", "tax day", "daylight saving", "valentine", "valentines", "halloween", "mother day", "mothers day",
@@ -131,8 +131,8 @@ pub(super) const CONJUNCTIONS: Phrases = &["and", "und", "&", "+"];
 pub(super) const PREPOSITIONS: Phrases =
     &["in", "to", "at", "with", "until", "till", "through", "thru", "from", "back", "ab", "vom", "bis"];
 
-/// Words that indicate that the leave is someone else's or is on other days, when they appear between a name and a
-/// leave term.
+/// Words that can appear between a name and a leave term to show that the leave is someone else's or falls on other
+/// days.
 pub(super) const NOT_OWN_LEAVE: Phrases = &[
     "cover", "covers", "covering", "backup", "vertritt", "for", "before", "after", "returns", "approve",
     "approves", "manager", "deputy", "delegate", "no",

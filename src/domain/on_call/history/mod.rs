@@ -23,7 +23,8 @@ pub(crate) use versions::Versions;
 
 /// How long history is kept: three years.
 pub const HISTORY_KEPT_FOR: Duration = Duration::from_hours(1_096 * 24);
-/// Maximum number of past periods of time off per user. The limit ensures that they fit into one snapshot record.
+/// The maximum number of past time-off periods per user. The limit ensures that a user's periods fit in one
+/// snapshot record.
 pub(crate) const PAST_TIME_OFF_MAX: usize = 5_000;
 
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -38,7 +39,8 @@ pub struct History {
 pub struct ScheduleVersion {
     /// The schedule, with its layers and overrides clipped to the version's span.
     pub schedule: Schedule,
-    /// The schedules whose on-call users were avoided as stand-ins in this version.
+    /// The schedule's peers at the time. A user who is on call in a peer schedule is chosen as a stand-in only if
+    /// no one else is available.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub peers: Vec<ScheduleId>,
     /// The teams that owned the schedule.

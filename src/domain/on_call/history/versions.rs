@@ -14,8 +14,8 @@ const VERSIONS_MAX: usize = 5_000;
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Version<T> {
     pub until: Timestamp,
-    /// The object's value. `None` marks the placeholder for all expired versions, which keeps a later version from
-    /// being applied to their time span.
+    /// The object's value, or `None` if this is the placeholder for all expired versions. Without the placeholder,
+    /// the oldest remaining version would also apply to the expired period.
     pub value: Option<Arc<T>>,
 }
 

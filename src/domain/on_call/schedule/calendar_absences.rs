@@ -1,5 +1,5 @@
-//! Time off that applies to only some of a calendar's users. Also has heuristics that detect when a calendar
-//! without a filter is probably being misinterpreted.
+//! Time off that applies to only some of a calendar's users. This module also has heuristics that detect when an
+//! unfiltered calendar is probably being misinterpreted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -55,7 +55,7 @@ pub fn filtered(entries: &[UserAbsences], keep: impl Fn(&Span) -> bool) -> Vec<U
     }))
 }
 
-/// Why an unfiltered calendar probably takes people off call who are not on time off.
+/// Evidence that an unfiltered calendar is treating users as absent when they are not.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CalendarWarning {
     /// The last refresh found this many upcoming events that the default filter would not treat as time off for all
@@ -72,7 +72,7 @@ pub enum CalendarWarning {
 /// How the stricter event assignment introduced in 0.5.0 affects a calendar that has a filter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Reassignment {
-    /// A refresh stopped treating this many events as time off for some users, which put those users back on call.
+    /// A refresh stopped counting this many events as time off for some users. Those users are back on call.
     Done(usize),
     /// The file was imported by 0.4.0, and all users have upcoming time off that may really belong to one person.
     Pending,
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn shared_calendar_file_from_earlier_release_must_be_reimported() {
+    fn shared_calendar_imported_by_earlier_release_needs_reimport() {
         let with = |filter| Calendar { filter: Some(filter), ..calendar(&users(), &[24]) };
         let lenient = with(CalendarFilter::default());
         assert_eq!(lenient.reassignment(true, Timestamp::EPOCH), Some(Reassignment::Pending));

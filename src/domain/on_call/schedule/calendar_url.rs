@@ -38,7 +38,8 @@ pub struct CalendarUrl {
     /// See [`ReadingDetails::doubtful_events`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub doubtful_events: Option<usize>,
-    /// The user who supplied the address, and can therefore read the whole feed anyway. Added in format 8.
+    /// The user who supplied the address. Because they know the address, they can read every event in the feed.
+    /// Added in format 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub added_by: Option<UserId>,
 }
@@ -53,22 +54,24 @@ impl CalendarUrl {
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ReadingDetails {
-    /// The filter that was in effect when the feed was read. Likewise, `users` lists the users it was read for.
+    /// The filter that was in effect when the feed was read. Likewise, `users` holds the calendar's users at that
+    /// time.
     pub filter: Option<CalendarFilter>,
     pub users: Vec<UserId>,
     pub user_absences: Vec<UserAbsences>,
     /// For a calendar without a filter, this is the number of upcoming events that the default filter would not
     /// apply to all users.
     ///
-    /// For a calendar with a filter, this is the number of events that no longer count as time off for some user,
-    /// as a result of refreshes since the filter was last confirmed.
+    /// For a calendar with a filter, this is the number of events that a refresh stopped counting as time off for
+    /// some user. The highest such count is kept until a user confirms the filter.
     pub doubtful_events: Option<usize>,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct ReadFailure {
     pub since: Timestamp,
-    /// The first error or, once users have been notified, the error in that notification.
+    /// The error from the first failed refresh. When users are notified, it is replaced by the error that the
+    /// notification reports.
     pub reason: Arc<str>,
     #[serde(rename = "is_told")]
     pub is_notified: bool,

@@ -48,12 +48,12 @@ pub struct LayerFields {
     /// A time at which one of the first user's turns starts. All other turns in the rotation are calculated from
     /// this time.
     pub rotation_virtual_start: Timestamp,
-    /// 15 minutes to 366 days, in whole seconds.
+    /// The length of a turn, in whole seconds. It must be between 15 minutes and 366 days.
     pub turn: Duration,
     /// At most 28 restrictions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub restrictions: Vec<Restriction>,
-    /// `None` leaves the setting unchanged.
+    /// Whether turn lengths count only Monday to Friday, or `None` to leave the setting unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub working_days: Option<bool>,
     /// `None` leaves the time zone unchanged, and `Some(None)` selects the schedule's time zone.
@@ -64,9 +64,9 @@ pub struct LayerFields {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct NewOverride {
     pub user: UserId,
-    /// A time in the past is replaced with the current time.
+    /// When the override starts. A time in the past is replaced with the current time.
     pub start: Timestamp,
-    /// Must not be in the past.
+    /// When the override ends. It must not be in the past.
     pub end: Timestamp,
 }
 
@@ -83,16 +83,16 @@ pub struct NewFeed {
 pub struct CalendarChange {
     /// 1 to 255 characters.
     pub name: Option<Arc<str>>,
-    /// The 1 to 1,000 users who are absent during `absences`.
+    /// The users who are absent during `absences`. There must be between 1 and 1,000 of them.
     pub users: Option<Vec<UserId>>,
-    /// At most [`ABSENCES_MAX`].
+    /// The periods in which the users are absent. At most [`ABSENCES_MAX`] are allowed.
     pub absences: Option<Vec<Span>>,
     /// The URL that the absences came from. Setting `absences` without a URL stops refreshes from any previous URL.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<CalendarUrl>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub filter: Option<crate::on_call::calendar_filter::CalendarFilter>,
-    /// Replaced together with `absences`.
+    /// Time off that applies to only some of the users. It is replaced whenever `absences` is set.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub user_absences: Vec<super::calendar_absences::UserAbsences>,
 }

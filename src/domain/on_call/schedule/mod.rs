@@ -234,8 +234,8 @@ pub struct ScheduleOnCall {
     pub on_call: OnCall,
 }
 
-/// A secret URL from which calendar apps read shifts or a screen loads a wallboard. The secret is shown once and
-/// never stored.
+/// A secret URL that serves shifts to calendar apps, or serves a wallboard. The secret is shown once and never
+/// stored.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Feed {
     pub id: FeedId,

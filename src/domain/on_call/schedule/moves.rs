@@ -6,7 +6,7 @@ use super::{Shift, join_by_user};
 use crate::id::UserId;
 use crate::span::Span;
 
-/// A span in which the on-call user has changed.
+/// A period in which the on-call user differs between two versions of a schedule.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Move {
     pub span: Span,
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn moves_cover_exactly_the_changed_spans() {
+    fn moves_returns_exactly_the_changed_spans() {
         let check = |before: &str, after: &str, expected: &str| {
             let range = Span { start: Timestamp::EPOCH, end: Timestamp::from_millis(9) };
             let name =

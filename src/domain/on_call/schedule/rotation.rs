@@ -19,7 +19,7 @@ pub struct RotationChange {
     pub add: Vec<UserId>,
     /// Users to remove. The users after them move up.
     pub remove: Vec<UserId>,
-    /// When the change takes effect, or `None` for immediately. Added in format 7.
+    /// When the change takes effect. If `None`, it takes effect immediately. Added in format 7.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<Timestamp>,
 }

@@ -12,8 +12,9 @@ use crate::user::{ContactMethod, DEFAULT_EMAIL_LABEL, User};
 pub enum Audience {
     /// The owner of the address.
     Private,
-    /// Either one person or a chat room. Telling them apart requires the decrypted address or the server's
-    /// configuration, so the channel itself is responsible for stripping the code from messages to a room.
+    /// Either one person or a chat room. Telling the two apart requires the decrypted address or the server's
+    /// configuration, and neither is available here. The channel itself must strip the sign-in code from any
+    /// message to a room.
     Unknown,
     /// Programs, logs or people that `pd` knows nothing about.
     Shared,
@@ -59,8 +60,8 @@ pub fn needs_verification(state: &State, user: &User, method: &ContactMethod) ->
     method.health.unverified || (method.channel.spec().needs_code && is_untrusted(state, user, method))
 }
 
-/// Returns the input from which a verification code is derived. The input changes when the user reports a lost
-/// device, because the old code can still be read on that device.
+/// Returns the input from which a verification code is derived. Reporting a lost device changes the input. This
+/// invalidates the old code, which may still be readable on that device.
 pub fn verification_subject(state: &State, user: &User, method: &ContactMethod) -> String {
     let fingerprint = &method.address.fingerprint;
     match state.sign_ins.get(&user.id).and_then(|sign_ins| sign_ins.links_revoked_at) {

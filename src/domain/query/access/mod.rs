@@ -1,4 +1,4 @@
-//! Determines which permissions a credential grants, and what else is revoked when the credential is.
+//! Determines which permissions a credential grants, and what else is revoked along with a credential.
 
 pub mod destinations;
 pub mod revocation;
@@ -14,8 +14,8 @@ use crate::id::UserId;
 use crate::state::State;
 use crate::user::{Role, User};
 
-/// The minimum remaining lifetime of a token that replaces the last administrator's token. A shorter-lived token
-/// could expire while its owner is on vacation.
+/// The minimum time for which a change must leave some administrator with a valid token. A change that does not
+/// shorten the remaining time is exempt. A shorter-lived token could expire while its owner is on vacation.
 pub(crate) const ADMIN_TOKEN_LIFETIME_MIN: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 impl Token {
@@ -60,8 +60,8 @@ pub struct Administrator<'a> {
 }
 
 /// Returns the owner or admin whose tokens stay valid the longest, or `None` if no user has administrative access.
-/// Account tokens are ignored because they are used by automation, and sessions are ignored because they expire
-/// automatically.
+/// Account tokens do not count, because they belong to automation rather than to a person. Sessions do not count
+/// either, because they expire automatically.
 pub fn last_administrator(state: &State, now: Timestamp) -> Option<Administrator<'_>> {
     let administrators = state.tokens.values().filter(|token| token.session.is_none()).filter_map(|token| {
         let user = state.users.get(&token.user?)?;
@@ -73,7 +73,7 @@ pub fn last_administrator(state: &State, now: Timestamp) -> Option<Administrator
 }
 
 impl Token {
-    /// Returns the last recorded use, which may be up to an hour before the actual last use.
+    /// Returns when the token was last recorded as used. The actual last use may be up to an hour later.
     pub fn last_use(&self, state: &State) -> Timestamp {
         state.ledger.token_uses.get(&self.id).map_or(self.created_at, |at| self.created_at.max(*at))
     }

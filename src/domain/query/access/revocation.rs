@@ -16,20 +16,20 @@ use crate::user::User;
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Revocation {
-    /// Sessions are revoked together with their push subscriptions.
+    /// The tokens and sessions to revoke. Revoking a session also revokes its push subscriptions.
     pub tokens: Vec<Arc<Token>>,
     /// Unused codes, invitations and CLI authorizations, each paired with the user that it signs in.
     pub codes: Vec<(UserId, Code)>,
     pub feeds: Vec<Arc<Feed>>,
-    /// Tokens that are kept even though the user has seen their secrets, because automation or other people may
-    /// rely on them.
+    /// Tokens that stay valid even though the user has seen their secrets. Automation or other people may rely on
+    /// these tokens.
     pub kept_tokens: Vec<Arc<Token>>,
     pub kept_feeds: Vec<Arc<Feed>>,
 }
 
 impl Revocation {
-    /// Plans the revocation for a lost device. There is no way to know which session was on the device, so every
-    /// session is revoked except `current`, which made the request.
+    /// Plans the revocation for a lost device. There is no way to know which session was on the device, so all of
+    /// the user's sessions are revoked. The exception is `current`, the session that made the request.
     pub fn for_lost_device(state: &State, user: &User, current: Option<TokenId>, now: Timestamp) -> Self {
         let mut plan = Self { codes: unused_codes(state, user.id, now), ..Self::default() };
         for token in state.tokens.values() {
@@ -52,8 +52,8 @@ impl Revocation {
         plan
     }
 
-    /// Plans the revocation for a departing user. Credentials with no recorded origin are listed as kept if the
-    /// user's role would have allowed them to create those credentials.
+    /// Plans the revocation for a departing user. If a credential has no recorded origin and the user's role could
+    /// have created it, the plan lists it as kept.
     pub fn for_offboarding(state: &State, user: &User, now: Timestamp) -> Self {
         let mut plan = Self { codes: unused_codes(state, user.id, now), ..Self::default() };
         let access = user.role.access();
@@ -86,8 +86,8 @@ fn is_created_by(origin: Option<Origin>, user: UserId) -> bool {
     origin.is_some_and(|origin| origin.user == Some(user))
 }
 
-/// Whether a credential was created by `user`, either directly or through a chain of account tokens, which
-/// automation may have used.
+/// Whether `user` created a credential, either directly or through a chain of account tokens. Automation can
+/// produce such a chain by using one token to create another.
 fn derives_from(state: &State, origin: Option<Origin>, user: UserId) -> bool {
     // Each token is older than the tokens it created, so the chain has no cycles.
     let mut chain = std::iter::successors(origin, |origin| state.tokens.get(&origin.token)?.origin);

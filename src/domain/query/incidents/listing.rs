@@ -49,8 +49,8 @@ impl Sort {
     }
 }
 
-/// An incident's sort keys. With these, an archived incident can be sorted among the open incidents without being
-/// loaded.
+/// An incident's sort keys. They allow an archived incident to be sorted together with open incidents without
+/// loading it from the archive.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Row {
     pub number: IncidentNumber,
@@ -77,7 +77,7 @@ pub fn keep_first(rows: &mut Vec<Row>, n: usize, sort: Sort) {
     rows.sort_unstable_by(|a, b| sort.compare(a, b));
 }
 
-/// Criteria for listing incidents. An empty list matches everything.
+/// Criteria for listing incidents. A criterion whose list is empty matches every incident.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct IncidentFilter {
     pub statuses: Vec<&'static str>,
@@ -85,8 +85,8 @@ pub struct IncidentFilter {
     pub urgencies: Vec<Urgency>,
     pub priorities: Vec<Option<PriorityId>>,
     pub users: Vec<UserId>,
-    /// Matches incidents that these users are involved in, even if they are not assigned. If not empty, `users` is
-    /// ignored.
+    /// Matches incidents that these users are involved in, even as non-assignees. If this list is not empty,
+    /// `users` is ignored.
     pub involved: Vec<OwnIncidents>,
     pub key: Option<DedupKey>,
     pub since: Option<Timestamp>,

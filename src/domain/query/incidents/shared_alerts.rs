@@ -28,8 +28,9 @@ impl State {
         })
     }
 
-    /// Whether two integrations deduplicate against each other's alerts. The scopes of both keys must allow this.
-    /// Otherwise, another team's event could be merged into an alert that was meant to stay separate.
+    /// Whether two integrations deduplicate against each other's alerts. Each key's scope must include the other
+    /// integration. Without that requirement, another team's event could be merged into an alert that was meant to
+    /// stay separate.
     fn shares_dedup_key(&self, by: IntegrationId, incident: &Incident, other: IntegrationId) -> bool {
         let own_policy = self.scope_of(by).map(|(service, _)| service.escalation_policy);
         self.is_in_scope(by, incident.policy)

@@ -9,7 +9,8 @@ use crate::id::ScheduleId;
 use crate::incident::Incident;
 use crate::state::State;
 
-/// The open incidents of the policies that use a schedule, including snoozed and held ones, most important first.
+/// Returns the open incidents of every policy that uses `schedule`, most important first. Snoozed and held
+/// incidents are included.
 pub fn open_incidents(state: &State, schedule: ScheduleId) -> impl Iterator<Item = &Incident> {
     let policies: BTreeSet<_> = state.policies.referrers(schedule).map(|policy| policy.id).collect();
     let open =

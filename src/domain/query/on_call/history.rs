@@ -105,8 +105,8 @@ impl State {
         self.schedules.get(&id).map(|schedule| &**schedule).or_else(deleted)
     }
 
-    /// Returns the team's schedules, including deleted schedules that the team owned at the time of deletion, and
-    /// schedules that the team's policies used during `range`.
+    /// Returns the schedules that the team owns, the deleted schedules that it owned when they were deleted, and
+    /// the schedules that its policies used during `range`.
     pub fn team_schedules(&self, team: &Team, range: Span) -> BTreeSet<ScheduleId> {
         let mut schedules = BTreeSet::from_iter(team.schedules.iter().copied());
         for (id, versions) in &self.history.schedules {

@@ -50,7 +50,8 @@ impl AbsentUsers {
 }
 
 /// Returns the users that a level pages at `now`. A round-robin level pages the users of the next reachable target.
-/// If no target is reachable, all users are returned so that the reason can be recorded.
+/// If no target is reachable, the users of all targets are returned, so that the caller can record why no one was
+/// reached.
 pub(crate) fn resolve(
     state: &State,
     rule: &EscalationRule,
@@ -87,7 +88,8 @@ pub(crate) fn pages_user(
 }
 
 /// Returns the users on call for a level at `now`. For a round-robin level, this includes the users of every
-/// target, not just the next one, because responders keep their incidents for as long as they are on call.
+/// target, not just the next one. Responders keep their incidents for as long as they are on call, so they must
+/// still count as on call after their round-robin turn has passed.
 pub(crate) fn on_call(state: &State, rule: &EscalationRule, now: Timestamp) -> Vec<UserId> {
     let absent_users = AbsentUsers::in_levels(state, std::slice::from_ref(rule), &[], now);
     resolve_targets(state, state.direct_targets(rule), absent_users, now).users

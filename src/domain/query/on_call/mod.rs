@@ -36,7 +36,7 @@ use crate::state::State;
 /// Maximum clock skew between the server that created a policy and the server that handles the query.
 const CLOCK_SKEW_MAX: Duration = Duration::from_mins(5);
 
-/// A query for on-call users. An empty list matches everything.
+/// A query for on-call users. An empty list of users, policies or schedules does not restrict the result.
 #[derive(Clone, PartialEq, Debug)]
 pub struct OnCallQuery {
     pub users: Vec<UserId>,
@@ -67,8 +67,8 @@ pub fn on_call_entries(state: &State, query: &OnCallQuery) -> Vec<OnCallEntry> {
 /// Like [`on_call_entries`], but lazy, so that a caller can stop early. Each schedule is rendered once and cached
 /// until it changes, regardless of how many levels use it or how many pages of entries are read.
 ///
-/// Skips the first `skip` entries, and avoids computing them where possible. If there are fewer entries than that,
-/// `skip` is left holding the number that remain to be skipped.
+/// Skips the first `skip` entries, and avoids computing them where possible. `skip` is decremented for each skipped
+/// entry, so it stays above zero if there are too few entries.
 pub fn iter_on_call<'a>(
     state: &'a State,
     query: &'a OnCallQuery,
@@ -131,9 +131,9 @@ pub fn iter_on_call<'a>(
         if let Some(policy) = levels.unchanged() {
             entries.retain(|entry| !skips_absent || !is_left_out(state, policy, entry.user, start));
         } else {
-            // Several versions of the policy may have the same target, so deduplicate. Past contact methods are not
-            // recorded, so if a user was on time off, assume that someone else was reachable and leave that user
-            // out.
+            // Several versions of the policy may have the same target, so remove duplicate entries. A user on time
+            // off is skipped only if someone else is reachable, but past contact methods are not recorded. Assume
+            // that someone else was reachable, and leave the absent user out.
             let mut listed = BTreeSet::new();
             entries.retain(|entry| listed.insert((entry.user, entry.shift)));
             entries.retain(|entry| {
@@ -166,10 +166,10 @@ pub struct ShiftCache {
 struct CachedShifts {
     /// `None` if the schedule was deleted.
     schedule: Option<Arc<Schedule>>,
-    /// Whether the schedule has stand-ins, which also depend on policies and other schedules.
+    /// Whether the schedule has stand-ins. If so, its shifts also depend on policies and other schedules.
     has_stand_ins: bool,
-    /// The query start times for which these shifts can be reused, provided that shifts that have ended are
-    /// filtered out.
+    /// A query that starts within this span can reuse the cached shifts, after filtering out the shifts that have
+    /// already ended.
     valid_starts: Span,
     shifts: Vec<(Span, UserId)>,
 }

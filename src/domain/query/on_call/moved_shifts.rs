@@ -15,8 +15,8 @@ use crate::span::{Span, clip, merge_spans};
 use crate::state::State;
 
 const DAY: Duration = Duration::from_hours(24);
-/// How far ahead to compare changed layers. The range is extended if two full rotations take longer, because a new
-/// user comes last in the first rotation and displaces the other users' shifts only in the second.
+/// How far ahead to compare changed layers. The range is extended if necessary to cover two full rotations. A new
+/// user joins at the end of the first rotation, so the other users' shifts do not move until the second.
 const LAYERS_AHEAD: Duration = Duration::from_hours(28 * 24);
 /// Upper limit on how far ahead schedules are compared.
 const AHEAD_MAX: Duration = Duration::from_hours(366 * 24);
@@ -64,8 +64,8 @@ fn changed_schedules(old: &State, new: &State) -> BTreeSet<ScheduleId> {
                 .flat_map(|object| object.references());
             found.extend(users.flat_map(|user| new.schedules.referrers(user)).map(|schedule| schedule.id));
         } else if kind == Kind::Policy && !new.absences.is_empty() {
-            // The policy's schedules may have different peers. The IDs of its other targets do not match any
-            // schedule.
+            // Editing a policy may change the peers of its schedules. Treating every target as a schedule is
+            // harmless, because the other targets' IDs do not match any schedule.
             let targets = [old, new]
                 .into_iter()
                 .filter_map(|state| state.object(kind, id))

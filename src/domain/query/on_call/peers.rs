@@ -15,9 +15,9 @@ use crate::state::State;
 const PEERS_MAX: usize = 4;
 
 impl State {
-    /// Looks at each policy in which this schedule is the only target of a level, and returns the other schedules
-    /// that are also the only target of a level. Levels with several targets are ignored, because they still have
-    /// someone else to page.
+    /// Returns the schedules on the other levels of each policy that uses schedule `id`. Only levels whose sole
+    /// target is a schedule are considered, including the level of `id` itself. A level with several targets is
+    /// ignored, because it has someone else to page.
     pub(crate) fn schedules_on_other_levels(&self, id: ScheduleId) -> Vec<(PolicyId, ScheduleId)> {
         let only_schedule = |rule: &EscalationRule| match rule.targets[..] {
             [Target::Schedule(schedule)] => Some(schedule),

@@ -20,7 +20,8 @@ use crate::state::State;
 /// the on-call assignment is known not to change.
 const EXTENT_MAX: usize = 200;
 
-/// An empty placeholder for the current version of a deleted schedule, which has only past versions.
+/// An empty schedule that serves as the current version of a deleted schedule. A deleted schedule has only past
+/// versions.
 static DELETED: LazyLock<Schedule> =
     LazyLock::new(|| Schedule::empty(ObjectId::FIRST.into(), Timestamp::EPOCH));
 
@@ -31,7 +32,7 @@ pub struct ResolvedSchedule<'a> {
     schedule: &'a Schedule,
     absences: &'a Absences,
     zone: Zone,
-    /// The time zones of layers that override the schedule's.
+    /// The time zone of each layer that has its own.
     layer_zones: Vec<(LayerId, Zone)>,
     past: Option<&'a Versions<ScheduleVersion>>,
     peers: Peers<'a>,
@@ -39,7 +40,8 @@ pub struct ResolvedSchedule<'a> {
     resolved_peers: OnceLock<Vec<(ScheduleId, ResolvedSchedule<'a>)>>,
 }
 
-/// The schedules whose on-call users are avoided as stand-ins.
+/// The schedule's peers. A user who is on call in a peer schedule is chosen as a stand-in only if no one else is
+/// available.
 #[derive(Clone, Copy, Debug)]
 enum Peers<'a> {
     /// Used when resolving a peer. A peer's own peers are ignored, which prevents infinite recursion.
@@ -167,7 +169,8 @@ impl<'a> ResolvedSchedule<'a> {
         Some(end)
     }
 
-    /// Returns the final schedule's shifts in order, clipped to `range`.
+    /// Returns the shifts that result from combining all layers and overrides. They are in order and clipped to
+    /// `range`.
     pub fn shifts(&self, range: Span) -> Vec<Shift> {
         self.by_version(range, |version, range| {
             let overriding = version.override_timeline();

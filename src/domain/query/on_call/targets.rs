@@ -27,8 +27,8 @@ impl State {
         })
     }
 
-    /// Returns the policies that page the user directly or through a team, rather than through a schedule. Each is
-    /// paired with the index of the first level that does so.
+    /// Returns the policies that page the user directly or through a team, rather than through a schedule. Each
+    /// policy is paired with the index of the first level that pages the user in this way.
     pub fn permanent_levels(&self, user: UserId) -> impl Iterator<Item = (&Arc<EscalationPolicy>, usize)> {
         let by_team = self.teams.referrers(user).flat_map(|team| self.policies.referrers(team.id));
         let policies: BTreeMap<PolicyId, _> =

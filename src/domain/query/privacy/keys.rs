@@ -14,17 +14,18 @@ const KEY_LEN: usize = 32;
 /// The length of a Grafana OnCall key. These keys are shorter than pd's, and migrated alert sources keep using them
 /// unchanged.
 const SHORT_KEY_LEN: usize = 25;
-/// Minimum length at which a truncated key is hidden. A shorter prefix is useless to an attacker, and could match
-/// the end of an ordinary word by accident.
+/// The minimum length at which a truncated key is hidden. A shorter prefix is useless to an attacker, and the end
+/// of an ordinary word could match such a prefix by accident.
 const TRUNCATED_KEY_LEN_MIN: usize = 12;
-/// Maximum length of an email address's local part, and of a key including hyphens.
+/// The maximum length of a match. It applies both to an email address's local part and to a key with its hyphens.
 const MATCH_LEN_MAX: usize = 64;
-/// How many candidate keys per response are looked up directly. After that many, a prefilter is built, which
-/// requires reading every key in the account. Most responses and stream chunks have too few candidates to justify
-/// that cost.
+/// How many candidate keys per response are looked up directly before a prefilter is built. Building the prefilter
+/// requires reading every key in the account, and most responses and stream chunks have too few candidates to
+/// justify that cost.
 const DIRECT_LOOKUPS_MAX: usize = 100;
 
-/// Byte ranges in a text, in order, each with the object that owns the secret found there.
+/// The byte ranges of the secrets found in a text, in order. Each range is paired with the object that owns the
+/// secret.
 type Matches = Vec<(Range<usize>, ObjectId)>;
 
 /// Hides all of the account's keys and integration email addresses in `text`, in every form that pd accepts. The
@@ -66,8 +67,8 @@ fn find_keys(state: &State, text: &[u8]) -> Matches {
     let mut looked_up = 0;
     let mut filter = None;
     while let Some(window) = text.get(at..at + SHORT_KEY_LEN) {
-        // Search backward from the end of the window. Most words are too short to be keys, and this skips past them
-        // in one step.
+        // Search backward for a byte that cannot be part of a key, and continue after it. Most words are too short
+        // to be keys, so this usually skips several words in one step.
         if let Some(gap) = window.iter().rposition(|byte| !byte.is_ascii_alphanumeric() && *byte != b'-') {
             at += gap + 1;
             continue;
@@ -179,7 +180,8 @@ fn begins_word(before: &[u8]) -> bool {
 }
 
 /// Returns the length of the domain that `rest` starts with, and the integration that receives email for `name` at
-/// that domain. As with email recipients, the name is case-insensitive and may have a `+tag`.
+/// that domain. The name is matched like the recipient of an incoming email: it is case-insensitive and may have a
+/// `+tag`.
 fn address_owner(state: &State, name: &[u8], rest: &[u8]) -> Option<(usize, ObjectId)> {
     let lower = |text: &[u8]| std::str::from_utf8(text).ok().map(str::to_lowercase);
     let name = lower(name)?.replace("%2b", "+");
@@ -195,13 +197,13 @@ fn address_owner(state: &State, name: &[u8], rest: &[u8]) -> Option<(usize, Obje
     })
 }
 
-/// A bitmap that rules out most candidates by their first bytes. It saves lookups, which matters because a long
-/// text is checked for a key at every position.
+/// A bitmap that rules out most candidate keys by their first bytes, without a lookup. A long text has a candidate
+/// at every position, so looking up all of them would be slow.
 struct KeyFilter(Vec<u64>);
 
 impl KeyFilter {
-    /// The size of the bitmap. With 10,000 keys, about one candidate in seven is a false positive that must be
-    /// looked up.
+    /// The size of the bitmap, in bits. With 10,000 keys, about one candidate in seven is a false positive that
+    /// must be looked up.
     const BITS: usize = 1 << 16;
 
     fn of(state: &State) -> Self {
@@ -293,7 +295,7 @@ mod tests {
             ("b@example.org,b@example.org;@", "(hidden PINT003),(hidden PINT003);@"),
             ("b@example.org eb243592-faa2-4ba2-a551-a1afdf565c88", "(hidden PINT003) (hidden PINT001)"),
         ];
-        // The long word uses up the direct lookups, so later keys have to pass the filter.
+        // The long word uses up all direct lookups, so the keys after it go through the prefilter.
         for before in [String::new(), "f".repeat(4 * DIRECT_LOOKUPS_MAX) + " "] {
             for (text, shown) in table {
                 let found = hide_keys(&state, format!("{before}{text}").as_bytes()).unwrap_or_default();

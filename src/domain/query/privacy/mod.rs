@@ -1,7 +1,7 @@
 //! Decides who can see keys and private data, and provides the placeholders that everyone else sees.
 //!
-//! A hidden value is shown as `(hidden PXXXXXX)`, with the ID of the object that it belongs to. Sending that
-//! placeholder back in an update leaves the value unchanged.
+//! A hidden value is shown as `(hidden PXXXXXX)`, where `PXXXXXX` is the ID of the object that holds the value.
+//! Sending that placeholder back in an update leaves the value unchanged.
 
 mod keys;
 
@@ -89,7 +89,8 @@ impl<'a> Viewer<'a> {
 
     /// Whether the viewer may see the calendar's event titles, or anything derived from them.
     pub fn sees_calendar_details(&self, calendar: &Calendar) -> bool {
-        // Being a feed's only user does not prove ownership, because a manager can set anyone as that user.
+        // A manager can create a feed for any user, so being a feed's only user does not prove ownership. The owner
+        // is the user who supplied the URL.
         let is_own = self.user.is_some_and(|user| match calendar.url() {
             Some(url) => url.added_by == Some(user),
             None => calendar.users == [user],

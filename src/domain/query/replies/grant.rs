@@ -37,8 +37,8 @@ impl ReplyGrant {
     /// Returns the user on whose behalf the grant acts.
     ///
     /// # Errors
-    /// Returns an error if the grant is from another epoch, has expired or been revoked, or if its contact method
-    /// was removed.
+    /// Returns an error if the grant is from another epoch, has expired or has been revoked, or if its contact
+    /// method has been removed.
     pub fn owner<'a>(&self, state: &'a State, now: Timestamp) -> Result<&'a Arc<User>, ReplyRejection> {
         let is_revocable = !mutants::is(Mutant::TokenOutlivesRestore);
         if is_revocable && self.epoch.is_some_and(|epoch| epoch != state.epoch()) {

@@ -28,8 +28,8 @@ impl Address {
 }
 
 impl ConsentChange {
-    /// Returns the contact methods whose consent this update actually changes. An update may have been applied
-    /// already, because polling reads the same SMS repeatedly.
+    /// Returns the contact methods whose consent this update actually changes. Polling reads the same SMS
+    /// repeatedly, so the update may already have been applied.
     pub fn contact_methods(self, state: &State, address: &Address) -> Vec<(UserId, ContactMethodId)> {
         let is_changed = |(user, id): &(UserId, ContactMethodId)| {
             let method = state.users.get(user).and_then(|user| user.contact_method(*id));

@@ -36,8 +36,8 @@ pub fn is_involved(user: UserId, incident: &Incident) -> bool {
         || incident.status_changed_by == Agent::User(user)
 }
 
-/// Whether the user may snooze or escalate an open incident. This is not allowed if the incident was acknowledged
-/// only by other users, because it would cancel their acknowledgments.
+/// Whether the user may snooze or escalate an open incident. Either action would cancel existing acknowledgments,
+/// so a user may not take it if only other users have acknowledged.
 pub fn may_defer(user: UserId, incident: &Incident) -> bool {
     incident.status == Status::Triggered || has_acknowledged(user, incident)
 }

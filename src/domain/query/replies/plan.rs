@@ -8,7 +8,7 @@
 //! 3. All incidents in those messages, if it says `all`.
 //! 4. The latest message that still needs action.
 //!
-//! The running time does not depend on other users' incidents.
+//! The time needed to interpret a reply does not depend on how many incidents other users have.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ use crate::notification::reply::{
 use crate::state::State;
 use crate::system::activity::{Disruption, DisruptionKind};
 
-/// Maximum number of incidents that a reply of `all` changes, which is the same limit as for any command. The
+/// The maximum number of incidents that an `all` reply can change. Every other command has the same limit. The
 /// confirmation lists the incidents that were left unchanged.
 pub const ALL_MAX: usize = 500;
 /// Maximum number of no-op text replies that get a confirmation. Each user's count restarts when that user is sent
@@ -46,7 +46,7 @@ pub struct Plan {
     /// The [`Operation::Answer`] to execute on behalf of the user in `result`, or `None` if there is nothing to
     /// execute.
     pub operation: Option<Operation>,
-    /// The result, provided that the operation is not rejected.
+    /// The result to report if the operation succeeds.
     pub result: ReplyResult,
     /// Whether the reply is new, rather than a duplicate of one that was already decided.
     pub is_new: bool,
@@ -201,8 +201,8 @@ impl<'a> Context<'a> {
         !is_retriggered || matches!(choice, Choice::Note(_)) || matches!(self.reply.from, Author::Token(_))
     }
 
-    /// Whether the choice still has an effect on the incident. An `ack` refers only to incidents that no one has
-    /// acknowledged.
+    /// Whether the choice would still have an effect on the incident. An `ack` counts only if no one has
+    /// acknowledged the incident yet.
     fn is_actionable(&self, user: UserId, choice: &Choice, number: IncidentNumber) -> bool {
         self.state.incidents.get(&number).is_some_and(|incident| {
             let is_needed = |done| done != Done::Acknowledged || incident.status == Status::Triggered;
@@ -232,8 +232,8 @@ impl<'a> Context<'a> {
             }
             return narrow(named.target(), &words.target);
         }
-        // If several users share this phone, consider only messages sent to it. Otherwise, one user could reply to
-        // an email that was sent to another.
+        // If several users share this phone, consider only the messages that were sent to the phone. Otherwise, one
+        // user could reply to an email that was sent to another user.
         let is_shared = self.methods.windows(2).any(|pair| pair[0].0 != pair[1].0);
         let all = if is_shared { &to_this_address } else { &sent };
         match &words.target {
@@ -244,8 +244,8 @@ impl<'a> Context<'a> {
             Target::Unnamed if reply_to.is_some() || words.note.as_deref().is_some_and(mentions_incident) => {
                 Err(self.ambiguous(&to_this_address))
             }
-            // A note may also refer to a phone call. A user who was called, perhaps because the SMS did not arrive,
-            // can add a note only by SMS.
+            // A note may also refer to a phone call. The user may have been called because the SMS did not arrive,
+            // but can add a note only by SMS.
             Target::Unnamed if matches!(words.choice, Choice::Note(_)) => {
                 let is_call =
                     |sent: &Sent<'_>| sent.message.channel.spec().rings && sent.message.is_accepted();
@@ -261,8 +261,8 @@ impl<'a> Context<'a> {
         self.methods.contains(&(sent.user, sent.message.contact_method))
     }
 
-    /// Returns the messages, on any channel, that the users of this address may have received before the reply was
-    /// written, newest first.
+    /// Returns the messages that this address's users may have received on any channel before the reply was
+    /// written. The newest message comes first.
     fn sent_before(&self) -> Vec<Sent<'a>> {
         let users: BTreeSet<_> = self.methods.iter().map(|(user, _)| *user).collect();
         let sent_to = |user| {
@@ -331,9 +331,9 @@ impl<'a> Context<'a> {
         let accepted =
             sent.iter().position(|candidate| candidate.message.is_accepted() && needs_action(candidate));
         let Some(at) = accepted.or_else(|| sent.iter().position(needs_action)) else {
-            // No message needs action, perhaps because someone else acknowledged the incident. If the author may
-            // have meant a later outage page, a confirmation would wrongly suggest that the outage page has been
-            // handled.
+            // No message needs action, perhaps because someone else acknowledged the incident. However, the author
+            // may have been replying to a later outage page. In that case, a confirmation would wrongly suggest
+            // that the outage page has been handled.
             let is_misleading = |latest: &Sent<'_>| {
                 latest.message.asks().iter().any(|number| self.is_open(*number))
                     && self.could_mean_outage_page(latest.message)
@@ -385,8 +385,8 @@ impl<'a> Context<'a> {
         })
     }
 
-    /// Whether the author may have received an outage page after this message. Outage pages are not among the known
-    /// messages, because they are sent while the database is down and their alerts have no incident numbers yet.
+    /// Whether the author may have received an outage page after this message. The state has no record of outage
+    /// pages as messages. They are sent while the database is down, before their alerts have incident numbers.
     fn could_mean_outage_page(&self, message: &SentMessage) -> bool {
         let has_paged_since = |disruption: &Disruption| {
             matches!(disruption.kind, DisruptionKind::Buffered { outage_pages: 1.., .. })
@@ -402,8 +402,9 @@ impl<'a> Context<'a> {
         ReplyRejection::Ambiguous(numbers.into_iter().rev().filter(|number| self.is_open(*number)).collect())
     }
 
-    /// Picks a target when no message needs action. The reply is still applied to the latest message, so that the
-    /// confirmation can report the current status of that message's incidents.
+    /// Picks a target when no message needs action. An unanswered test page comes first. Otherwise, the reply is
+    /// applied to the latest message, so that the confirmation can report the current status of that message's
+    /// incidents.
     fn fallback_target(&self, sent: &[Sent<'_>]) -> Result<ReplyTarget, ReplyRejection> {
         let tested = self.methods.iter().find(|(user, _)| self.state.unanswered_test(*user).is_some());
         if let Some((user, _)) = tested {
@@ -445,7 +446,7 @@ fn named_incidents(
     })
 }
 
-/// Whether the provider accepted a page about other incidents after the one at index `at`.
+/// Whether a page about other incidents was accepted by its provider later than the message at index `at`.
 fn skips_later_page(sent: &[Sent<'_>], at: usize) -> bool {
     let is_other = |number: &IncidentNumber| !sent[at].message.asks().contains(number);
     sent[..at].iter().any(|later| later.message.is_accepted() && later.message.asks().iter().any(is_other))

@@ -55,7 +55,7 @@ fn same_users_are_paged_as_in_opsgenie() {
         ("ignoring", json!({"message": "a DEBUG line", "entity": "db-1"}), "nobody"),
         ("ignoring", json!({"entity": "db-1"}), "dan"),
         // Alert policies also apply before routing rules: global policies first, then the team's. In each list,
-        // only the first match applies unless it is set to continue.
+        // processing stops at the first matching policy, unless that policy is set to continue.
         ("core", json!({"message": "Outage"}), "ann"),
         ("core", json!({"tags": ["breach"]}), "ann"),
         ("no-tags", json!({"tags": ["breach"]}), "nobody"),
@@ -71,11 +71,12 @@ fn same_users_are_paged_as_in_opsgenie() {
         ("calm", json!({"tags": ["test"], "entity": "db"}), "nobody"),
         ("calm", plain(), "cy closes 15m"),
         ("calm", json!({"entity": "db"}), "dan closes 15m"),
-        // With a team's key, that team is the only responder.
+        // If an alert is sent with a team's key, that team is the only responder.
         ("core", to(&[team("shop")], p1()), "ann"),
         ("core", to(&[reference("user", "eve")], plain()), "nobody"),
         ("fixed", to(&[team("shop")], plain()), "gil"),
-        // With a global key, the routing rules and policies of the team named in the alert apply.
+        // If an alert is sent with a global key, the team that it names handles it with its own routing rules and
+        // policies.
         ("global", to(&[team("Core")], p1()), "ann"),
         ("global", to(&[reference("team", "core")], json!({"message": "outage"})), "ann"),
         ("global", to(&[reference("team", "core")], plain()), "nobody"),
@@ -84,7 +85,7 @@ fn same_users_are_paged_as_in_opsgenie() {
         ("global", to(&[team("calm")], plain()), "cy closes 15m"),
         ("global", to(&[reference("escalation", "dan")], plain()), "dan"),
         ("global", to(&[reference("user", "eve")], plain()), "eve"),
-        // With several teams, each team's routing rules apply, but no team's policies do.
+        // If an alert names several teams, each team's routing rules apply, but their policies do not.
         ("global", to(&[team("core"), team("shop")], p1()), "ann bob"),
         ("global", to(&[team("core"), team("shop")], json!({"message": "outage"})), "bob"),
         ("global", to(&[team("calm"), team("core")], json!({"tags": ["test"]})), "cy"),
@@ -107,7 +108,7 @@ fn same_users_are_paged_as_in_opsgenie() {
 }
 
 #[test]
-fn unsupported_rule_is_reported_and_its_alerts_are_not_suppressed() {
+fn unsupported_rule_is_reported_without_suppressing_alerts() {
     let imported = import(account());
     for (integration, body, in_opsgenie, in_pd, line) in [
         (

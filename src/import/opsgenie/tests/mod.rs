@@ -1,4 +1,4 @@
-//! Tests that import a fictional account and run alerts through the real rules to check the outcome.
+//! Tests that import a fictional account and check what happens when alerts run through the imported rules.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod account;

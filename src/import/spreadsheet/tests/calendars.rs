@@ -28,7 +28,7 @@ fn person_is_read_from_event_title_or_attendee() {
 }
 
 #[test]
-fn recurring_and_free_events_are_imported_but_canceled_ones_are_not() {
+fn recurring_and_transparent_events_are_imported_but_not_canceled_ones() {
     let file = calendar(&[
         &format!("{WEEK}\nRRULE:FREQ=WEEKLY;INTERVAL=2;COUNT=2\nSUMMARY:ops: Ann"),
         "DTSTART:20270119T000000Z\nDTEND:20270120T000000Z\nTRANSP:TRANSPARENT\nSUMMARY:On call: Jörg (ops)",
@@ -60,7 +60,7 @@ fn non_shift_events_are_rejected_unless_filtered_out() {
 }
 
 #[test]
-fn event_with_duty_title_is_assigned_to_its_attendee() {
+fn event_with_generic_title_is_assigned_to_its_attendee() {
     let event = |title: &str, login: &str| {
         format!("{WEEK}\nSUMMARY:{title}\nATTENDEE;CN=X:mailto:{login}@example.org")
     };

@@ -151,7 +151,7 @@ fn midnight_added_by_spreadsheet_is_not_an_explicit_time() {
 }
 
 #[test]
-fn row_is_split_by_weekday_or_shift_name() {
+fn row_is_split_into_shifts_by_weekday_or_shift_name() {
     let day_and_night = "ops 27-01-04 08:00 27-01-04 20:00 ann\nops 27-01-04 20:00 27-01-05 08:00 joerg";
     let hours = "--hours Day=8-20 --hours night=8pm-8am";
     check(&[
@@ -293,7 +293,7 @@ fn time_restriction_in_header_is_fully_parsed_or_rejected() {
 }
 
 #[test]
-fn typo_is_reported_rather_than_changing_how_other_rows_are_read() {
+fn typo_in_one_row_is_reported_without_affecting_other_rows() {
     check(&[
         (
             "Date,Name\n2027-01-04,Ann\n2027-01-11,Jörg\n2027-01-19,Ann\n2027-01-25,Jörg",

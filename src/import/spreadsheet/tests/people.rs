@@ -60,14 +60,14 @@ fn mangled_phone_numbers_are_rejected() {
 }
 
 #[test]
-fn country_code_option_is_rejected_for_multiple_countries() {
+fn country_code_option_is_rejected_if_file_lists_several_countries() {
     let file = "Email,Country,Phone\nann@example.org,UK,07700 900123\nbob@example.org,US,415-555-2671";
     let options = Options { country_code: Some(44), ..Options::default() };
     assert!(read(file.as_bytes(), &options).unwrap_err().lines()[0].contains("several countries"));
 }
 
 #[test]
-fn country_code_option_is_rejected_for_conflicting_time_zones() {
+fn country_code_option_is_rejected_if_time_zones_suggest_different_countries() {
     let read_with = |code, rows: &str| {
         let options = Options { country_code: Some(code), ..Options::default() };
         read(format!("Email,Phone,Time zone\n{rows}").as_bytes(), &options)
@@ -99,7 +99,7 @@ fn every_invalid_cell_is_reported() {
 }
 
 #[test]
-fn column_is_imported_or_reported_but_never_silently_dropped() {
+fn every_column_is_either_imported_or_reported() {
     let cases = [
         ("country_code,phone_number", "44,7700900123", "+447700900123"),
         ("country_code,phone_number", "+91,9123456789", "+919123456789"),

@@ -17,7 +17,7 @@ fn all_read_as(expected: &str, files: &[&str]) {
 }
 
 #[test]
-fn weekly_layouts_produce_the_same_shifts() {
+fn different_weekly_layouts_produce_the_same_shifts() {
     all_read_as(
         WEEKS,
         &[
@@ -193,7 +193,7 @@ proptest! {
 }
 
 #[test]
-fn name_email_mismatch_or_mistyped_year_is_rejected() {
+fn row_with_mismatched_email_or_mistyped_year_is_rejected() {
     let mismatch =
         read("Date,Name,Email\n2027-01-11,Jörg,ann@example.org\n2027-01-12,Ann,ann@example.org", &into_ops());
     assert_eq!(

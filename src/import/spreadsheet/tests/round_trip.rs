@@ -1,7 +1,7 @@
 //! Writes known rotas in many layouts and formats. Each file must either import as exactly its original rota or be
 //! rejected.
 //!
-//! `cargo test --lib round_trip` prints the percentage of files that import.
+//! `cargo test --lib round_trip` prints the percentage of files that are imported successfully.
 
 use jiff::ToSpan as _;
 use jiff::civil::{Date, DateTime, Time, time};
@@ -161,7 +161,7 @@ fn daily_hours(dice: &mut Dice, first: Date) -> Sample {
     ];
     let halves = if from < to && dice.below(5) == 0 { ["%-I-", "%-I%P"] } else { dice.pick(&halves) };
     let mut hours = format!("{}{}", from.strftime(halves[0]), to.strftime(halves[1]));
-    // Nothing in `8:00-8:00` indicates a twelve-hour shift, so no one writes it that way.
+    // `8:00-8:00` does not read as a twelve-hour shift, so a real author would add a.m. and p.m.
     if hours == "8:00-8:00" {
         hours = format!("{}-{}", from.strftime("%-I%P"), to.strftime("%-I%P"));
     }
@@ -235,7 +235,7 @@ fn to_csv(rows: &[Vec<Cell>], date: &str, clock: &str, separator: u8) -> String 
     String::from_utf8(writer.into_inner().unwrap()).unwrap()
 }
 
-/// Returns whether the file imports, and panics if it imports as a different rota.
+/// Returns whether the file is imported successfully. Panics if the imported rota differs from the sample's.
 fn imports(file: &[u8], sample: &Sample, options: &Options, shown: &str) -> bool {
     let now = Timestamp::parse("2026-11-01T00:00:00Z").unwrap();
     let Ok(rota) = rota::read(file, &account(), options, now) else { return false };
@@ -255,8 +255,8 @@ fn imports(file: &[u8], sample: &Sample, options: &Options, shown: &str) -> bool
 #[test]
 fn generated_file_is_imported_correctly_or_rejected() {
     let mut dice = Dice(TestRunner::default());
-    // For CSV and for xlsx, counts the files that import on the first try, and the files that import once the
-    // options suggested by the errors are added.
+    // There is one pair of counts for CSV and one for xlsx. The first count is for files that are accepted on the
+    // first try, and the second is for files that are accepted with the options that the errors suggest.
     let mut counts = [[0; 2]; 2];
     for _ in 0..FILES {
         let first = jiff::civil::date(2026, 11, 2) + i64::try_from(dice.below(280)).unwrap().days();

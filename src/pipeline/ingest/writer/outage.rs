@@ -14,8 +14,8 @@ use super::{Input, OnFailure, Task, Written, reject};
 use crate::buffer::{Buffer, Incoming, Slot};
 use crate::ingest::{Deps, IngestError, registration};
 
-/// An append that takes this long is treated as an outage. A store that is merely slow responds sooner, and most
-/// clients wait longer than this.
+/// How long an append may take before the store is considered down. This is longer than a slow store takes to
+/// respond, but shorter than most clients' timeouts.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(4);
 
 const RECONNECT_BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(2));
@@ -39,8 +39,8 @@ impl Task {
                     (reason, self.intake.map(|intake| Slot { intake, seq: self.next }))
                 }
             };
-        // Abandon the intake. The replay closes the intake's journal to find out whether the unconfirmed slot was
-        // written, so nothing else may be appended to that journal.
+        // Abandon the intake, so that nothing else is appended to its journal. The replay will close that journal
+        // to find out whether the unconfirmed slot was written.
         self.intake = None;
         self.first_intake = None;
         self.admission.intake_abandoned();

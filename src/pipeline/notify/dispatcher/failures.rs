@@ -11,8 +11,8 @@ use pd_domain::user::channel::{Channel, Provider};
 use super::Task;
 use crate::notify::destinations::{Destination, Reaction};
 
-/// Minimum retry delay while a shared provider's circuit is open. This is longer than a page will wait for its next
-/// attempt, so the page moves on to the next contact method or escalation level.
+/// Minimum retry delay while a shared provider's circuit is open. A page does not wait this long for a retry, so it
+/// moves on to the next contact method or escalation level instead.
 const HELD_BACK_MIN: Duration = Duration::from_secs(6);
 
 /// Minimum interval between log lines about the errors of one channel.

@@ -21,7 +21,7 @@ use super::Dispatcher;
 use crate::notify::compose;
 use crate::notify::transport::Addressee;
 
-/// How many more messages of a channel may be claimed.
+/// How many more messages may be claimed on a channel.
 enum Room {
     Anywhere(usize),
     /// The provider is failing, so ordinary notifications wait.
@@ -35,8 +35,8 @@ enum Room {
     },
 }
 
-/// Maximum number of destination lookups when filling reserved capacity. The limit bounds the cost, because a busy
-/// channel is often full and each lookup decrypts an address.
+/// Maximum number of destination lookups when filling reserved capacity. A limit is needed because each lookup
+/// decrypts an address, and a busy channel often falls back to its reserve.
 const RESERVE_LOOKUPS_MAX: usize = 256;
 
 impl Dispatcher {
@@ -117,8 +117,8 @@ impl Dispatcher {
         }
     }
 
-    /// Returns a notification's destination. It is empty if the address is unknown, in which case the claim
-    /// finishes without contacting a provider.
+    /// Returns a notification's destination, or an empty string if its address is unknown. A claim with an unknown
+    /// address finishes without contacting a provider.
     pub(super) fn destination(
         &self,
         incidents: &IncidentsState,

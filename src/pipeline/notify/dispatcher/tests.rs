@@ -116,7 +116,8 @@ fn incident(number: u64, status: Status) -> Incident {
     Incident { urgency, status, ..Arc::unwrap_or_clone(sample) }
 }
 
-/// A small installation with the decision rules, the dispatcher's task, and incidents that tests can change.
+/// A small installation that consists of the decision rules, the dispatcher's task, and an incident state that
+/// tests can change.
 struct Harness {
     clock: Arc<VirtualClock>,
     keyring: Arc<Keyring>,
@@ -305,7 +306,7 @@ impl Harness {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sent_message_includes_address_and_secret_and_incident_links() {
+async fn sent_message_includes_address_secret_and_incident_links() {
     let hook = fake(Channel::Webhook, Box::new(|_| after(20, sent())));
     let mut harness = Harness::new(&[Arc::clone(&hook)]);
     harness.page(1, &[Channel::Webhook]);
@@ -329,7 +330,7 @@ async fn sent_message_includes_address_and_secret_and_incident_links() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn webhooks_to_one_receiver_are_sent_concurrently_within_limit() {
+async fn concurrent_webhooks_to_one_receiver_stay_within_limit() {
     let hook = fake(Channel::Webhook, Box::new(|_| after(20, sent())));
     let mut harness = Harness::new(&[Arc::clone(&hook)]);
     harness.page(2_000, &[Channel::Webhook]);
@@ -397,7 +398,7 @@ async fn message_is_not_sent_after_its_claim_expires() {
     tokio::time::sleep(Duration::from_secs(11)).await;
     assert_eq!(harness.counts(Channel::Webhook).postponed, 1);
     assert!(hook.seen.lock().unwrap().is_empty());
-    // Simulate an append that took longer than the deadline.
+    // Simulate a claim whose deadline passed while it was being appended.
     let claim = Fact::NotificationsClaimed {
         ids: vec!["0-1-0".parse().unwrap()],
         process: US,
@@ -452,7 +453,7 @@ async fn unreachable_smtp_relay_is_retried_with_backoff() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn receiver_outage_does_not_exhaust_all_retry_attempts() {
+async fn most_notifications_survive_a_two_minute_receiver_outage() {
     let up_at = START.plus(Duration::from_secs(120));
     let respond =
         move |message: &Message| after(5, if message.at < up_at { connection_refused() } else { sent() });

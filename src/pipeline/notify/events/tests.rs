@@ -45,7 +45,7 @@ fn positions(about: &AboutIncident) -> Vec<u64> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn loader_omits_slow_events_and_backs_off_after_timeout() {
+async fn slow_event_is_omitted_and_pauses_further_loading() {
     let source = Arc::new(EvenOnlySource::default());
     let clock = VirtualClock::new(Timestamp::from_millis(0));
     let events = EventLoader::new(Arc::clone(&source) as Arc<dyn EventSource>);
@@ -67,7 +67,7 @@ async fn loader_omits_slow_events_and_backs_off_after_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn loader_caps_events_per_message_and_skips_status_updates() {
+async fn per_message_event_limit_is_not_spent_on_status_updates() {
     let source = Arc::new(EvenOnlySource::default());
     let clock = VirtualClock::new(Timestamp::from_millis(0));
     let events = EventLoader::new(Arc::clone(&source) as Arc<dyn EventSource>);

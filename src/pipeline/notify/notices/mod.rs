@@ -65,8 +65,8 @@ impl Writer<'_> {
     fn push_failed(&self, id: ContactMethodId) -> NoticeText {
         let method =
             self.to.recipient.user().and_then(|user| self.state.users.get(&user)?.contact_method(id));
-        // If the contact method is missing, it was deleted before this notice was sent because its push
-        // subscription no longer exists.
+        // A missing contact method means that its push subscription no longer exists, and that the method was
+        // therefore deleted before this notice was sent.
         let reason = method.map_or(Some(PUSH_SUBSCRIPTION_GONE), |method| method.health.failure.as_deref());
         let reason_line = reason.map(|reason| format!("Reason: {reason}."));
         NoticeText {

@@ -92,7 +92,7 @@ fn status_describes_how_an_incident_was_resolved() {
         (resolved(json!("alerts_resolved")), Some("resolved by the alert source")),
         (resolved(json!({"merged": {"into": 7}})), Some("merged into #7")),
         (resolved(json!("heartbeat_returned")), Some("resolved: the heartbeat recovered")),
-        // Resolved by a user who has since been removed.
+        // The incident was resolved by a user who has since been removed.
         (resolved(json!("requested")), None),
     ] {
         let incident = incident(1, &status, &account, &[]);

@@ -84,7 +84,7 @@ fn load_within_capacity_is_never_rejected() {
 }
 
 #[test]
-fn excess_load_is_rejected_and_delay_stays_bounded() {
+fn excess_load_is_rejected_to_keep_delay_bounded() {
     for (per_step, capacity) in [(1000, 300), (300, 100), (3000, 1500)] {
         let mut bench = Bench::new();
         // Two sources are needed, because a single source may fill only two thirds of the backlog.
@@ -149,7 +149,7 @@ fn inputs_during_stage_outage_are_accepted_regardless_of_backlog_limit() {
 }
 
 #[test]
-fn backlog_estimates_how_long_it_takes_to_halve() {
+fn backlog_estimates_time_to_process_half_of_its_inputs() {
     let mut bench = Bench::new();
     assert_eq!(bench.backlog.seconds_to_halve(), None);
     bench.run(90, &[(1, 500), (2, 500)], 100);

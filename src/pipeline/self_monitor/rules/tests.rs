@@ -101,7 +101,7 @@ fn shared_incident_resolves_after_reporting_process_dies() {
     // One process still sees the problem, so the others do not resolve the incident.
     sim.run(300, |n, _| behind(if n == 2 { 70 } else { 0 }));
     assert_eq!(sim.history.len(), 1);
-    // That process dies.
+    // The process that still sees the problem dies.
     sim.processes.remove(2);
     sim.run(300, |_, _| behind(0));
     assert_eq!(sim.history.len(), 2, "{:?}", sim.history);

@@ -97,8 +97,8 @@ fn schema(results: &mut StoreChecks, examined: &Examined) {
     }
 }
 
-/// Checks the replication of `system_auth`. Each node rereads roles and permissions every few seconds, so that
-/// keyspace must be as available as the data.
+/// Checks the replication of `system_auth`. Each node rereads roles and permissions from this keyspace every few
+/// seconds, so it must be as available as pd's own keyspace.
 fn authentication(examined: &Examined) -> (CheckStatus, String) {
     let required = examined.report.replication.as_ref().unwrap_or(&examined.default_replication);
     if examined.report.nodes.len() == 1 {
@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn check_flags_auth_keyspace_that_is_less_available_than_data() {
+    fn check_reports_when_auth_keyspace_is_less_available_than_data() {
         const SPREAD: &str = "dc1=2,dc2=2,dc3=1";
         for (auth, consistency, expected, advice) in [
             ("SimpleStrategy", "QUORUM", CheckStatus::Bad, "ALTER KEYSPACE system_auth"),

@@ -40,7 +40,7 @@ pub(super) fn check(results: &mut StoreChecks, path: &Path) {
     results.add("room", verdict, result, json!({ "free_bytes": free }));
 }
 
-/// Checks the storage format. `path` is the store that holds the incidents journal.
+/// Checks the storage format. `path` is the file that holds the incidents journal.
 pub(super) fn check_format(results: &mut StoreChecks, path: &Path) {
     if !path.exists() {
         return;

@@ -1,4 +1,4 @@
-//! Copies the archive: the archived incidents, and the events that they or the state refer to.
+//! Copies the archive: the archived incidents, and the events that those incidents or the state refer to.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

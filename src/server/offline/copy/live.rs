@@ -47,7 +47,8 @@ impl Migration<'_> {
 
     async fn cut(&self, journal: JournalName) -> Result<Cut, Error> {
         let source = self.from.store_for(&journal).journal();
-        // Reading in this order ensures that the cut starts at or before a snapshot and ends after all of them.
+        // Reading in this order ensures that the cut starts at or before some snapshot, and ends after every
+        // snapshot.
         let first = self.retry(|| source.extent(&journal)).await?.first;
         let mut snapshots = Vec::new();
         for snapshot in self.retry(|| source.snapshots(&journal)).await?.into_iter().rev() {
@@ -64,8 +65,9 @@ impl Migration<'_> {
 
     /// Returns the first notify slot at or after `slot` that depends on incident entries beyond the cut.
     ///
-    /// The incidents stage's cursor cannot point past this slot. Any notify entry that the stage had read by its
-    /// cut was written before that cut, so it cannot depend on later incident entries.
+    /// The incidents stage's cursor cannot point past the returned slot. Any notify entry that the stage read
+    /// before the incidents cut was also written before that cut, so the entry cannot depend on later incident
+    /// entries.
     async fn notify_end(&self, mut slot: Seq, incidents_end: Seq) -> Result<Seq, Error> {
         let journal = JournalName::notify();
         let source = self.from.store_for(&journal).journal();

@@ -1,4 +1,4 @@
-//! Moves a stopped installation from one store to another, of any kind.
+//! Moves a stopped installation from one store to another. The stores can be of any kind.
 //!
 //! The move copies everything that the storage traits expose: every journal (its slots, entry IDs, start, end and
 //! snapshots), the archived incidents, and the events that those incidents and the state refer to.
@@ -116,7 +116,8 @@ impl<'a> Migration<'a> {
         }
     }
 
-    /// Marks the copy as a restore, so that a server suggests the right command after an interruption.
+    /// Marks the copy as a restore. If the copy is interrupted, the server uses this to suggest the right command
+    /// to rerun.
     pub(super) fn restoring(self) -> Self {
         Self { is_restore: true, ..self }
     }

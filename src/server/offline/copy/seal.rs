@@ -8,8 +8,8 @@ use crate::offline::Error;
 impl Migration<'_> {
     /// Seals the source and releases the destination. It is safe to rerun after an interruption at any point.
     ///
-    /// Entries that a process appended between verification and closing are also copied. Once a journal is closed,
-    /// nothing more can be appended.
+    /// If a process appended entries after verification but before the journal was closed, those entries are also
+    /// copied. Once a journal is closed, nothing more can be appended.
     pub(super) async fn seal(&self) -> Result<(), Error> {
         let now = self.clock.now();
         let moved = JournalName::moved();

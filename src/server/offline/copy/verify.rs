@@ -1,4 +1,4 @@
-//! Reads both sides back and compares them. The source is closed only if they are equal.
+//! Reads back the source and the destination, and compares them. The source is closed only if the two are equal.
 
 use std::collections::BTreeSet;
 

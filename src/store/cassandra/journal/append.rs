@@ -18,8 +18,8 @@ impl CassandraJournalStore {
         if let Some(result) = self.reject_early(log, at).await? {
             return Ok(result);
         }
-        // This total is wrong if `at` is below the end of the journal. That is harmless, because the slot is then
-        // taken and the write is rejected.
+        // This total is wrong if `at` is before the end of the journal. That is harmless, because the slot is
+        // already taken in that case and the write is rejected.
         let total = self.extents.bounds(log).total + size as u64;
         let values = (
             (entry.id, entry.writer, entry.at.as_millis(), i32::from(entry.format)),
@@ -49,7 +49,7 @@ impl CassandraJournalStore {
         }
     }
 
-    /// Checks whether an append can be attempted. Returns the append's result if it cannot, or `None` if the
+    /// Returns the append's result if it can be determined without attempting the write. Returns `None` if the
     /// previous slot is written and the append can proceed.
     async fn reject_early(&self, log: &JournalName, at: Seq) -> Result<Option<AppendResult>, Error> {
         let known = self.extents.bounds(log);

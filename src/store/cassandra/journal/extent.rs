@@ -15,7 +15,8 @@ impl CassandraJournalStore {
         loop {
             match self.end(log, first / SEGMENT_SLOTS).await? {
                 Some(SegmentEnd::Truncated) => first += SEGMENT_SLOTS,
-                // Stop here. The tail is in this same segment, so continuing the search would loop forever.
+                // Stop here. The tail is in the segment that was just checked, so continuing the search would loop
+                // forever.
                 Some(SegmentEnd::Dropped { tail }) => {
                     first = tail;
                     break;
@@ -42,7 +43,8 @@ impl CassandraJournalStore {
         if let Some(newest) = last.written {
             next = segment * SEGMENT_SLOTS + newest.slot + 1;
             self.extents.written(log, next, newest.total);
-            // `None` if the slot was truncated in the meantime, in which case this one call reports a size of 0.
+            // This is `None` if the slot was truncated in the meantime. The size is then reported as 0, but only by
+            // this call.
             let oldest = self.written(log, Seq(first)).await?;
             bytes = oldest.map_or(0, |oldest| newest.total.saturating_sub(oldest.total) + oldest.size);
         }

@@ -17,7 +17,8 @@ pub(super) struct Bounds {
     pub(super) total: u64,
     /// If the journal is closed, the first slot that will never be written.
     pub(super) tail: Option<u64>,
-    /// Approximate size of a body, stored or decompressed, whichever is larger. It is 0 if unknown.
+    /// Approximate size of a body in bytes, or 0 if unknown. This is the larger of the stored and decompressed
+    /// sizes.
     pub(super) body: u64,
 }
 

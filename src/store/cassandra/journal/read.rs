@@ -10,11 +10,11 @@ use super::{CassandraJournalStore, Entry, Error, JournalName, ReadResult, Seq};
 use crate::cassandra::Failure;
 use crate::journal::SEGMENT_SLOTS;
 
-/// Maximum number of rows per page, which is 32 MiB if all bodies have the maximum size.
+/// Maximum number of rows per page. That many rows add up to 32 MiB if every body has the maximum size.
 const PAGE_MAX: u64 = 32;
-/// Lower bound on the estimated body size.
+/// Lower bound on the estimated body size, in bytes.
 const BODY_MIN: u64 = 64;
-/// Estimated body size for a journal whose average is not known yet.
+/// Body size, in bytes, that is assumed until a journal's average is known.
 const BODY_UNKNOWN: u64 = 64 << 10;
 
 type Row =
@@ -116,8 +116,8 @@ impl CassandraJournalStore {
             known => known.max(BODY_MIN),
         };
         let left = run.bytes_max.saturating_sub(run.bytes) as u64;
-        // Fetch one extra row, because the row after an entry is what shows whether that entry is the last. If
-        // bodies are small, read a whole segment at a time.
+        // Fetch one extra row, because only the next row shows whether an entry is the last one. If bodies are
+        // small, read a whole segment at a time.
         let rows_max = if body * SEGMENT_SLOTS <= 1 << 20 { SEGMENT_SLOTS } else { PAGE_MAX };
         i32::try_from((left / body + 2).min(rows_max + 1)).expect("a page is short")
     }

@@ -17,7 +17,7 @@ const _: () = assert!(END as u64 == SEGMENT_SLOTS);
 /// A segment's end marker, which records why the segment accepts no more writes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum SegmentEnd {
-    /// The journal is closed. This segment is either not full or the last one.
+    /// The journal is closed. This segment is not full, or it is the journal's last segment.
     Closed,
     /// All of the segment's slots were written and then deleted.
     Truncated,

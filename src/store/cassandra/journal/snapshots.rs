@@ -18,9 +18,9 @@ use crate::journal::validation::{check_parts, check_sealed, check_size, other_pa
 
 /// Number of parts that are reserved in the list at a time.
 const PARTS_PER_RESERVATION: u32 = 16;
-/// Maximum number of concurrent statements on parts.
+/// Maximum number of statements that operate on snapshot parts concurrently.
 const CONCURRENCY: usize = 8;
-/// Maximum number of attempts to update the list when there are concurrent updates.
+/// Maximum number of attempts to update the list when other writers keep changing it.
 const ATTEMPTS_MAX: usize = 10;
 
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -36,8 +36,9 @@ impl Statements {
         let where_log = "WHERE shelf = ? AND log = ?";
         let where_part = "WHERE log = ? AND at = ? AND part = ?";
         Ok(Self {
-            // One condition would be enough to detect a written slot. The others are there because Cassandra's
-            // response to a rejected write includes the columns that the conditions name.
+            // One condition would be enough to detect a written slot. The extra conditions make a rejected write
+            // return the whole existing entry, because Cassandra's response includes each column that a condition
+            // names.
             append: prepare(&format!(
                 "UPDATE KS.journal SET entry = ?, writer = ?, at = ?, format = ?, size = ?, total = ?, body = ? \
                  {where_segment} AND slot = ? IF entry = null AND writer = null AND at = null AND format = null \

@@ -10,7 +10,7 @@ use crate::journal::validation::{check_start, not_closed};
 /// Number of truncated segments after which the registry's lower bound is updated. At most this many segments have
 /// to be rechecked after a crash.
 const ADVANCE_EVERY: u64 = 64;
-/// Maximum number of segments that are marked concurrently.
+/// Maximum number of segments that are marked as truncated concurrently.
 const CONCURRENCY: usize = 16;
 
 impl CassandraJournalStore {

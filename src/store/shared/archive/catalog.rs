@@ -18,7 +18,7 @@ pub(super) struct Change {
     /// Incidents that have expired.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) dropped: Vec<IncidentNumber>,
-    /// Days that have received their first events, counted from the Unix epoch.
+    /// Days that have received their first events. Each day is numbered from the Unix epoch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) days: Vec<i32>,
     /// Days that no longer have any events.
@@ -32,7 +32,7 @@ pub(super) struct Change {
 /// The position of an event in expiry order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub(crate) struct EventPosition {
-    /// Milliseconds since 1970.
+    /// When the event was accepted, in milliseconds since the Unix epoch.
     pub(crate) accepted_at: i64,
     #[serde(rename = "door")]
     pub(crate) intake: Uuid,
@@ -79,18 +79,18 @@ pub(super) struct Catalog {
     /// The days that have events, each with the entry that added it.
     days: OrdMap<i32, Seq>,
     mark: Option<(EventPosition, Seq)>,
-    /// The next entry to read.
+    /// The position of the next entry to read.
     pub(super) next: Seq,
 }
 
 impl Catalog {
-    /// Creates an empty index whose first entry will be `next`.
+    /// Creates an empty index that starts reading its journal at position `next`.
     pub(super) fn from(next: Seq) -> Self {
         Self { next, ..Self::default() }
     }
 
-    /// Whether `facets` is newer than the archived version of its incident, which means that it has a higher
-    /// revision or that the incident is not archived yet.
+    /// Whether `facets` has a higher revision than the archived version of its incident. Also returns `true` if the
+    /// incident is not archived yet.
     pub(super) fn is_newer(&self, facets: &Facets) -> bool {
         self.documents.get(&facets.number).is_none_or(|version| version.revision < facets.revision)
     }
@@ -115,7 +115,7 @@ impl Catalog {
         self.mark.map_or(EventPosition::START, |(mark, _)| mark)
     }
 
-    /// Returns the oldest entry that the index still depends on.
+    /// Returns the position of the oldest entry that the index still depends on.
     pub(super) fn oldest(&self) -> Seq {
         let put = self.puts.get_min().map(|(seq, _)| *seq);
         let day = self.days.values().min().copied();

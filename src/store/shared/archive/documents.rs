@@ -16,7 +16,8 @@ use crate::journal::Error;
 /// Maximum size of a document that can be read. The limits on an incident's contents keep actual documents far
 /// below this size.
 const DOCUMENT_MAX: usize = 64 << 20;
-/// Maximum number of incidents per index entry. At about 300 bytes each, they stay far below the entry size limit.
+/// Maximum number of incidents per index entry. Each incident takes about 300 bytes, so an entry stays far below
+/// the size limit.
 const INCIDENTS_PER_ENTRY_MAX: usize = 1024;
 
 impl SharedArchive {

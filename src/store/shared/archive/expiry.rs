@@ -10,7 +10,7 @@ use crate::archive::query::Query;
 use crate::archive::{Filter, Sort, SortBy};
 use crate::journal::Error;
 
-/// Maximum number of incidents, and of events, that one call removes.
+/// Maximum number of items that one call removes. The limit applies to incidents and to events separately.
 const MAX: usize = 1024;
 
 #[derive(Default)]

@@ -1,5 +1,5 @@
-//! The archive in a separate SQLite file. It has one writer thread and two reader threads, and serves lists from an
-//! in-memory index.
+//! An archive that is stored in its own SQLite file. It has one writer thread and two reader threads, and serves
+//! list queries from an in-memory index.
 
 mod error;
 
@@ -64,8 +64,8 @@ struct Senders {
 }
 
 impl SqliteArchive {
-    /// Opens or creates the file and loads its index. This blocks the calling thread, for a few hundred
-    /// milliseconds if there are a million incidents.
+    /// Opens or creates the file and loads its index. This blocks the calling thread. Loading a million incidents
+    /// takes a few hundred milliseconds.
     pub fn open(path: &Path, clock: SharedClock) -> Result<Self, OpenError> {
         Self::open_with(path, clock, Arc::new(|_| ()))
     }

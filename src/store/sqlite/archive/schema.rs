@@ -74,8 +74,8 @@ pub(super) fn open_writer(path: &Path) -> Result<Connection, OpenError> {
 pub(super) fn open_reader(path: &Path) -> Result<Connection, rusqlite::Error> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let connection = Connection::open_with_flags(path, flags)?;
-    // The file is opened read-write because WAL readers share an index with the writer. This pragma prevents all
-    // other writes.
+    // The file is opened read-write because readers must be able to update the WAL index that they share with the
+    // writer. This pragma prevents all other writes.
     connection.pragma_update(None, "query_only", true)?;
     connection.pragma_update(None, "cache_size", -4 * 1024)?;
     connection.set_prepared_statement_cache_capacity(16);

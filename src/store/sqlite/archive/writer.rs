@@ -96,7 +96,7 @@ impl Writer {
         }
     }
 
-    /// Shrinks the file if much of it is unused. After a failure, the next expiry tries again.
+    /// Shrinks the file if much of it is unused. If this fails, it is retried after the next expiry.
     fn release_space(&mut self) {
         if !shrink::is_due(&self.connection).unwrap_or(false) {
             return;
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn batch_is_rejected_on_full_disk_until_space_is_available() {
+    fn full_disk_rejects_batch_until_space_is_available() {
         let folder = tempfile::tempdir().unwrap();
         let (mut writer, index) = writer(folder.path());
         let pages = |writer: &Writer, max: u32| {

@@ -11,7 +11,7 @@ use rusqlite::backup::{Backup, StepResult};
 
 use super::open;
 
-/// Pages copied in one step: 4 MiB.
+/// Number of pages that are copied in one step (4 MiB).
 const STEP_PAGES: i32 = (4 << 20) / super::PAGE_BYTES as i32;
 
 /// Pause after each step, so that a copy does not monopolize the disk.
@@ -33,8 +33,8 @@ pub enum BackupError {
 /// Copies a consistent snapshot of the store at `from` to the new file `to`. The copy is synced and checked before
 /// it gets its final name.
 ///
-/// This blocks the calling thread. A server may keep writing to the store in the meantime, but its WAL cannot be
-/// reset until the copy is done.
+/// This blocks the calling thread. A server may keep writing to the store in the meantime, but the store's WAL
+/// cannot be reset until the copy is done.
 pub fn copy_file(from: &Path, to: &Path) -> Result<(), BackupError> {
     let failed = |source| BackupError::Sqlite { path: to.to_owned(), source };
     let source = open::read_only(from).map_err(failed)?;

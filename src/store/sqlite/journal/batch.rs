@@ -30,7 +30,7 @@ pub(super) struct Batch<'a> {
     /// The state of the journals, including this transaction's changes.
     pub(super) journals: JournalStates,
     pub(super) dirty: bool,
-    /// Whether the last unused pages were released, so that the file can be truncated after the commit.
+    /// Whether this transaction released the last unused pages. If so, the file can be truncated after the commit.
     pub(super) has_shrunk: bool,
 }
 

@@ -13,7 +13,7 @@ pub struct Examined {
     pub bytes: u64,
     /// The problem that SQLite's quick check found, if any.
     pub damage: Option<String>,
-    /// Bytes available to this user on the file system.
+    /// Number of bytes on the file system that are available to the current user.
     pub disk_free: u64,
     /// Whether the file system is mounted read-only.
     pub read_only: bool,

@@ -60,16 +60,17 @@ const QUEUE_CAPACITY: usize = 256;
 
 const READERS: usize = 2;
 
-/// Size of the cache of recently appended entries. Stages read each entry right after it is committed.
+/// Size of the cache of recently appended entries, in bytes. The cache exists because stages read each entry right
+/// after it is committed.
 const TAIL_BYTES: usize = 2 << 20;
 
 #[derive(Clone)]
 pub struct Options {
     /// Maximum size of the file. Writes beyond it fail with [`Error::NoSpace`].
     pub bytes_max: Option<u64>,
-    /// Called with the reason when a commit failed and the state of the disk is unknown. After a failed sync,
-    /// reading the data back does not prove that it is durable, so the callback should terminate the process, as
-    /// the default callback does. If the callback returns, all writes fail with [`Error::Unavailable`] until the
+    /// Called with the reason when a failed commit leaves the disk in an unknown state. The callback should
+    /// terminate the process, as the default one does, because reading data back after a failed sync does not prove
+    /// that the data is durable. If the callback returns, all writes fail with [`Error::Unavailable`] until the
     /// store is reopened.
     pub on_fatal: OnFatal,
 }
@@ -99,14 +100,14 @@ struct Counters {
 #[derive(Debug)]
 pub struct SqliteStore {
     path: PathBuf,
-    /// `None` only while dropping.
+    /// The queues of the worker threads. This is `None` only while the store is being dropped.
     queues: Option<WorkerQueues>,
     journals: watch::Receiver<JournalStates>,
     counters: Arc<Counters>,
     packs: AtomicBool,
     tail: Mutex<Recent<(Seq, JournalName), Entry>>,
     threads: Vec<JoinHandle<()>>,
-    /// Released after the threads have exited.
+    /// The store's lock, which is released only after the threads have exited.
     _lock: Lockfile,
 }
 
@@ -171,8 +172,8 @@ impl SqliteStore {
         self.write(log, 0, move |batch, log| batch.begin_at(log, first)).await
     }
 
-    /// Enables compression for subsequently appended entries. Releases older than format 6 cannot read compressed
-    /// entries.
+    /// Enables compression for entries that are appended from now on. Releases that predate format 6 cannot read
+    /// compressed entries.
     pub fn start_packing(&self) {
         self.packs.store(true, Ordering::Relaxed);
     }
@@ -196,7 +197,8 @@ impl SqliteStore {
         Ok(None)
     }
 
-    /// Sends an operation to the writer and waits until its result is durable. `bytes` is its approximate size.
+    /// Sends an operation to the writer and waits until its result is durable. `bytes` is the operation's
+    /// approximate size.
     async fn write<T: Send + 'static>(
         &self,
         log: &JournalName,
@@ -287,8 +289,8 @@ impl JournalStore for SqliteStore {
             // Compress here rather than on the writer thread, which is shared by all journals.
             let packed = self.packs.load(Ordering::Relaxed).then(|| pack(&entry.body));
             let packed = packed.filter(|packed| packed.len() < entry.body.len());
-            // Do not cache a retried append of an old entry, because the entries after it may no longer be in the
-            // cache.
+            // Do not cache an old entry whose append is being retried. The entries after it may already have been
+            // evicted, so a read from the cache would stop short at this entry.
             let is_new = self.journal(log).is_none_or(|known| at >= known.extent.next);
             let kept = entry.clone();
             let bytes = entry.body.len();

@@ -75,7 +75,7 @@ pub(super) fn quick_check(conn: &Connection) -> Result<Option<String>, rusqlite:
 }
 
 fn connect(path: &Path, flags: OpenFlags) -> Result<Connection, rusqlite::Error> {
-    // Each connection stays with one thread, so SQLite need not lock it.
+    // Each connection is used by only one thread, so SQLite's per-connection mutex is unnecessary.
     let conn = Connection::open_with_flags(path, flags | OpenFlags::SQLITE_OPEN_NO_MUTEX)?;
     conn.busy_timeout(BUSY_TIMEOUT)?;
     conn.pragma_update(None, "wal_autocheckpoint", 0)?;

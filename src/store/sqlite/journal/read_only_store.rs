@@ -15,7 +15,7 @@ use crate::journal::{
     AppendResult, Entry, Error, Extent, JournalName, JournalStore, ReadResult, Seq, Snapshot,
 };
 
-/// A point-in-time view of a store, as of when the view was opened. It takes no lock, and every write fails with
+/// A view of a store as it was when the view was opened. The view takes no lock, and every write to it fails with
 /// [`Error::Invalid`]. The store's WAL keeps growing until the view is dropped.
 #[derive(Debug)]
 pub struct ReadOnlyStore {

@@ -45,7 +45,7 @@ mod tests {
     use crate::sqlite::journal::schema;
     use pd_base::time::Timestamp;
 
-    /// A query whose slots were truncated while it was queued must not return "nothing new".
+    /// If the requested slots are truncated while a query is queued, the result must not look like "nothing new".
     #[test]
     fn read_result_includes_current_truncation_point() {
         let mut conn = Connection::open_in_memory().unwrap();

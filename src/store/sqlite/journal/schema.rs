@@ -3,7 +3,8 @@
 use rusqlite::Connection;
 use rusqlite_migration::{M, Migrations};
 
-/// Marks the file as a `pd` store (`pdJ1`), so that another program's database is never written to.
+/// The SQLite application ID (`pdJ1`) that marks a file as a `pd` store. Checking it prevents `pd` from writing to
+/// another program's database.
 pub(super) const APPLICATION_ID: i32 = 0x7064_4a31;
 
 /// The initial schema.

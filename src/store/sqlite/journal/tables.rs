@@ -18,8 +18,9 @@ pub(super) const SLOTS_MAX: u64 = 1 << SLOT_BITS;
 /// SQL expression for the uncompressed size of an entry's body.
 ///
 /// For a compressed body, the size is stored in the `format` column, above the 16 bits of the format itself. A
-/// separate column would have to come after the body, so SQLite could not read it without reading the body. Using
-/// `format` also means that a release that cannot decompress the body sees an invalid format.
+/// separate column would have to come after the body, and SQLite would then have to read the body to reach it.
+/// Storing the size in `format` has a second benefit: older releases, which cannot decompress the body, see an
+/// invalid format.
 macro_rules! size {
     () => {
         "coalesce(nullif(format >> 16, 0), length(body))"
@@ -147,8 +148,8 @@ pub(super) fn id_at(conn: &Connection, log: i64, at: Seq) -> Result<Uuid, rusqli
         .query_row([row_key(log, at)], |row| bytes_16(row, 0).map(Uuid::from_bytes))
 }
 
-/// Returns consecutive entries starting at `from`: the first regardless of its size, and then as many as fit in
-/// `bytes_max`.
+/// Returns consecutive entries starting at `from`. The first entry is returned regardless of its size, followed by
+/// as many as fit in `bytes_max`.
 pub(super) fn run_from(
     conn: &Connection,
     log: i64,

@@ -95,7 +95,8 @@ impl Writer {
         (writes, checkpoints)
     }
 
-    /// Runs one transaction. Returns an error, containing the reason, only if the transaction's outcome is unknown.
+    /// Runs one transaction. Returns an error only if the transaction's outcome is unknown. The error contains the
+    /// reason.
     fn commit_batch(&mut self, writes: Vec<Write>) -> Result<(), String> {
         if writes.is_empty() {
             return Ok(());

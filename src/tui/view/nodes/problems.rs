@@ -62,7 +62,7 @@ pub(super) fn collect(status: &Status) -> Vec<Problem> {
     problems
 }
 
-/// Adds a problem unless it is already listed, since several processes can report the same one.
+/// Adds a problem unless it is already listed. Several processes can report the same problem.
 fn add(problems: &mut Vec<Problem>, is_error: bool, text: String) {
     let problem = Problem { text, is_error };
     if !problems.contains(&problem) {

@@ -12,7 +12,8 @@ use crate::model::oncall_data::TimeRange;
 use crate::text::width;
 use crate::theme::ThemeName;
 
-/// Returns the visible time range. Unless the chart is scrolled, a sixth of it lies in the past.
+/// Returns the visible time range. Unless the chart is scrolled, the range starts about a sixth of its length
+/// before the current time.
 pub(crate) fn view_window(model: &Model) -> TimeRange {
     let zoom = model.oncall_data.zoom;
     let shift = model.oncall_data.scroll - i64::try_from(zoom.length().as_secs() / 6).unwrap_or(0);

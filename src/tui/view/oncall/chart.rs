@@ -19,7 +19,7 @@ use crate::text::{age, cut, fit};
 const EMPTY: &str = "no schedules and nobody on call: define policies and schedules in a file and run `pd apply -f FILE` \
      (see docs/guides/config-as-code.md)";
 
-/// A row of the chart. `schedule` is the ID of the schedule that it shows, if any.
+/// A row of the chart. If the row shows a schedule, `schedule` holds that schedule's ID.
 pub(super) struct Row<'a> {
     pub(super) id: String,
     pub(super) schedule: Option<String>,
@@ -151,7 +151,7 @@ fn track<'a>(model: &Model, shifts: &'a [Shift], overrides: &'a [Shift]) -> Trac
     Track { shifts, overrides, gaps_since: None, known }
 }
 
-/// Returns the track for the final schedule, where any time with no one on call is a gap.
+/// Returns the track for the final schedule. Any period with no one on call is drawn as a gap.
 fn final_track<'a>(model: &Model, schedule: &'a Schedule) -> Track<'a> {
     // Gaps are counted from the start of the first layer, or from now if that layer starts in the future.
     let since = schedule.since.map_or(Timestamp::MIN, |since| since.min(model.now));

@@ -22,7 +22,7 @@ use crate::tests::{draw, event, row, script, wire};
 use crate::theme::{Theme, ThemeName};
 use crate::update::update;
 
-/// The current time in these tests, which is in the early hours of a Monday.
+/// The current time in these tests: early on a Monday morning.
 const NOW: &str = "2026-01-05T03:12:44Z";
 
 fn at(text: &str) -> Timestamp {

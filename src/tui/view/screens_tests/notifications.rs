@@ -65,7 +65,7 @@ fn new_delivery_status_replaces_existing_row() {
 }
 
 #[test]
-fn frozen_list_shows_count_of_new_rows_until_unfrozen() {
+fn frozen_list_counts_new_rows_instead_of_showing_them() {
     let mut model = model(Screen::Notifications);
     fill(&mut model);
     press(&mut model, "f");

@@ -117,7 +117,7 @@ fn chart_renders_overnight_shifts() {
 }
 
 #[test]
-fn past_time_before_schedule_start_is_not_a_gap() {
+fn time_before_schedule_start_is_a_gap_only_if_in_the_future() {
     let mut model = model(Screen::Oncall);
     let window = TimeRange { from: at("2026-01-01T00:00:00Z"), until: at("2026-01-20T00:00:00Z") };
     // The current time is 03:12.
@@ -190,7 +190,7 @@ fn gaps_and_overrides_are_visible_without_color() {
 }
 
 #[test]
-fn shifts_are_fetched_only_when_screen_is_open_and_data_is_stale() {
+fn shifts_are_fetched_only_when_visible_and_stale() {
     let mut model = model(Screen::Incidents);
     assert_eq!(requested_range(&oncalls(&mut model)), None, "nobody looks");
     let window = requested_range(&press(&mut model, "2")).unwrap();

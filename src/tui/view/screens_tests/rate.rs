@@ -34,7 +34,7 @@ fn single_event_stays_visible_next_to_a_spike() {
     apply_change(&mut model, event("traffic", &json!({"events": events})));
     let drawn = body(&mut model, 80, 24);
     assert_eq!(drawn.matches('▁').count(), 1, "{drawn}");
-    // The incident adds a second small bar.
+    // Opening an incident adds a second small bar, in the row of opened incidents.
     apply_change(&mut model, incident(1, "DB", "triggered", NOW));
     assert_eq!(body(&mut model, 80, 24).matches('▁').count(), 2);
 }

@@ -60,7 +60,7 @@ fn enter_filters_incident_list_by_selected_service() {
     fill(&mut model);
     press(&mut model, "<enter>");
     assert_eq!(model.screen, Screen::Incidents);
-    // The filter must not match the other service with an overlapping name.
+    // The filter must not also match "db, the large one 2", whose name starts with the selected service's name.
     assert_eq!(model.list.rows, [2, 1, 3]);
     assert_eq!(model.list.filter.text(), "-l service=db, the large one");
     press(&mut model, "<esc>");
@@ -74,7 +74,7 @@ fn cursor_stays_on_its_service_when_order_changes() {
     press(&mut model, "jj");
     let selected_id = |model: &Model| super::super::services::sorted(model)[model.services.at].id.clone();
     assert_eq!(selected_id(&model), "QUEUE");
-    // The service now has the most triggered incidents, so it moves to the top. The cursor follows it.
+    // Give QUEUE the most triggered incidents, so that it moves to the top. The cursor should follow it.
     for number in 10..20 {
         apply_change(&mut model, incident(number, "QUEUE", "triggered", "2026-01-05T03:12:00Z"));
     }
@@ -94,7 +94,7 @@ fn open_incident_count_is_updated_when_incident_changes() {
     assert_eq!(counts(&model), (2, 1, Some(at("2026-01-05T02:30:00Z"))));
     apply_change(&mut model, incident(1, "DB", "acknowledged", "2026-01-05T02:30:00Z"));
     assert_eq!(counts(&model), (1, 2, Some(at("2026-01-05T03:10:00Z"))));
-    // The incident moves to another service.
+    // Move incident 2 to another service.
     apply_change(&mut model, incident(2, "API", "triggered", "2026-01-05T03:10:00Z"));
     assert_eq!(counts(&model), (0, 2, None));
     for number in [1, 3] {

@@ -1,5 +1,5 @@
-//! Polling Twilio for replies and delivery reports. The server polls for both when it has no public URL, and it
-//! also polls for a delivery report if the callback was lost.
+//! Tests polling Twilio for replies and delivery reports. A server without a public URL polls for both. A server
+//! that uses callbacks still polls for a delivery report if its callback was lost.
 
 use std::time::Duration;
 
@@ -41,8 +41,8 @@ fn polled_reply_applies_once_and_only_to_earlier_pages() {
     // The call is placed immediately instead of after the rule's ten-minute delay.
     let call = server.wait_for(ANN, 4, LIMIT);
     assert!(call.is_call() && !call.get("Twiml").contains("<Gather"), "{call:?}");
-    // Use this SMS as a barrier: once pd replies, it has polled every earlier message again, so we can check that
-    // none was applied twice.
+    // This SMS acts as a barrier. By the time pd replies to it, pd has also fetched every earlier message again, so
+    // the test can check that no message was applied twice.
     server.receive(BOB, "what?");
     assert!(server.wait_for(BOB, 4, LIMIT).get("Body").contains("Reply 4 to acknowledge"));
     assert_eq!(statuses(&rig, [second, new]), ["triggered"; 2]);

@@ -36,7 +36,8 @@ impl Fixture {
     }
 }
 
-/// Checks that a rejection includes its reason, which ends up in the alert source's log.
+/// Checks that the response is a 503 that mentions the full disk. This message is what ends up in the alert
+/// source's log.
 fn assert_reason(response: &Response) {
     assert_eq!(response.status, 503, "{response}");
     let body = String::from_utf8_lossy(&response.body).to_lowercase();

@@ -1,4 +1,4 @@
-//! A disk that becomes read-only while the server runs, and a disk that fails to sync.
+//! Tests with a disk that becomes read-only while the server is running, and with a disk that fails to sync.
 
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt as _;

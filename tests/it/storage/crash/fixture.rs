@@ -56,8 +56,8 @@ impl Fixture {
         self.rig.rest("POST", &format!("/users/{user}/notification_rules"), Some(&rule));
     }
 
-    /// Repeatedly stops the server at a random moment with `stop` and restarts it with `start`, while it is under
-    /// load. On return, the server is running and the load has stopped.
+    /// Repeatedly restarts the server at random moments while it is under load, using `stop` and `start`. On
+    /// return, the server is running and the load has stopped.
     pub(super) fn restart_under_load(
         &mut self,
         rng: &mut Rng,

@@ -1,5 +1,5 @@
 //! Checks the delivery guarantees by comparing the accepted events with the server's incidents and with the
-//! messages that the mock receivers got.
+//! messages that reached the mock receivers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -104,8 +104,8 @@ impl Fixture {
         assert_eq!(self.unnotified(incidents), Vec::<String>::new());
     }
 
-    /// Returns the keys of triggered incidents that have neither a received message nor a timeline entry that
-    /// explains the missing message.
+    /// Returns the keys of triggered incidents for which no message was received, unless the incident's timeline
+    /// explains why.
     fn unnotified(&self, incidents: &[Value]) -> Vec<String> {
         let notified: BTreeSet<u64> = self
             .hook

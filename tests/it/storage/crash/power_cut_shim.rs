@@ -12,8 +12,7 @@ fn build_test_program() -> PathBuf {
     BUILT.get_or_init(|| compile("victim.c", "victim", &[])).clone()
 }
 
-/// Runs `script` in `folder` with the test program, and simulates a power cut once the program has finished the
-/// script.
+/// Has the test program run `script` in `folder`, then simulates a power cut.
 fn run(folder: &Path, script: &str, unsynced: Unsynced) {
     let tracker = SyncTracker::of(folder);
     let mut child = Command::new(build_test_program())
@@ -60,7 +59,7 @@ fn only_synced_data_survives_power_cut() {
         run(&folder, script, Unsynced::Lost);
         assert_eq!(content(&folder), expected, "{before:?}, then {script:?}");
     };
-    // File contents.
+    // Writes survive only if the file is synced.
     check("", "create f ; append f a 9", "");
     check("", "create f ; append f a 9 ; sync f", "f=a*9");
     check("", "create f ; append f a 9 ; datasync f ; append f b 3", "f=a*9");
@@ -75,13 +74,14 @@ fn only_synced_data_survives_power_cut() {
     // After a restart, the data that the first run synced is still on the disk.
     check("create f ; append f a 9 ; sync f", "open f ; write f 0 b 1", "f=a*9");
     check("create f ; append f a 9 ; sync f", "open f ; write f 0 b 1 ; sync f", "f=b*1+a*8");
-    // File sizes. A file that is truncated and extended again contains zeros, not its old content.
+    // Size changes survive only if the file is synced. A file that is truncated and then extended is padded with
+    // zeros, not with its old content.
     check("create f ; append f a 9 ; sync f", "open f ; size f 4", "f=a*9");
     check("create f ; append f a 9 ; sync f", "open f ; size f 4 ; sync f", "f=a*4");
     check("create f ; append f a 9 ; sync f", "open f ; size f 4 ; size f 6 ; sync f", "f=a*4+0*2");
     check("create f ; append f a 9 ; sync f", "create f", "f=a*9");
     check("create f ; append f a 9 ; sync f", "create f ; append f b 2 ; sync f", "f=b*2");
-    // Removing and renaming files.
+    // Removals and renames survive only if the directory is synced.
     check("create f ; append f a 9 ; sync f", "remove f", "f=a*9");
     check("create f ; append f a 9 ; sync f", "remove f ; syncdir .", "");
     check("create f ; append f a 9 ; sync f", "rename f g", "f=a*9");

@@ -41,7 +41,7 @@ impl Display {
         let original_mode = termios::tcgetattr(stdin()).unwrap();
         let mut mode = original_mode.clone();
         mode.make_raw();
-        // Reads time out after a tenth of a second without input, which sets the frame rate.
+        // Make reads time out after a tenth of a second without input. This timeout determines the frame rate.
         mode.special_codes[SpecialCodeIndex::VMIN] = 0;
         mode.special_codes[SpecialCodeIndex::VTIME] = 1;
         termios::tcsetattr(stdin(), OptionalActions::Flush, &mode).unwrap();

@@ -1,4 +1,4 @@
-//! `cargo demo`: runs the TUI against three local datacenters, with function keys that kill and restore each
+//! Implements `cargo demo`, which runs the TUI against three local datacenters. Function keys kill and restore each
 //! datacenter.
 
 mod counters;

@@ -1,4 +1,5 @@
-//! Store faults, which are chosen one operation at a time so that a run is reproducible.
+//! Faults that can be injected into the store. A fault plan chooses them one operation at a time, which makes runs
+//! reproducible.
 
 use std::time::Duration;
 
@@ -43,9 +44,9 @@ pub struct Op {
 
 /// The fault to inject into one operation.
 ///
-/// Not every fault applies to every operation. If a fault would give a read an unknown outcome, as a lost reply
-/// would, the read fails as "not done" instead. Any other fault that does not apply, such as [`Fault::Gap`] on an
-/// append, has no effect.
+/// Not every fault applies to every operation. A read never has an unknown outcome, so a fault such as a lost reply
+/// makes it fail as "not done" instead. Any other fault that does not apply has no effect. An example is
+/// [`Fault::Gap`] on an append.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Fault {
     None,
@@ -59,7 +60,7 @@ pub enum Fault {
     LostReply,
     /// The write takes effect, and is applied again after this delay, as if the network had duplicated it.
     Duplicated(Duration),
-    /// Another writer's entry takes the slot first, if it is free.
+    /// Another writer appends this entry to the slot first, unless the slot is already taken.
     Taken(Box<Entry>),
     /// The operation fails, with an error reporting that it had no effect.
     Unavailable,

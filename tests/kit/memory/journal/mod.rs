@@ -1,8 +1,8 @@
 //! An in-memory journal store that simulated processes share. It can be made to fail the way real stores do.
 //!
 //! Faults take effect when an operation starts. A delayed write is applied lazily, just before the first operation
-//! that starts after the write is due. Callers cannot tell this apart from applying the write on time. A run
-//! therefore depends only on the fault plan and the order of operations.
+//! that starts after the write is due. To callers, this looks the same as applying the write on time. Because no
+//! background task is involved, a run depends only on the fault plan and the order of operations.
 
 mod faults;
 mod state;
@@ -61,7 +61,7 @@ impl MemoryStore {
         Self::with_faults(NoFaults, Arc::new(SystemClock::new()))
     }
 
-    /// Creates a store with a fault plan, whose delays are measured by `clock`.
+    /// Creates a store that injects the faults from `plan`. Delays are measured with `clock`.
     pub fn with_faults(plan: impl FaultPlan, clock: SharedClock) -> Self {
         let shared = Shared {
             state: State::default(),

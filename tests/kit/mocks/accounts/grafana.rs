@@ -59,8 +59,8 @@ pub fn serve(size: Size) -> Source {
     Source::start("secret", "ratelimit-reset", responses)
 }
 
-/// Adds two alert groups that matched the first integration's route. In the group with several alerts, only the
-/// first alert has a payload that matches the route.
+/// Adds two alert groups that were routed by the first integration's route. The second group has three alerts, and
+/// only the first alert's payload matches the route.
 fn alert_groups(lists: &mut Lists, responses: &mut Responses, hours: &Hours) {
     let alert = |title: &str| json!({"payload": {"alert_uid": "past", "title": title}});
     for (id, count, last) in [("G1", 1, "billing is down"), ("G2", 3, "fine again")] {

@@ -100,8 +100,8 @@ pub fn email(user: usize) -> String {
     format!("user{user}@example.org")
 }
 
-/// Consecutive hours starting on Monday of last week. Each is paired with the number of hours since that Monday's
-/// midnight, according to the local wall clock.
+/// The start times of consecutive hours, beginning on Monday of last week. Each is paired with the number of local
+/// wall-clock hours since the start of that Monday.
 pub struct Hours(Vec<(Timestamp, usize)>);
 
 impl Hours {

@@ -121,8 +121,8 @@ fn team(data: &mut Responses, n: usize) -> Value {
     json!({"id": format!("t{n}")})
 }
 
-/// Builds a schedule with a weekly rotation and an override. Some schedules have a second rotation, which covers
-/// nights, covers weekends, or has unstaffed shifts.
+/// Builds a schedule with a weekly rotation and an override. Some schedules also get a night rotation, a weekend
+/// rotation, or a rotation with unstaffed shifts.
 fn schedule(data: &mut Responses, hours: &Hours, size: Size, n: usize) -> Value {
     let participant =
         |place: usize| json!({"type": "user", "id": format!("u{}", (n * 2 + place) % size.users)});

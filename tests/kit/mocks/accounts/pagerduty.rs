@@ -1,5 +1,5 @@
-//! A mock PagerDuty account whose API key is `secret`. It proxies requests to a `pd` server, because `pd`
-//! implements PagerDuty's API.
+//! A mock PagerDuty account whose API key is `secret`. Since `pd` implements PagerDuty's API, the mock simply
+//! proxies requests to a `pd` server.
 
 use super::Source;
 use crate::rig::Rig;

@@ -41,7 +41,8 @@ pub(super) fn delete(draft: &mut Draft, by: Agent, target: Deletion) -> Result<(
     result.map(|_| ())
 }
 
-/// Rejects the deletion of a team that owns policies or schedules, which would silently lose their owner.
+/// Rejects the deletion of a team that owns policies or schedules. Deleting the team would silently leave them
+/// without an owner.
 fn check_owns_nothing(draft: &Draft, id: TeamId) -> Result<(), Rejection> {
     let team = check::find::<Team>(draft, id)?;
     let policies = team.policies.iter().filter_map(|policy_id| draft.state.policies.get(policy_id));
@@ -57,8 +58,8 @@ fn check_owns_nothing(draft: &Draft, id: TeamId) -> Result<(), Rejection> {
     errors.into_in_use()
 }
 
-/// Rejects the deletion of a schedule that an escalation policy uses. [`schedule::delete`] has the same check, but
-/// its error message must not name the policies, whereas this message does.
+/// Rejects the deletion of a schedule that an escalation policy uses, with an error that names the policies.
+/// [`schedule::delete`] has the same check, but its error must not name them.
 fn check_no_policy(draft: &Draft, id: ScheduleId) -> Result<(), Rejection> {
     let mut errors = Errors::default();
     for policy in draft.state.policies.referrers(id) {

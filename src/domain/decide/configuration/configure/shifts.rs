@@ -36,8 +36,8 @@ pub(super) fn apply(
         matches!(shift.on_call.by, OnCallSource::Override(_))
             && clip(shift.span, range).is_some_and(|span| !desired.has(span, shift.on_call.user))
     };
-    // An outdated override is harmless while other overrides hide it, but removing those could expose it. So once
-    // any outdated override is visible, remove all of them from the range.
+    // An outdated override is harmless while other overrides hide it, but removing those overrides could expose it.
+    // Therefore, if any outdated override is visible, remove every outdated override in the range.
     if current.iter().any(is_stale) {
         for entry in &schedule.overrides {
             if clip(entry.span(), range).is_some_and(|span| !desired.has(span, entry.user)) {
@@ -49,8 +49,8 @@ pub(super) fn apply(
     let schedule = check::find::<Schedule>(draft, id)?;
     let current = draft.state.resolve_schedule(&schedule).shifts(range);
     let on_call = Assignments::new(current.iter().map(|shift| (shift.span, shift.on_call.user)));
-    // Do not create an override that merely repeats the rotation. An override applies even during time off, so it
-    // would displace the person who is covering for the user.
+    // Do not create an override that merely repeats the rotation. Overrides apply even during time off, so such an
+    // override would displace whoever is covering for an absent user.
     let scheduled = Assignments::new(
         current.iter().map(|shift| (shift.span, shift.on_call.instead_of.unwrap_or(shift.on_call.user))),
     );

@@ -1,4 +1,5 @@
-//! Applies a desired team. Schedules and policies refer to their teams, not the other way around.
+//! Applies a desired team. Ownership is not set here, because schedules and policies name their teams in the
+//! configuration.
 
 use super::user_id;
 use crate::command::Rejection;

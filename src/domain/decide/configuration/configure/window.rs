@@ -23,7 +23,8 @@ pub(super) fn apply(draft: &mut Draft, by: Agent, desired: &DesiredWindow) -> Re
     let Some(existing) = existing else {
         return maintenance::create(draft, by, &change).map(|_| ());
     };
-    // Unchanged times are omitted, because a recurring window advances automatically.
+    // Leave unchanged times out of the update. A weekly window's start is always left out, because it advances
+    // automatically.
     let change = WindowChange {
         start: change
             .start

@@ -36,7 +36,7 @@ fn installation() -> (World, UserId, TokenId) {
     (world, eve, first)
 }
 
-/// Desired configuration that makes `eve` a manager.
+/// Returns a desired configuration that makes `eve` a manager.
 fn desired_manager(world: &World, eve: UserId) -> Desired {
     let user = &world.state.users[&eve];
     Desired::User(Box::new(DesiredUser {
@@ -119,7 +119,7 @@ fn last_administrator_cannot_be_removed() {
 }
 
 #[test]
-fn changes_are_allowed_when_no_administrator_is_left() {
+fn changes_are_allowed_once_last_administrator_token_has_expired() {
     let (mut world, eve, first) = installation();
     world.submit(None, role(eve, Role::Admin));
     let expiring = token(&mut world, Some(eve), Some(40), None);

@@ -1,5 +1,5 @@
-//! Tests against privilege escalation: the holder of a restricted token can never obtain a credential with more
-//! permissions or a longer lifetime than that token.
+//! Tests that privilege escalation is impossible. The holder of a restricted token can never obtain a credential
+//! with more permissions or a longer lifetime than that token.
 
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ enum Action {
     CreateToken(Option<Role>),
     CreateFeed,
     CreateCode(CodeKind),
-    /// Also adds a notification rule for high-urgency pages.
+    /// Adds a contact method, along with a notification rule that uses it for high-urgency pages.
     AddContactMethod(Channel),
     TakeOverContactMethod,
     VerifyContactMethods,
@@ -48,7 +48,7 @@ enum Action {
 #[derive(Clone, Copy, Debug)]
 struct Step {
     action: Action,
-    /// Picks one of the tokens obtained so far.
+    /// Selects which of the tokens obtained so far performs this step.
     token: usize,
     targets_other_user: bool,
 }
@@ -78,8 +78,8 @@ fn step() -> impl Strategy<Value = Step> {
         .prop_map(|(action, token, targets_other_user)| Step { action, token, targets_other_user })
 }
 
-/// All credentials that were obtained, directly or indirectly, through one token of the admin `ann`. The original
-/// token comes first in `tokens`.
+/// All credentials that were obtained, directly or indirectly, through a single token that belongs to the admin
+/// `ann`. That token comes first in `tokens`.
 struct Holder {
     world: World,
     tokens: Vec<TokenId>,

@@ -23,7 +23,7 @@ fn offboard(world: &World, name: &str, successor: Option<&str>) -> Operation {
 }
 
 #[test]
-fn offboarding_preserves_current_shift_of_other_users() {
+fn offboarding_does_not_disturb_another_users_current_shift() {
     for (offboarded, successor, expected) in [
         ("ann", None, "bob cid bob cid"),
         ("cid", None, "bob ann bob ann"),
@@ -86,7 +86,7 @@ fn offboarding_hands_over_incident_assigned_through_team() {
 }
 
 #[test]
-fn offboarding_requires_successor_when_user_is_only_target_on_level() {
+fn offboarding_sole_target_of_level_requires_successor() {
     let mut world = world_with_rotation("policy ann 30m / ann,cid 30m; override ops ann 12h 14h");
     world.rejects(
         Some("eve"),

@@ -21,7 +21,7 @@ fn redeem(world: &mut World, nonce: u64, proof: Proof) -> Operation {
 }
 
 #[test]
-fn code_is_single_use_and_requires_matching_proof() {
+fn code_can_be_redeemed_only_once_with_matching_proof() {
     let minutes = Duration::from_mins;
     for (kind, right, wrong, lifetime) in [
         (CodeKind::Shown, Proof::Typed, Proof::Terminal, minutes(10)),
@@ -46,7 +46,7 @@ fn code_is_single_use_and_requires_matching_proof() {
 }
 
 #[test]
-fn code_guessing_is_rate_limited_and_user_is_warned_once() {
+fn repeated_code_guessing_is_throttled_with_a_single_warning() {
     let mut world = World::new();
     for minute in 0..24 * 60 {
         issue(&mut world, minute, CodeKind::Sent(CodeChannel::Email));

@@ -51,7 +51,7 @@ fn notes(world: &mut World, summary: &str) -> String {
 }
 
 #[test]
-fn first_matching_rule_wins_and_catch_all_applies_otherwise() {
+fn first_matching_rule_wins_with_catch_all_as_fallback() {
     let mut world = World::new();
     let mut disabled = rule(&[], note("disabled"));
     disabled.rule.disabled = true;

@@ -56,7 +56,8 @@ fn replayed_resolve_closes_alert_only_if_clearly_later_than_trigger() {
         (&[(LIVE, "trigger", 10), (REPLAY_A, "resolve", 13)], false),
         (&[(LIVE, "trigger", 10), (REPLAY_A, "resolve", 12)], true),
         (&[(LIVE, "trigger", 30), (REPLAY_A, "trigger", 10), (REPLAY_A, "resolve", 20)], true),
-        // The other server's clock may be two seconds behind.
+        // The clock of the other trigger's server may be up to two seconds behind, so that trigger could be later
+        // than it appears.
         (&[(REPLAY_B, "trigger", 10), (REPLAY_A, "trigger", 11), (REPLAY_A, "resolve", 12)], true),
         (&[(REPLAY_A, "trigger", 11), (REPLAY_B, "trigger", 10), (REPLAY_A, "resolve", 12)], true),
         (&[(REPLAY_B, "trigger", 10), (REPLAY_A, "trigger", 11), (REPLAY_A, "resolve", 13)], false),
@@ -88,7 +89,7 @@ fn acknowledged_alert_pages_again_after_refiring_on_another_server() {
 }
 
 #[test]
-fn first_page_is_delayed_only_for_long_buffered_alerts() {
+fn first_page_is_delayed_only_if_alert_spent_long_in_buffer() {
     for (intake, age, delay) in [(REPLAY_A, 60, 10), (REPLAY_A, 5, 0), (LIVE, 60, 0)] {
         let mut world = after_an_outage();
         let trigger = world.event(EventAction::Trigger, "disk", intake, Duration::from_secs(age));
@@ -138,7 +139,7 @@ fn replayed_trigger_does_not_reopen_manually_resolved_incident() {
 }
 
 #[test]
-fn page_sent_during_outage_is_logged_once_and_counts_as_first_page() {
+fn outage_page_is_recorded_once_as_the_incidents_first_page() {
     let mut world = after_an_outage();
     decide_events(
         &mut world,

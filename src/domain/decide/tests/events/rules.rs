@@ -63,10 +63,9 @@ fn paused_alert_pages_only_if_still_firing() {
          3m: #1 repeated 1
          5m: #1 released (StillFiring), #1 level 1 ann, page ann",
     );
-    // The pause counts from when the event was accepted, so an event that was delayed by a backlog is not delayed
-    // again.
+    // The pause is measured from when the event was accepted, so time spent in a backlog counts toward it.
     check("auto-pause 5m; 9m trigger a late=6m", "9m: #1 opened, #1 level 1 ann, page ann");
-    // An acknowledged incident is not released.
+    // An incident that is acknowledged while paused does not page when the pause ends.
     check(
         "auto-pause 5m; 0m trigger a; 1m ann ack 1; 1h",
         "0m: #1 opened, #1 paused until 5m
@@ -75,7 +74,7 @@ fn paused_alert_pages_only_if_still_firing() {
 }
 
 #[test]
-fn rules_apply_in_order_and_see_earlier_changes() {
+fn later_rules_see_changes_made_by_earlier_rules() {
     check(
         "severity-based; rule a if severity == 'info' then severity error; \
          rule b if severity == 'error' then set summary=worse: {{ summary }}, note look at {{ source }}; \
@@ -155,7 +154,7 @@ fn events_are_deduplicated_by_rewritten_dedup_key() {
 }
 
 #[test]
-fn rule_that_fails_to_evaluate_is_skipped_and_failure_is_counted() {
+fn rule_that_fails_to_evaluate_is_skipped_and_counted() {
     check(
         "rule odd if summary + 1 == 2 then suppress; rule empty then set source={{ custom_details.none }}; 0m trigger a",
         "0m: #1 opened, #1 level 1 ann, empty failed 1, odd failed 1, page ann",
@@ -229,7 +228,7 @@ fn alerts_are_grouped_by_fields() {
          1m: b joined #1
          2m: #2 opened, #2 level 1 ann, page ann",
     );
-    // Rules apply before grouping: rewritten fields count, and suppressed alerts are not grouped.
+    // Rules apply before grouping, so grouping uses the rewritten fields and skips suppressed alerts.
     check(
         "group all source 10m; rule one if source is startingwith('db') then set source=db; \
          rule mild if severity == 'info' then suppress; \

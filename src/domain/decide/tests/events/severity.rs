@@ -64,7 +64,8 @@ fn incident_pages_again_when_more_severe_alert_joins_its_group() {
          2m trigger c severity=critical; 3m trigger a severity=critical",
         &format!("{LOW}\n1m: b joined #1, {RAISED}\n2m: c joined #1\n3m: #1 repeated 1"),
     );
-    // The alert would be held if it were not grouped, so it opens a separate incident, which later alerts join.
+    // During the maintenance window, the critical alert `c` opens a separate, held incident instead of raising the
+    // urgency of #1. Later alerts join that incident.
     check(
         "severity-based; group time; window 10m 30m; 0m trigger a severity=warning; 9m ann urgency 1 low; \
          11m trigger b severity=info; 12m trigger c severity=critical; 13m trigger d severity=critical; 30m",
@@ -96,7 +97,7 @@ fn acknowledger_gets_one_reminder_when_urgency_is_raised() {
         &format!("{start} 2m trigger db severity=critical; 3m trigger db severity=critical; 5h"),
         &format!("{acknowledged}2m: #1 repeated 1, #1 is high, remind bob\n3m: #1 repeated 1"),
     );
-    // The reminder interval restarts.
+    // The immediate reminder also restarts the regular reminder interval.
     check(
         &format!("reminders 20m; {start} 11m trigger db severity=critical; 32m"),
         &format!("{acknowledged}11m: #1 repeated 1, #1 is high, remind bob\n31m: remind bob"),
@@ -202,14 +203,14 @@ fn trigger_that_reopens_incident_can_raise_its_urgency() {
 }
 
 #[test]
-fn alert_keeps_highest_severity_without_overwriting_user_title() {
+fn raising_alert_severity_does_not_overwrite_title_set_by_user() {
     let (mut world, _) = run("severity-based; rule title if severity == 'warning' then set summary=S; \
          0m trigger db severity=warning; 1m trigger db severity=critical; 2m trigger db severity=info");
     let incident =
         |world: &crate::decide::tests::world::World| world.state.incidents[&IncidentNumber::new(1)].clone();
     let alert = &incident(&world).alerts[0];
-    // The rule's title applied only to warnings, so it is replaced. A title that a rule sets for all events is
-    // kept.
+    // The rule sets the title only for warnings, so the critical event replaces that title. In the next scenario,
+    // the rule applies to all events and its title is kept.
     assert_eq!((alert.severity(), alert.summary(), alert.events), (Severity::Critical, "db is broken", 3));
     assert_eq!(alert.digest.severity, Severity::Warning);
     world =

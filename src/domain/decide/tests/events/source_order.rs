@@ -1,5 +1,5 @@
-//! Tests of the event order that alert sources supply, of titles that track an alert's state, and of how events
-//! with no effect are recorded.
+//! Tests of event ordering supplied by alert sources, titles that follow an alert's state, and the recording of
+//! events that have no effect.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,7 +42,7 @@ fn event(world: &mut World, step: &str, intake: u128, late: Duration) -> Input {
     with_options(world.event(action, "k", intake, late), EventOptions { order, ..EventOptions::default() })
 }
 
-/// Returns whether each incident is open.
+/// Returns, for each incident, whether it is open.
 fn open(world: &World) -> Vec<bool> {
     world.state.incidents.values().map(|incident| incident.is_open()).collect()
 }
@@ -59,7 +59,8 @@ fn source_order_discards_only_clearly_stale_events() {
         // Two instances of the alert source saw the alert start at different times.
         ("+p2 -p1..3", &[false]),
         ("+p1 -p1..3 +p2", &[false, true]),
-        // The source had only lost track of the alert, which was still firing.
+        // The source resolved the alert only because it lost track of it. The alert was still firing, so the same
+        // period triggers again.
         ("+p1 -p1..2 +p1", &[false, true]),
         ("+p1 -p1 1m +p1", &[false, true]),
         ("-p1..2 +p1", &[true]),

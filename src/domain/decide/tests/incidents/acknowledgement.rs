@@ -32,7 +32,7 @@ fn snoozed_incident_pages_again_when_snooze_expires() {
          4m: #1 acknowledged
          101m: #1 alert over, #1 resolved (AlertsResolved)",
     );
-    // A manually assigned incident pages its assignee again.
+    // If the incident was assigned manually, its assignee is paged when the snooze expires.
     check(
         "0m trigger db; 1m ann assign 1 cid; 2m cid snooze 1 10m; 1h",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -68,7 +68,7 @@ fn snooze_persists_while_alert_flaps() {
 }
 
 #[test]
-fn resumed_snooze_keeps_assignee_and_adds_no_acknowledgment() {
+fn resumed_snooze_keeps_original_assignee_and_acknowledgment() {
     for (steps, assignee) in [("35m", "bob"), ("35m ann assign 1 cid", "cid")] {
         let scenario = format!(
             "reopen 1h; 0m trigger db; {steps}; 40m ann snooze 1 1h; 45m resolve db; 50m trigger db; 55m resolve db; 60m trigger db"
@@ -90,7 +90,7 @@ fn resumed_snooze_keeps_assignee_and_adds_no_acknowledgment() {
             incident.timeline.last().unwrap().what,
             LogEntryKind::Snoozed { until, resumed_for: Some(ann) }
         );
-        // Analytics count the same timeline entries as webhooks.
+        // Resuming the snooze adds no acknowledgment to the incident events that analytics and webhooks share.
         let events = IncidentEvent::since(None, incident);
         assert_eq!(events.iter().filter(|event| event.what == EventType::Acknowledged).count(), 1);
 
@@ -153,7 +153,7 @@ fn acknowledgers_are_reminded_until_incident_is_resolved() {
 }
 
 #[test]
-fn acknowledgment_timeout_retriggers_incident_and_stops_reminders() {
+fn acknowledgment_timeout_retriggers_incident_even_with_reminders_enabled() {
     check(
         "ack-timeout 30m; reminders 20m; 0m trigger db; 5m ann ack 1; 70m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -191,7 +191,7 @@ fn at_the_end_of_a_shift(scenario: &str, acknowledger: &str, next_on_call: &str)
 }
 
 #[test]
-fn shift_end_hands_over_incident_only_if_enabled_and_assignee_goes_off_call() {
+fn shift_end_hands_over_incident_only_when_assignee_goes_off_call() {
     let handed_over = |scenario: &str, acknowledger: &str, next_on_call: &str| {
         at_the_end_of_a_shift(scenario, acknowledger, next_on_call).0
     };
@@ -218,7 +218,7 @@ fn acknowledged_incident_is_handed_to_next_on_call_user() {
 }
 
 #[test]
-fn merge_moves_alerts_and_resolves_source_incidents() {
+fn merge_moves_alerts_from_source_to_target_incident() {
     check(
         "0m trigger a; 1m trigger b; 2m ann merge 1 2; 3m trigger b; 4m resolve b; 5m resolve a; 6m trigger b",
         "0m: #1 opened, #1 level 1 ann, page ann

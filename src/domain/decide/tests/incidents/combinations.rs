@@ -42,7 +42,7 @@ fn merging_with_held_incident_never_silences_active_incident() {
          4m: alerts of #2 go to #1, #2 resolved (Merged { into: #1 })
          5m: #1 released (StillFiring), #1 level 1 ann, page ann",
     );
-    // A maintenance window does not silence an unacknowledged incident that is merged in.
+    // An unacknowledged incident is not silenced by being merged into one that a maintenance window holds.
     check(
         "service db cid; window 10m 30m; global db if source == 'db' then route db; \
          11m trigger a; 12m trigger b source=db; 13m ann merge 1 2; 31m",
@@ -51,8 +51,8 @@ fn merging_with_held_incident_never_silences_active_incident() {
          13m: alerts of #2 go to #1, #2 resolved (Merged { into: #1 }), #1 released (Joined), \
          #1 level 1 ann, page ann",
     );
-    // A window for a whole service does cover an acknowledged incident that is merged in. A window with a condition
-    // covers only matching alerts.
+    // A window for the whole service keeps holding the target when an acknowledged incident is merged into it. A
+    // window with a condition does not, if the merged alert does not match the condition.
     check(
         "service db cid; window 10m 30m; global db if source == 'db' then route db; \
          11m trigger a; 12m trigger b source=db; 13m cid ack 2; 14m ann merge 1 2; 31m",
@@ -80,7 +80,7 @@ fn undo_puts_previously_held_incident_back_on_hold() {
          2m: #1 as before
          5m: #1 released (StillFiring), #1 level 1 ann, page ann",
     );
-    // The pause expired in the meantime, so the incident pages.
+    // The pause expired before the undo, so the incident pages immediately.
     check(
         "auto-pause 5m; 0m trigger a; 4m ann snooze 1 1h; 8m ann undo",
         "0m: #1 opened, #1 paused until 5m
@@ -94,7 +94,7 @@ fn undo_puts_previously_held_incident_back_on_hold() {
          13m: #1 as before
          30m: #1 released (MaintenanceEnded), #1 level 1 ann, page ann",
     );
-    // The window was ended in the meantime, or replaced by another.
+    // The maintenance window was ended or replaced by another one before the undo.
     check(
         "window 10m 30m; 11m trigger a; 12m ann ack 1; 13m set end-window; 14m ann undo",
         "11m: #1 opened, #1 in maintenance until 30m
@@ -112,7 +112,7 @@ fn undo_puts_previously_held_incident_back_on_hold() {
 
 #[test]
 fn undoing_merge_puts_previously_held_incidents_back_on_hold() {
-    // The source is paused again.
+    // After the undo, the merge's source incident is paused again.
     check(
         "rule flap if component == 'link' then pause 5m; 0m trigger a; 0m page 1 reached; \
          1m trigger b component=link; 2m ann merge 1 2; 3m ann undo; 7m",
@@ -122,7 +122,7 @@ fn undoing_merge_puts_previously_held_incidents_back_on_hold() {
          3m: alerts go back from #1 to #2, #2 as before
          6m: #2 released (StillFiring), #2 level 1 ann, page ann",
     );
-    // The target is suppressed again, and the source continues to escalate.
+    // After the undo, the target incident is suppressed again, and the source incident continues to escalate.
     check(
         "rule noise if severity == 'info' then suppress; 0m trigger a severity=info; 1m trigger b; \
          1m page 1 reached; 2m ann merge 1 2; 3m ann undo; 32m",
@@ -133,7 +133,7 @@ fn undoing_merge_puts_previously_held_incidents_back_on_hold() {
          3m: alerts go back from #1 to #2, #2 as before, #1 as before
          31m: #2 level 2 bob, page bob",
     );
-    // Another user acknowledged the target in the meantime, so it stays acknowledged.
+    // Another user acknowledged the target incident before the undo, so it stays acknowledged.
     check(
         "rule noise if severity == 'info' then suppress; 0m trigger a severity=info; 1m trigger b; \
          1m page 1 reached; 2m ann merge 1 2; 3m bob ack 1; 4m ann undo",
@@ -147,7 +147,7 @@ fn undoing_merge_puts_previously_held_incidents_back_on_hold() {
 }
 
 #[test]
-fn merge_moves_alert_group_to_target_and_undo_moves_it_back() {
+fn alert_group_follows_its_alerts_through_merge_and_undo() {
     let start = "group all source 1h; 0m trigger a source=s; 1m trigger b source=t; 2m trigger c source=t; ";
     let merged = "0m: #1 opened, #1 level 1 ann, page ann
                 1m: #2 opened, #2 level 1 ann, page ann
@@ -171,7 +171,7 @@ fn merge_moves_alert_group_to_target_and_undo_moves_it_back() {
     let group =
         |number| world.state.incidents[&IncidentNumber::new(number)].group.as_ref().unwrap().keys.len();
     assert_eq!((group(1), group(2), world.state.groups.len()), (1, 1, 2));
-    // Each service has its own groups.
+    // Each service has its own groups, so a group does not move to a target incident on another service.
     check(
         "service db cid; group time; global db if source == 'db' then route db; \
          0m trigger a source=db; 1m trigger b; 2m ann merge 1 2; 3m trigger c",
@@ -202,13 +202,13 @@ fn undoing_merge_is_rejected_if_dedup_key_is_taken() {
 
 #[test]
 fn joining_a_group_never_extends_a_hold() {
-    // The joining alert is not paused by any rule.
+    // No rule pauses the joining alert, so the incident is released.
     check(
         "group time; rule flap if component == 'link' then pause 5m; 0m trigger a component=link; 1m trigger b; 6m",
         "0m: #1 opened, #1 flap: paused 300s, #1 paused until 5m
          1m: b joined #1, #1 released (Joined), #1 level 1 ann, page ann",
     );
-    // The joining alert has a shorter or a longer pause.
+    // A joining alert with a shorter pause shortens the hold, but one with a longer pause does not extend it.
     check(
         "group time; rule one if component == 'x' then pause 9m; rule two if component == 'y' then pause 3m; \
          0m trigger a component=x; 1m trigger b component=y; 2m trigger c component=x; 5m",
@@ -217,7 +217,7 @@ fn joining_a_group_never_extends_a_hold() {
          2m: c joined #1, #1 one: paused 540s
          4m: #1 released (StillFiring), #1 level 1 ann, page ann",
     );
-    // The joining alert is not covered by the window.
+    // The maintenance window does not cover alert `c`, so the incident is released when that alert joins.
     check(
         "group time; window 10m 30m if source == 'x'; 11m trigger a source=x; 12m trigger b source=x; \
          13m trigger c source=y",
@@ -412,8 +412,8 @@ fn acknowledged_incident_is_handed_over_on_schedule_change() {
     ] {
         check(&format!("{start} 5m set {change}"), &format!("{acknowledged}5m: {expected}"));
     }
-    // A change to another schedule has no effect. While the service has handovers disabled, even a change to its
-    // own schedule has no effect.
+    // A change to an unrelated schedule causes no handover. Neither does a change to the service's own schedule
+    // while the service has handovers disabled.
     check(&format!("schedule web ann 1h; {start} 5m set override web cid 5m 20m; 6m"), acknowledged);
     check(
         "schedule ops ann,bob 1h; policy @ops 30m; 0m trigger a; 1m ann ack 1; 5m set override ops cid 5m 20m; \

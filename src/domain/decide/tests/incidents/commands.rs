@@ -60,7 +60,7 @@ pub(crate) fn new_incident(world: &World) -> NewIncident {
 }
 
 #[test]
-fn bootstrap_runs_once_and_creates_working_defaults() {
+fn bootstrap_creates_working_defaults_exactly_once() {
     let mut world = World::new();
     assert_rejected(&mut world, Operation::Bootstrap(Box::new(bootstrap())), "is already set up");
     let eve = world.user("eve");
@@ -220,14 +220,15 @@ fn changing_policy_restarts_escalation_at_first_level() {
 }
 
 #[test]
-fn note_and_alert_commands_are_validated_and_applied() {
+fn note_and_alert_commands_take_effect_only_when_valid() {
     let mut world = World::new();
     let trigger = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     world.decide(&[trigger]);
     let number = IncidentNumber::new(1);
     let note = |content: &str| Operation::AddNote { incident: number, content: content.into() };
     assert_rejected(&mut world, note(""), "content cannot be empty");
-    // Timeline entries 0 and 1 record the opening and the first level.
+    // The note is timeline entry 2, because entries 0 and 1 record that the incident opened and entered its first
+    // level.
     assert_eq!(world.submit(Some("ann"), note("hm")), CommandResult::Done(CommandOutput::Note(number, 2)));
     let entry = world.state.incidents[&number].log_entry(2).unwrap();
     assert_eq!(entry.agent, Agent::User(world.user("ann")));
@@ -286,7 +287,7 @@ fn event_with_unknown_routing_key_is_quarantined() {
 }
 
 #[test]
-fn restore_starts_new_epoch_and_resets_page_ids() {
+fn page_ids_start_over_in_new_epoch_after_restore() {
     let mut world = World::new();
     for (dedup_key, page) in [("a", (0, 1)), ("b", (1, 1))] {
         let trigger = world.event(EventAction::Trigger, dedup_key, 1, Duration::ZERO);
@@ -301,7 +302,7 @@ fn restore_starts_new_epoch_and_resets_page_ids() {
 }
 
 #[test]
-fn storage_format_is_enabled_once_and_never_downgraded() {
+fn storage_format_can_only_move_forward() {
     let mut world = World::new();
     let records = |state: &State| serde_json::to_string(&snapshot::records(state).next()).unwrap();
     assert_eq!(world.state.format, format::NEWEST, "a new installation should use the newest format");

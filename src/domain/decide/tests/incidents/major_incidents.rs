@@ -79,7 +79,7 @@ fn page_cid(world: &mut World) {
 }
 
 #[test]
-fn unanswered_manual_page_repeats_then_escalates() {
+fn unanswered_manual_page_repeats_before_escalating() {
     let mut world = World::new();
     page_cid(&mut world);
     assert_eq!(take_messages(&mut world), ["cid Reassigned"]);
@@ -140,7 +140,7 @@ fn new_lead_is_paged_unless_already_working_on_incident() {
 }
 
 #[test]
-fn declining_lead_role_clears_lead_and_notifies_requester() {
+fn requester_is_notified_when_user_declines_lead_role() {
     let mut world = World::new();
     open(&mut world, None);
     let lead = Some(Some(world.user("cid")));
@@ -204,7 +204,8 @@ fn reopening_notifies_lead_responders_and_subscribers() {
 #[test]
 fn merging_urgent_incident_into_less_urgent_one_does_not_silence_it() {
     use Urgency::{High, Low};
-    // The source is an unacknowledged P1 with high urgency.
+    // The source incident is an unacknowledged, high-urgency P1. Each case describes the target incident, and
+    // whether it pages again after the merge.
     for (urgency, priority_level, is_snoozed, pages_again) in [
         (Low, 1, false, true),
         (Low, 4, true, true),

@@ -115,7 +115,7 @@ fn only_author_or_admin_can_change_note() {
     assert!(
         matches!(edited, LogEntryKind::Annotated { content, edited: Some(_) } if &*content == "two fuses")
     );
-    // The account itself, acting without a user, may delete any note.
+    // An account-level request, which has no user, may delete any note.
     assert_eq!(
         world.submit(None, Operation::DeleteNote { incident, entry }),
         CommandResult::Done(CommandOutput::Changed)

@@ -75,8 +75,8 @@ fn close_event_applies_to_late_trigger_only_if_gap_exceeds_clock_skew() {
         let description = run(scenario).1;
         assert!(description.lines().last().unwrap().ends_with("page ann"), "{scenario}: {description}");
     };
-    // The resolve was accepted 10 seconds ago. These triggers precede it by at most 2 seconds, which could be clock
-    // skew.
+    // These triggers were accepted at most 2 seconds before the resolve. Clock skew could explain that gap, so they
+    // still page.
     assert_pages(&late_trigger("late=11s door=2"));
     assert_pages(&late_trigger("late=12s door=2"));
     // Within one intake, the journal determines the order, regardless of timestamps.
@@ -96,7 +96,7 @@ fn close_event_applies_to_late_trigger_only_if_gap_exceeds_clock_skew() {
 }
 
 #[test]
-fn late_trigger_is_closed_by_previously_applied_resolve() {
+fn late_trigger_is_closed_by_resolve_that_was_processed_first() {
     let scenario = |late: &str| format!("0m trigger db; 5m resolve db; 6m trigger db {late}");
     let resolved = "0m: #1 opened, #1 level 1 ann, page ann
                 5m: #1 alert over, #1 resolved (AlertsResolved)";
@@ -104,7 +104,7 @@ fn late_trigger_is_closed_by_previously_applied_resolve() {
         &scenario("late=2m door=2"),
         &format!("{resolved}\n6m: #2 opened, #2 alert over, #2 resolved (ResolvedEarlier)"),
     );
-    // The trigger was accepted after the resolve, or the order is uncertain.
+    // The trigger pages if it was accepted after the resolve, or if the order is uncertain.
     for late in ["late=59s door=2", "late=62s door=2", "late=2m"] {
         check(&scenario(late), &format!("{resolved}\n6m: #2 opened, #2 level 1 ann, page ann"));
     }
@@ -122,7 +122,7 @@ fn late_resolve_does_not_close_refired_alert() {
     let scenario = |late: &str| format!("0m trigger db; 1m trigger db; 2m resolve db {late}");
     let opened = "0m: #1 opened, #1 level 1 ann, page ann\n1m: #1 repeated 1";
     let resolved = "2m: #1 alert over, #1 resolved (AlertsResolved)";
-    // Another intake accepted the resolve before the second trigger.
+    // Another intake accepted the resolve before the second trigger, so the alert stays open.
     check(&scenario("late=61s door=2"), opened);
     check(&scenario("late=60s door=2"), &format!("{opened}\n{resolved}"));
     check(&scenario("late=59s door=2"), &format!("{opened}\n{resolved}"));
@@ -132,7 +132,8 @@ fn late_resolve_does_not_close_refired_alert() {
 
 #[test]
 fn late_trigger_does_not_move_last_trigger_time_backward() {
-    // Another intake was unavailable for a while. All of its events were accepted before the second trigger.
+    // The second intake was unavailable for a while, so its events are read late. Both were accepted before the
+    // trigger at `5m`.
     check(
         "0m trigger db; 5m trigger db; 6m trigger db late=3m door=2 + resolve db late=2m door=2",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -183,7 +184,7 @@ fn last_resort_is_paged_once_when_nobody_is_reached() {
          2m: #1 level 2: EveryMessageFailed, #1 last resort eve, #1 exhausted, page eve
          3m: #1 level 0: EveryMessageFailed, pages of #1 called back, #1 level 1 ann, page ann",
     );
-    // If no one can be reached, that is recorded, and the escalation stops until it is retried.
+    // If no one can be reached, the failure is recorded and the escalation stops until it is retried.
     check(
         "silent ann; silent bob; silent eve; 0m trigger db",
         "0m: #1 opened, #1 level 1 ann, #1 level 1: NoContactMethod, #1 level 2 bob, \
@@ -196,7 +197,7 @@ fn last_resort_is_paged_once_when_nobody_is_reached() {
          1m: #1 level 1: EveryMessageFailed, #1 exhausted, pages of #1 called back
          65s: #1 level 1 eve, page eve",
     );
-    // The fallback user may or may not have been reached, so the page is repeated once.
+    // The page to the fallback user has an unknown outcome, so it is repeated once.
     check(
         "policy eve 5m; 0m trigger db; 1m page 1 unknown; 2m page 2 unknown; 3m",
         "0m: #1 opened, #1 level 1 eve, page eve
@@ -222,7 +223,7 @@ fn escalation_round_that_reaches_nobody_repeats_after_last_level_delay() {
          5m: #1 level 1 round 1 ann, page ann
          6m: #1 level 1: EveryMessageFailed, #1 last resort eve, #1 exhausted, page eve",
     );
-    // If no one has been reached at all, the retry happens before the next round.
+    // If no one has been reached at all, the escalation is retried without waiting for the next round.
     check(
         "policy eve 5m x1; 0m trigger db; 1m page 1 failed; 2m page 2 reached; 9h",
         "0m: #1 opened, #1 level 1 eve, page eve
@@ -257,7 +258,8 @@ fn long_overdue_timers_fire_only_once() {
 
 #[test]
 fn policy_repeats_configured_number_of_times() {
-    // A round in which somebody had time to acknowledge is repeated, even if another level is empty.
+    // The round is repeated because the first level reached someone, even though nobody is on call for the second
+    // level.
     check(
         "policy ann 5m / nobody 5m x1; 0m trigger db; 1m page 1 reached; 9h",
         "0m: #1 opened, #1 level 1 ann, page ann

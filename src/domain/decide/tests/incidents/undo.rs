@@ -93,8 +93,8 @@ fn undoing_merge_moves_alerts_back_without_resetting_their_state() {
         run("0m trigger a + trigger b; 1m ann merge 1 2; 3m trigger b; 4m ann undo; 5m trigger b");
     let incident = &world.state.incidents[&IncidentNumber::new(2)];
     assert_eq!((incident.alerts.len(), incident.alerts[0].events), (1, 3));
-    // An incident whose alerts were resolved in the meantime does not reopen. Likewise, a target that is left with
-    // only resolved alerts does not stay open.
+    // The source incident stays resolved if its alerts were resolved before the undo. Likewise, the target incident
+    // is resolved if it is left with only resolved alerts.
     check(
         "0m trigger a + trigger b; 2m ann merge 1 2; 3m resolve b; 4m ann undo",
         "0m: #1 opened, #1 level 1 ann, #2 opened, #2 level 1 ann, page ann, page ann
@@ -134,7 +134,7 @@ fn undo_does_not_revert_later_changes() {
          2m: #1 resolved (Requested)
          3m: rejected: nothing was undone: incident #2 was merged into #1, which is no longer open",
     );
-    // If the action affected several incidents, it is undone wherever that is still possible.
+    // If the action affected several incidents, it is undone for those where an undo is still possible.
     check(
         "0m trigger a + trigger b; 1m ann snooze 1,2 1h; 2m bob resolve 2; 3m ann undo",
         "0m: #1 opened, #1 level 1 ann, #2 opened, #2 level 1 ann, page ann, page ann

@@ -30,8 +30,8 @@ fn undoable(world: &World, action: u8, number: u64, other: u64) -> Operation {
     Operation::UpdateIncidents(vec![change])
 }
 
-/// Returns the state without the traces that an undo leaves: log entries, counters, and messages that were planned
-/// again.
+/// Returns the state without the side effects of an undo: its log entries, counter changes and rescheduled
+/// messages.
 fn without_undo_traces(state: &State) -> State {
     let mut stripped = State {
         command_results: Default::default(),
@@ -71,7 +71,8 @@ proptest! {
         number in 1..6u64,
         other in 1..6u64,
     ) {
-        // A user without contact methods is not paged again, so the escalation would differ.
+        // Skip the steps that remove contact methods. An undo cannot page such a user again, so it would escalate
+        // instead of restoring the previous state.
         let steps: Vec<_> =
             steps.into_iter().filter(|step| !matches!(step, Step::DropContacts(_))).collect();
         let mut world = if held { run_held(&steps) } else { run(&steps) };

@@ -161,8 +161,8 @@ fn new_phone_number_is_verified_by_code_or_reply() {
     let (mut world, ann) = world();
     let email = add(&mut world, "ann", Channel::Email, "ann@home.example");
     assert!(!health(&world, email).unverified);
-    // A contact method that an administrator adds receives no message. When users add a contact method themselves,
-    // only that method receives a verification code, and it does so immediately.
+    // No message is sent when an administrator adds a contact method. When users add one themselves, a verification
+    // code is sent immediately, and only to the new method.
     let pages = world.state.pages_total;
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
     assert!(health(&world, sms).unverified && world.state.pages_total == pages);
@@ -198,7 +198,7 @@ fn new_phone_number_is_verified_by_code_or_reply() {
 }
 
 #[test]
-fn sms_opt_out_blocks_number_and_notifies_user_once() {
+fn user_is_notified_once_when_sms_opt_out_blocks_their_number() {
     use Consent::{Given, Withdrawn};
     let (mut world, ann) = world();
     let email = world.state.users[&ann].contact_methods[0].id;
@@ -208,7 +208,8 @@ fn sms_opt_out_blocks_number_and_notifies_user_once() {
         address: Address { channel: Channel::Sms, fingerprints: vec!["+49170".into()], country_code: None },
         change: ConsentChange { at: start.plus(Duration::from_secs(second)), consent },
     };
-    // Polling reads earlier SMS messages again, so changes repeat and arrive out of order.
+    // Polling can return SMS messages that were already read, so consent changes may be repeated or arrive out of
+    // order.
     for (second, consent, is_blocked, notices) in [
         (0, Given, false, 0),
         (1, Withdrawn, true, 1),
@@ -229,7 +230,8 @@ fn sms_opt_out_blocks_number_and_notifies_user_once() {
         assert_eq!(notified.collect::<Vec<_>>(), vec![vec![email]; notices], "{second} {consent:?}");
         assert_eq!(health(&world, sms).opted_out_at().is_some(), is_blocked, "{second} {consent:?}");
     }
-    // Only a successfully sent test message proves that the user's START (opt-in) message was missed.
+    // A successful test message lifts the block, because it proves that we missed the user's START (opt-in)
+    // message. A successful page does not.
     world.now = start.plus(Duration::from_secs(9));
     for (number, is_blocked) in [(7, true), (0, false)] {
         report_outcome(&mut world, sms, number, NotifyOutcome::Sent { receipt: "r".into() });

@@ -76,7 +76,7 @@ fn redelivered_reply_is_processed_only_once() {
 }
 
 #[test]
-fn reply_applies_to_referenced_incidents_or_latest_actionable_message() {
+fn reply_applies_to_latest_actionable_message_unless_it_references_another() {
     check(&[
         ("page a; page b; ann>1: resolve", "[Resolved] [#1] = rt"),
         ("page a; page b; ann>1: resolve 2", "NotAbout(#2) = tt"),
@@ -125,7 +125,8 @@ fn reply_can_apply_to_message_whose_delivery_is_unconfirmed() {
     check(&[
         ("killed; trigger a; wait 5; ann: 4", "[Acknowledged] [#1] = a"),
         ("killed; page a; ann: 6", "[Resolved] [#1] = r"),
-        // The claimed message may never have been sent, so the message that was confirmed is preferred.
+        // The message about `b` was claimed but may never have been sent, so the reply applies first to the
+        // confirmed message about `a`.
         (
             "page a; killed; trigger b; wait 5; ann: 4; ann: 4",
             "[Acknowledged] [#1]; [Acknowledged] [#2] = aa",
@@ -172,7 +173,7 @@ fn replies_to_messages_from_before_migration_are_accepted() {
 }
 
 #[test]
-fn user_can_reply_to_test_message_or_email_or_from_shared_phone() {
+fn replies_work_for_test_messages_emails_and_shared_phones() {
     check(&[
         ("test; wait 5; ann: 4", "tested = "),
         ("page a; test; wait 5; ann: 4; ann: 4", "tested; [Acknowledged] [#1] = a"),
@@ -202,7 +203,7 @@ fn confirmations_to_auto_replies_are_rate_limited() {
 }
 
 #[test]
-fn note_sent_by_sms_applies_to_phone_call_when_sms_page_was_undelivered() {
+fn sms_note_applies_to_incident_paged_by_phone_if_sms_was_undelivered() {
     check(&[
         ("calls ann; page a; undelivered 1; ann: note rebooting", "[Noted] [#1] = t"),
         ("page a; undelivered 1; ann: note rebooting", "NothingSent = t"),

@@ -171,7 +171,7 @@ fn unused_policy_sends_shift_notices_only_if_configured() {
 }
 
 #[test]
-fn pre_shift_test_page_stays_unanswered_until_reply_or_shift_end() {
+fn pre_shift_test_stays_pending_until_user_replies_or_shift_ends() {
     let (mut world, _) = with_schedule();
     let ann = world.user("ann");
     let bob = world.user("bob");

@@ -84,13 +84,13 @@ fn undelivered_message_counts_as_not_sent() {
          2m: #1 did not reach ann
          3m: #1 level 1: EveryMessageFailed, #1 level 2 bob, page bob",
     );
-    // Another contact method reached the user in the meantime.
+    // The incident does not escalate, because another contact method reached the user in the meantime.
     check(
         "policy ann 30m / bob 30m; 0m trigger db; 1m page 1 reached; 2m undelivered 1; 3m page 1 reached; 29m",
         "0m: #1 opened, #1 level 1 ann, page ann
          2m: #1 did not reach ann",
     );
-    // The other user on the same level was reached.
+    // The incident does not escalate, because the other user on the same level was reached.
     check(
         "policy ann,cid 30m / bob 30m; 0m trigger db; 1m page 1 reached; 1m page 2 reached; 2m undelivered 1; \
          3m page 1 failed",
@@ -105,7 +105,8 @@ fn undelivered_message_counts_as_not_sent() {
          5m: #1 level 2 bob, page bob
          6m: #1 level 2: EveryMessageFailed, #1 last resort eve, #1 exhausted, page eve",
     );
-    // The policy is already exhausted, and the last resort is paged only once the delivery failure is reported.
+    // The escalation has already ended when the delivery failure is reported, so the last resort is not paged until
+    // then.
     check(
         "policy ann 5m; 0m trigger db; 1m page 1 reached; 6m undelivered 1; 7m page 1 failed; 8m page 2 failed",
         "0m: #1 opened, #1 level 1 ann, page ann

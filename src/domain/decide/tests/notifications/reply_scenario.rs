@@ -32,7 +32,7 @@ pub(crate) struct Scenario {
     notify: State,
     /// Number of facts from the incidents stage that the notify stage has read.
     facts_read: usize,
-    /// The provider's response to every message, except for the receipt, which is filled in per message. `None`
+    /// The provider's response to every message. The receipt is filled in separately for each message. `None`
     /// simulates a process that is killed while sending.
     outcome: Option<AttemptOutcome>,
     /// Number of messages sent. Each message's receipt is its number, starting from 1.
@@ -190,7 +190,7 @@ impl Scenario {
                 let method = self.world.state.users[&self.world.user("ann")].contact_methods[0].id;
                 self.token = Some(ReplyGrant::new(&self.world.state, method, vec![number()], self.world.now));
             }
-            // Assumes that message N was about incident N.
+            // `undelivered N` reports message N as undelivered, and assumes that the message was about incident N.
             "undelivered" => {
                 let user = self.world.user("ann");
                 let contact_method = self.world.state.users[&user].contact_methods[0].id;
@@ -209,7 +209,7 @@ impl Scenario {
             }
             "mail" => self.write(Author::Token(self.token.clone().unwrap()), rest),
             "cut-off" => self.unread.iter_mut().for_each(|reply| reply.during_outage = true),
-            // A server reports that it has sent this many outage pages in the last ten seconds.
+            // `outage N` simulates a server reporting that it sent N outage pages in the last ten seconds.
             "outage" => {
                 let now = self.world.now;
                 let outage_pages = rest.parse().unwrap();
@@ -224,8 +224,8 @@ impl Scenario {
             }
             "again" => self.unread = self.replies.clone(),
             "poll" => {}
-            // A reply by SMS. `ann: 4` is read immediately, `ann>2: 4` refers to the second message, and `ann~: 4`
-            // is not read yet.
+            // Any other step is a reply by SMS. `ann: 4` is read immediately, `ann>2: 4` replies to the second
+            // message, and `ann~: 4` is sent but not read yet.
             _ => {
                 let name = word.trim_end_matches([':', '~']);
                 let (name, reply_to) =

@@ -30,7 +30,7 @@ fn offer(world: &World, within: Span) -> Operation {
 }
 
 #[test]
-fn first_user_to_accept_gets_only_requested_shifts() {
+fn first_user_to_accept_takes_over_exactly_the_requested_shifts() {
     let mut world = world_with_rotation("");
     world.accepts(Some("ann"), offer(&world, hours(5, 35)));
     assert_eq!(world.take_notices().len(), 2);
@@ -47,7 +47,7 @@ fn first_user_to_accept_gets_only_requested_shifts() {
 }
 
 #[test]
-fn cover_request_skips_users_on_time_off_and_reassigned_shifts() {
+fn cover_request_excludes_absent_users_and_shifts_that_were_reassigned() {
     let mut world = world_with_rotation("away bob 6h 7h");
     world.rejects(Some("ann"), offer(&world, hours(10, 20)), "ann is not on call for ops");
     world.accepts(Some("ann"), offer(&world, hours(5, 10)));

@@ -108,7 +108,8 @@ struct Edit {
     minutes_later: u64,
     users: Vec<&'static str>,
     choice: usize,
-    /// Start and end in hours after the start of the test, so the span is often in the past.
+    /// The start and end, in hours after the start of the test. The span is often in the past by the time the edit
+    /// is applied.
     span: (u64, u64),
 }
 
@@ -125,7 +126,8 @@ fn any_edit() -> impl Strategy<Value = Edit> {
     )
 }
 
-/// Builds the operation for an edit. Many of these operations are rejected, which must not change the past either.
+/// Builds the operation for an edit. Many of these operations are rejected, and a rejected one must not change the
+/// past either.
 fn operation(world: &World, edit: &Edit) -> Option<Operation> {
     let state = &world.state;
     let users = Vec::from_iter(edit.users.iter().map(|name| world.user(name)));

@@ -38,7 +38,8 @@ fn each_level_pages_whoever_is_on_call_when_it_is_reached() {
          70m: #1 level 2 cid, page cid
          100m: #1 level 1 round 1 bob (bob by ops), page bob",
     );
-    // A user who is targeted several times is paged only once, but every schedule is recorded.
+    // A user who is targeted several times is paged only once, but the timeline records every schedule that
+    // selected them.
     check(
         "schedule ops ann,bob 1h; schedule all ann 1h; policy ann,@ops,@all 30m; 0m trigger db; 1m",
         "0m: #1 opened, #1 level 1 ann (ann by ops; ann by all), page ann, handoff to ann, handoff to ann",
@@ -79,8 +80,8 @@ fn level_with_schedule_gap_is_skipped_immediately() {
         "0m: #1 opened, #1 level 1 bob, page bob
          30m: #1 level 2 ann, page ann",
     );
-    // The fallback user was on call and was not reached, so the escalation restarts instead of paging the last
-    // resort.
+    // The fallback user was already paged as the on-call user and was not reached. The escalation therefore
+    // restarts instead of paging them again as the last resort.
     check(
         "schedule ops eve 1h; policy @ops 30m; 0m trigger db; 1m page 1 failed; 2m",
         "0m: #1 opened, #1 level 1 eve (eve by ops), page eve, handoff to eve
@@ -100,7 +101,8 @@ fn round_robin_pages_targets_in_turn() {
          30m: #1 level 2 eve, page eve
          31m: #2 level 2 eve, page eve",
     );
-    // Unreachable targets are skipped. If all targets are unreachable, that is recorded.
+    // Unreachable targets are skipped. If all targets are unreachable, the level is recorded as having reached
+    // nobody.
     check(
         "schedule ops bob 1h; silent ann; policy rr:ann,nobody,@ops 30m / eve 30m; 0m trigger a; 1m trigger b; 2m",
         "0m: #1 opened, #1 level 1 bob (bob by ops), page bob, handoff to bob
@@ -227,7 +229,7 @@ fn schedule_requires_unique_name_and_valid_time_zone() {
 }
 
 #[test]
-fn update_preserves_layer_order_and_appends_new_layers() {
+fn schedule_update_never_reorders_existing_layers() {
     let mut world = World::new();
     let layers = vec![fields(&world), fields(&world)];
     let id = world.schedule("ops", layers);
@@ -247,7 +249,7 @@ fn update_preserves_layer_order_and_appends_new_layers() {
     let after = order(&world);
     assert_eq!((after.len(), &after[..2]), (3, &[layers[0].id, layers[1].id][..]));
     assert_eq!(&*world.state.schedules[&id].layers[2].name, "Layer 3");
-    // A layer that has ended is kept, and only removed long afterward.
+    // A layer that has ended is kept for 400 days before it is removed.
     world.now = world.now.plus(10 * DAY);
     let ended = LayerFields { end: Some(world.now), ..existing(&world, 0) };
     world.submit(None, Operation::UpdateSchedule { id, change: Box::new(change(vec![ended])) });
@@ -330,7 +332,7 @@ fn override_can_change_only_future_shifts() {
     assert!(matches!(again, CommandResult::Rejected(Rejection::Invalid { .. })), "{again:?}");
     let gone = world.submit(None, Operation::DeleteOverride { schedule, id: later });
     assert!(matches!(gone, CommandResult::Rejected(Rejection::NotFound { .. })), "{gone:?}");
-    // Editing the schedule leaves its overrides alone. They are only removed long after they end.
+    // Editing the schedule leaves its overrides alone until 400 days after they end.
     world.submit(
         None,
         Operation::UpdateSchedule { id: schedule, change: Box::new(change(vec![fields(&world)])) },
@@ -404,7 +406,7 @@ fn schedule_or_user_in_use_cannot_be_deleted() {
 }
 
 #[test]
-fn feed_can_be_revoked_and_calendar_can_be_updated() {
+fn feed_and_calendar_changes_take_effect_only_when_valid() {
     let mut world = World::new();
     let ann = world.user("ann");
     let new = NewFeed { sha256: "ab".repeat(32).into(), of: FeedScope::User(ann) };

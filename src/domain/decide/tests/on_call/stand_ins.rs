@@ -6,7 +6,7 @@ const SCHEDULES: &str = "schedule ops ann,bob,cid,eve 10h; schedule backup bob,c
 const TWO_LEVELS: &str = "policy @ops 10m / @backup 10m";
 
 #[test]
-fn stand_in_selection_avoids_current_backup() {
+fn current_backup_is_not_chosen_as_stand_in_if_avoidable() {
     for (scenario, expected) in [
         (format!("{TWO_LEVELS}; away ann 2h 4h"), ("cid", "bob")),
         (format!("{TWO_LEVELS}; away bob 2h 4h"), ("ann", "cid")),
@@ -28,7 +28,7 @@ fn stand_ins_on_different_levels_are_different_users() {
 }
 
 #[test]
-fn changing_backup_on_call_reassigns_only_future_stand_in_shifts() {
+fn changing_who_is_backup_reassigns_only_future_stand_in_shifts() {
     let scenario = format!("{SCHEDULES}; {TWO_LEVELS}; away ann 1h 9h; 3h; 4h set override backup cid 4h 6h");
     let (world, description) = run(&scenario);
     assert_eq!(world.on_call("ops", &[2, 5, 7]), "cid bob cid");

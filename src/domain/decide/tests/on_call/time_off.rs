@@ -22,7 +22,7 @@ fn absent_user_is_skipped_if_someone_else_is_available() {
 }
 
 #[test]
-fn absent_user_is_paged_if_nobody_else_is_available_or_override_applies() {
+fn absent_user_is_paged_as_only_option_or_through_override() {
     for (scenario, expected) in [
         ("policy ann 30m", "ann, page ann"),
         ("away bob 0m 5h; policy ann 30m / bob 30m", "ann, page ann"),
@@ -49,7 +49,7 @@ fn user_on_time_off_is_paged_if_no_one_else_is_reachable() {
 }
 
 #[test]
-fn time_off_trims_the_users_overrides_and_notifies_only_stand_ins() {
+fn time_off_moves_shifts_and_overrides_to_stand_ins() {
     let mut world = run("schedule ops ann,bob,cid 10h; override ops ann 12h 18h; policy @ops 30m").0;
     let user = world.user("ann");
     world.take_notices();

@@ -38,7 +38,7 @@ fn undoing_creation_removes_only_future_part_of_override() {
     check_on_call("1m ann cover ops cid 5m 30m; 2m ann undo", "0m ann");
     check_on_call("1m ann cover ops cid 5m 30m; 8m ann undo", "0m ann, 5m cid, 8m ann");
     check_on_call("1m ann cover ops cid 1m 30m; 1m ann undo", "0m ann");
-    // The override underneath takes effect again.
+    // The earlier, overlapping override takes effect again.
     check_on_call(
         "1m bob cover ops bob 10m 20m; 2m ann cover ops cid 5m 30m; 3m ann undo",
         "0m ann, 10m bob, 20m ann",
@@ -120,7 +120,7 @@ fn undo_is_rejected_after_later_changes_or_expiry() {
 }
 
 #[test]
-fn undo_reverts_latest_action_whether_on_override_or_incident() {
+fn undo_reverts_most_recent_override_or_incident_action() {
     check(
         "schedule ops ann 10h; 0m trigger db; 1m ann ack 1; 2m ann cover ops cid 5m 30m; 3m ann undo; 4m ann undo",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -161,7 +161,7 @@ fn undo_reevaluates_handover_of_acknowledged_incidents() {
 }
 
 #[test]
-fn last_action_survives_snapshot_and_undo_is_audited() {
+fn override_deletion_can_be_undone_after_snapshot_restore() {
     let (mut world, _) = run("schedule ops ann 10h; 1m bob cover ops cid 5m 30m; 10m ann uncover ops 1; 12m");
     assert_eq!(restore(records(&world.state)), world.state);
     world.state = restore(records(&world.state));
@@ -180,8 +180,9 @@ fn last_action_survives_snapshot_and_undo_is_audited() {
     assert_eq!(restore(records(&world.state)), world.state);
 }
 
-/// A random step: the minutes to wait, an override to create (start minute, length in minutes, and user), and the
-/// index of the override to delete if there is none to create.
+/// A random step, which either creates or deletes an override. The fields are the minutes to wait, the override to
+/// create (start minute, length in minutes, and user), and the index of the override to delete. The index is used
+/// only if there is no override to create.
 type RandomStep = (u64, Option<(u64, u64, u8)>, u8);
 
 fn steps() -> impl Strategy<Value = Vec<RandomStep>> {
@@ -207,7 +208,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 256, ..ProptestConfig::default() })]
 
     #[test]
-    fn undo_restores_future_shifts_and_keeps_past_ones(
+    fn undo_restores_future_shifts_without_changing_past_ones(
         steps in steps(),
         last in (0..3u64, proptest::option::of((0..60u64, 1..40u64, 0..3u8)), any::<u8>()),
         pause in 0..9u64,

@@ -1,4 +1,4 @@
-//! Tests that run both stages to check who is notified next when messages are not delivered.
+//! Tests of who is notified next when messages are not delivered. They run both stages.
 
 use std::sync::Arc;
 use std::time::Duration;

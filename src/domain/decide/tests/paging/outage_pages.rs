@@ -57,7 +57,8 @@ impl Outage {
         }
     }
 
-    /// Advances to this second after the start, and returns the pages sent on the way, such as `10s ann: a, b`.
+    /// Advances the clock to `second` seconds after the start. Returns the pages sent along the way, such as
+    /// `10s ann: a, b`.
     fn pages_until(&mut self, second: u64) -> Vec<String> {
         let mut pages = Vec::new();
         while self.world.now < at(second) {
@@ -156,7 +157,7 @@ fn maintenance_windows_and_low_urgency_prevent_outage_pages() {
 }
 
 #[test]
-fn trigger_for_open_incident_sends_page_or_one_reminder_if_acknowledged() {
+fn buffered_trigger_for_open_incident_sends_a_page_or_reminder() {
     let mut outage =
         Outage::new(run("0m trigger acked; 0m trigger unsent; 0m trigger quiet; 1m ack acked").0);
     outage.trigger("acked");

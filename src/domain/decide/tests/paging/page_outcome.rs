@@ -1,5 +1,5 @@
-//! Helpers for the random steps of property tests. They build the notify stage's facts about a page, and commands
-//! about the page's message.
+//! Helpers that build inputs for the random steps of property tests: notify stage facts about a page, and commands
+//! that refer to the page's message.
 
 use crate::command::{Operation, StatusChange};
 use crate::decide::input::Input;

@@ -15,7 +15,7 @@ use crate::system::budget::Budget;
 use crate::user::Role;
 use crate::user::team::{Member, TeamChange, TeamRole};
 
-/// Maximum size of a journal entry that the stores accept.
+/// Maximum size, in bytes, of a journal entry that the stores accept.
 const ENTRY_BYTES_MAX: usize = 1 << 20;
 
 #[test]
@@ -41,7 +41,7 @@ fn team_target_is_expanded_to_current_members_when_paged() {
 }
 
 #[test]
-fn read_only_member_is_paged_and_can_respond() {
+fn team_member_with_observer_account_role_can_respond_to_page() {
     let mut world = run("team ops ann,bob; policy +ops 10m").0;
     let [ann, bob] = ["ann", "bob"].map(|name| world.user(name));
     let change = Box::new(UserChange { role: Some(Role::Observer), ..UserChange::default() });
@@ -58,7 +58,7 @@ fn read_only_member_is_paged_and_can_respond() {
 }
 
 #[test]
-fn targeted_team_cannot_be_deleted_or_left_empty() {
+fn team_targeted_by_policy_cannot_be_deleted_or_emptied() {
     let mut world = run("team ops ann,bob; policy +ops 10m").0;
     let [ann, bob, cid] = ["ann", "bob", "cid"].map(|name| world.user(name));
     world.rejects(

@@ -180,8 +180,8 @@ impl Installation {
         self.settle(facts);
     }
 
-    /// For several minutes, accepts every message and then reports it undelivered. Returns the number of unreached
-    /// incidents after each step.
+    /// Runs for several minutes while the provider accepts every message and then reports it as undelivered.
+    /// Returns the number of unreached incidents after each step.
     fn lose_messages(&mut self) -> Vec<usize> {
         let mut counts = Vec::new();
         for step in 0..1_000 {
@@ -311,7 +311,7 @@ fn auto_resolve_waits_until_someone_is_reached() {
 }
 
 #[test]
-fn paging_another_contact_method_stops_waiting_for_delivery_report() {
+fn wait_for_delivery_report_ends_when_another_contact_method_is_reached() {
     let mut pd = Installation::with_sms();
     pd.trigger(0..1);
     pd.lose_messages();
@@ -342,7 +342,7 @@ fn timeline_records_error_that_caused_retry_or_failover() {
 }
 
 #[test]
-fn retries_are_limited_during_outage_and_backlog_is_bundled_afterward() {
+fn provider_outage_causes_no_flood_of_retries_or_messages() {
     let mut pd = Installation::with_outage(unavailable());
     pd.trigger(0..250);
     pd.wait(60);

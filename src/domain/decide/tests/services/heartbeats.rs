@@ -10,8 +10,8 @@ use crate::id::HeartbeatId;
 use crate::service::heartbeat::{HeartbeatChange, NewHeartbeat};
 
 #[test]
-fn missed_heartbeat_opens_incident_and_next_ping_resolves_it() {
-    // Nothing is expected before the first ping.
+fn missed_heartbeat_keeps_incident_open_until_next_ping() {
+    // A heartbeat has no deadline until its first ping.
     check("heartbeat job 60s 10s; 2h", "");
     check(
         "heartbeat job 10m 5m; 0m ping job; 10m ping job; 30m; 31m ping job",
@@ -56,7 +56,8 @@ fn deadline_is_extended_only_if_ping_may_have_been_lost() {
     let missed_at = |time: &str| format!("{time}: heartbeat missed, #1 opened, #1 level 1 ann, page ann");
     // The ping is expected at 60m, and the deadline is at 3925s.
     for (steps, expected) in [
-        // Another server starts while the first keeps running.
+        // Another server starts while the first keeps running, so there is no outage and the deadline is not
+        // extended.
         ("60m restart; 70m", missed_at("3925s")),
         ("3920s restart; 70m", missed_at("3935s")),
         // A server in a crash loop delays the check by 45 seconds at most.
@@ -64,19 +65,20 @@ fn deadline_is_extended_only_if_ping_may_have_been_lost() {
             "3920s restart; 3934s restart; 3948s restart; 3962s restart; 3976s restart; 3990s restart; 70m",
             missed_at("4000s"),
         ),
-        // The outage ends long before the ping is expected.
+        // The outage ends long before the ping is expected, so the deadline is not extended.
         ("30m restart + outage 10m; 70m", missed_at("3925s")),
         (
             "61m restart + outage 2m; 130m",
             format!("3925s: heartbeat waited for until 7585s\n{}", missed_at("7585s")),
         ),
-        // The server reports the outage only after the deadline.
+        // The deadline is still extended if the server reports the outage just after the deadline has passed.
         ("3920s restart; 3930s outage 10m; 70m", "3935s: heartbeat waited for until 7855s".to_owned()),
         (
             "3950s asleep; 3955s outage 10m; 70m",
             "3950s: outage noticed\n3965s: heartbeat waited for until 7880s".to_owned(),
         ),
-        // A brief outage at every run extends the deadline only once, but a long outage extends it every time.
+        // Brief outages that coincide with every ping extend the deadline only once, but a long outage extends it
+        // every time.
         (
             "61m outage 5s; 121m outage 5s; 130m",
             format!("3925s: heartbeat waited for until 7585s\n{}", missed_at("7585s")),
@@ -93,8 +95,8 @@ fn deadline_is_extended_only_if_ping_may_have_been_lost() {
 
 #[test]
 fn delayed_ping_uses_its_original_timestamp() {
-    // The deadline after a spooled ping counts from when the ping was created. The ping is ignored if a newer one
-    // has already arrived.
+    // After a spooled ping, the next deadline is measured from when the ping was created. A spooled ping is ignored
+    // if a newer ping has already arrived.
     check(
         "heartbeat job 10m 5m; 0m ping job; 10m ping job; 20m ping job late=15m; 26m",
         "1525s: heartbeat missed, #1 opened, #1 level 1 ann, page ann",

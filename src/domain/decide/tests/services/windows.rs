@@ -231,7 +231,7 @@ fn new_end_time_applies_only_to_current_occurrence() {
     for end_minute in [20, 15, 14] {
         let (mut world, id) = world_in_daily_window();
         let end = Some(START.plus(Duration::from_mins(end_minute)));
-        // The second edit keeps the end time set by the first.
+        // The second edit resends the same weekly schedule, and must keep the end time that the first edit set.
         for change in [WindowChange { end, ..WindowChange::default() }, daily_from(10)] {
             world.submit(None, Operation::UpdateWindow { id, change: Box::new(change) });
         }

@@ -23,7 +23,7 @@ fn duplicate_triggers_in_one_batch_produce_single_fact() {
 }
 
 #[test]
-fn long_timeline_is_truncated_but_keeps_notes_and_indices() {
+fn truncating_long_timeline_keeps_notes_at_their_original_index() {
     let mut world = World::new();
     let first = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     world.decide(&[first]);
@@ -51,8 +51,8 @@ fn long_timeline_is_truncated_but_keeps_notes_and_indices() {
     assert!(incident.timeline.len() <= crate::evolve::TIMELINE_MAX);
     let kept = incident.log_entry(index).map(|entry| &entry.what);
     assert_eq!(kept, Some(&LogEntryKind::Annotated { content: "keep me".into(), edited: None }));
-    // Two entries for the opening and the first level, three for each round of acknowledging and unacknowledging,
-    // and one for the note.
+    // The total counts two entries for opening the incident and entering the first level, three for each round of
+    // acknowledging and unacknowledging, and one for the note.
     assert_eq!(incident.log_entries_total(), 2 + 3 * 2_070 + 1);
 }
 

@@ -32,8 +32,8 @@ pub(crate) enum Step {
     Merge(u64, u64),
     Urgency(u64, bool),
     Undo(u8),
-    /// A collaboration action. The remaining fields are the incident number, the user, and the timeline entry that
-    /// the action applies to.
+    /// A user's action on an incident, such as requesting a responder. The remaining fields select the incident
+    /// number, the user, and the timeline entry that the action applies to.
     User(UserStep, u64, u8, u32),
     Settle(usize, bool, bool),
     Message(u8, usize),
@@ -393,7 +393,7 @@ fn check_incident(state: &State, incident: &Incident) {
     assert_eq!(total, incident.log_entries_total());
 }
 
-/// Returns the open incidents as users see them.
+/// Returns the alert keys, incident key and status of each open incident.
 fn open(state: &State) -> Vec<(Vec<DedupKey>, Option<DedupKey>, &'static str)> {
     let keys = |incident: &Incident| incident.alerts.iter().map(|alert| alert.dedup_key.clone()).collect();
     let mut open: Vec<_> = state

@@ -1,4 +1,5 @@
-//! Tests for contact method test messages, which are sent immediately and never retried, and for bundling windows.
+//! Tests for bundling windows and for the messages that test a contact method. Those messages are sent immediately
+//! and are never retried.
 
 use super::*;
 
@@ -7,7 +8,7 @@ fn outcome(id: &str, outcome: AttemptOutcome) -> Input {
 }
 
 #[test]
-fn test_message_bypasses_bundling_and_is_not_retried() {
+fn test_messages_are_neither_bundled_nor_retried() {
     let now = Timestamp::from_millis(1_000_000_000_000);
     let capacity = || Input::Capacity {
         process: US,
@@ -38,7 +39,7 @@ fn test_message_bypasses_bundling_and_is_not_retried() {
 }
 
 #[test]
-fn first_page_for_a_service_does_not_delay_due_bundle() {
+fn first_page_from_a_service_does_not_delay_a_due_bundle() {
     let began = Timestamp::from_millis(1_000_000_000_000);
     let capacity =
         Input::Capacity { process: US, channels: vec![(Channel::Email, 9)], excluded: Arc::default() };

@@ -278,8 +278,8 @@ impl Model {
         self.sent.get(&page).is_some_and(|receipts| !receipts.is_empty())
     }
 
-    /// Checks that no ordinary message is claimed while an urgent notification is due, unless that notification is
-    /// being delayed by an earlier urgent message.
+    /// Checks that no ordinary message is claimed while an urgent notification is due. The only exception is an
+    /// urgent notification that an earlier urgent message is delaying.
     fn check_order(&mut self, ids: &[NotificationId], channel: Channel) {
         let is_urgent = |id: &NotificationId| self.ranks[&id.page()] == Rank::Urgent;
         if ids.iter().any(is_urgent) {
@@ -310,7 +310,7 @@ impl Model {
         assert!(self.ended.insert(id), "{id} finished twice");
     }
 
-    /// Fails all open notifications until none are left.
+    /// Fails open notifications repeatedly until none are left.
     fn drain(&mut self) {
         for _ in 0..1_000 {
             self.now = self.now.plus(Duration::from_secs(31));

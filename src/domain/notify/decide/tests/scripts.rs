@@ -226,7 +226,7 @@ fn unneeded_notifications_are_canceled() {
 }
 
 #[test]
-fn failed_attempt_is_retried_or_next_contact_method_is_used() {
+fn failed_attempt_leads_to_a_retry_or_the_next_contact_method() {
     const STEPS: &[(u64, Channel)] = &[(0, EMAIL), (60, SMS)];
     check(
         "tried again, and then it goes",
@@ -460,8 +460,8 @@ fn large_alert_storm_stays_within_claim_and_bundle_limits() {
     };
     let ready = |decision: &Decision, channel| decision.state.next_send(&[(SMS, 1), (channel, 1)]);
     assert_eq!(first.state.next_send(&[(EMAIL, 0)]), None);
-    // Expect the first pages of four services by email, plus the maximum number of in-flight webhooks for one
-    // contact method.
+    // Expect four emails, each the first page of a service, and as many webhooks as one contact method may have in
+    // flight.
     assert_eq!(claims(&first), vec![1; 4 + 128]);
     assert_eq!(ready(&first, HOOK), None);
     assert_eq!(ready(&first, EMAIL), Some(at(0.0)));

@@ -13,7 +13,7 @@ pub(super) struct Feed {
     pub(super) kind: FeedKind,
     /// Whether the feed is one person's everyday calendar.
     pub(super) is_personal: bool,
-    /// Whether some events are labeled as leave, which suggests that the unlabeled events are not leave.
+    /// Whether some events are labeled as leave. If so, the unlabeled events are probably not leave.
     pub(super) has_leave: bool,
     /// Whether a title with only a name may be a shift rather than time off.
     pub(super) has_doubtful_names: bool,
@@ -73,14 +73,14 @@ impl Assigner<'_> {
                 }
             }
         }
-        // Require two unknown names in one person's calendar, where a single title such as `Vacation: New York`
-        // more likely names a place.
+        // If the calendar belongs to one person, require two unknown names. A single title such as
+        // `Vacation: New York` is more likely to name a place than a person.
         let strangers_needed = if self.owner().is_some() { 2 } else { 1 };
         strangers.len() >= strangers_needed || has_name_column(events)
     }
 }
 
-/// Whether most titles are like `Yara - Study` and `Zed - Study`: the same kind of event for different people.
+/// Whether most titles name the same kind of event for different people, as in `Yara - Study` and `Zed - Study`.
 fn has_name_column(events: &[ClassifiedEvent<'_>]) -> bool {
     let mut names_by_kind: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let mut count = 0;

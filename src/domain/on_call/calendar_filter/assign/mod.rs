@@ -118,7 +118,7 @@ impl Assigner<'_> {
         }
     }
 
-    /// Whether the title may record who works on a holiday, which teams write as `Good Friday - Ann`.
+    /// Whether the title may name the person who works on a holiday, as in `Good Friday - Ann`.
     fn may_be_holiday_duty(&self, classified: &ClassifiedEvent<'_>) -> bool {
         let title = classified.title;
         let is_user = |segment: &Vec<Word>| {
@@ -162,8 +162,9 @@ impl Assigner<'_> {
         if kind == TimeOffKind::Included && resembles_holiday(classified.title) {
             return true;
         }
-        // `Ann's Big Day` looks like the name of a holiday. A title that starts with a user's name therefore only
-        // counts as a holiday in a public holiday feed, even if it is a real one such as `Victoria Day`.
+        // A title such as `Ann's Big Day` looks like the name of a holiday. To avoid that mistake, a title that
+        // starts with a user's name counts as a holiday only in a public holiday feed. This applies even to real
+        // holidays such as `Victoria Day`.
         let starts_like_user =
             classified.title.words.get(..1).is_some_and(|first| !self.directory.named(first).is_empty());
         !feed.names_people

@@ -67,8 +67,8 @@ impl Assigner<'_> {
                 is_in_phrase: words.len() < segment.len(),
             });
             let names: Vec<Name<'e>> = names.collect();
-            // In `Sick leave: Zed (Ann Lee)`, the absent person is Zed, whose name is the first to fill a whole
-            // segment.
+            // The absent person is the first one whose name makes up a whole segment, such as Zed in
+            // `Sick leave: Zed (Ann Lee)`.
             let stands_alone = index > 0
                 && has_label
                 && !title.has_amount()

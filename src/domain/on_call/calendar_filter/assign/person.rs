@@ -46,12 +46,12 @@ impl Assigner<'_> {
         self.unnamed_user(classified, names_people).map(|user| vec![user])
     }
 
-    /// Whether the leave belongs to someone other than the person whose name stands alone, as in
+    /// Whether the title names one person on their own but attributes the leave to someone else, as in
     /// `Priya (Will OOO)`.
     fn is_someone_elses_leave(&self, classified: &ClassifiedEvent<'_>, names: &[Name<'_>]) -> bool {
         let names_other = |segment: &Vec<Word>| {
-            // Treat an unknown word as a name only next to one of these phrases. Before most other leave terms, it
-            // is just as likely to be a kind of leave, as in `Garden leave`.
+            // Treat an unknown word as a name only if it is next to one of these phrases. Before most other leave
+            // terms, an unknown word is just as likely to describe the kind of leave, as in `Garden leave`.
             let is_personal = vocabulary::contains(segment, &["ooo", "out of office", "is"]);
             title::possible_names(segment).into_iter().any(|words| {
                 let users = self.directory.named(words);
@@ -111,8 +111,8 @@ impl Assigner<'_> {
         Ok(users)
     }
 
-    /// Returns the organizer's address if the organizer only shares a first name with a user. For example,
-    /// `Ann OOO` from ann.kowalski@example.org is not about the user Ann Lee.
+    /// Returns the organizer's address if the organizer is not a user but has the same first name as one. For
+    /// example, `Ann OOO` from ann.kowalski@example.org is not about the user Ann Lee.
     fn organizing_namesake<'e>(&self, classified: &ClassifiedEvent<'e>, name: &Name<'_>) -> Option<&'e str> {
         let [first_name] = name.words else { return None };
         let organizer = self.organizing_stranger(classified)?;
@@ -198,7 +198,7 @@ impl Assigner<'_> {
         }
     }
 
-    /// Whether words that match no user are someone's name rather than a remark.
+    /// Whether words that do not match any user are someone's name rather than a remark.
     fn is_stranger(&self, classified: &ClassifiedEvent<'_>, name: &Name<'_>, names_people: bool) -> bool {
         // With `--include Hawaii`, `PTO - Hawaii` is the owner's leave.
         if self.owner().is_some() && contains_term(&title::as_typed(name.words), self.include) {
@@ -211,8 +211,8 @@ impl Assigner<'_> {
             if name.starts_title && classified.is_leave() && title::is_capitalized(&name.words[0]) {
                 return true;
             }
-            // A title such as `Lake District` is taken to be a location in a calendar with appointments, but a
-            // person's name in a team's leave calendar.
+            // In a calendar with appointments, treat a title such as `Lake District` as a location. In a team's
+            // leave calendar, treat it as a person's name.
             return is_full_name && names_people && !self.has_appointments;
         }
         if self.owner().is_some() || !self.participants(classified).is_empty() {
@@ -231,8 +231,8 @@ impl Assigner<'_> {
     /// invites the whole team, so attendees count only if there is exactly one.
     pub(super) fn participants(&self, classified: &ClassifiedEvent<'_>) -> Vec<UserId> {
         let event = classified.event;
-        // Only count the organizer for personal leave. The organizer of a holiday is just the person who entered
-        // it.
+        // Count the organizer only if the event is personal leave. The organizer of a holiday is just the person
+        // who entered it.
         let is_own_leave = classified.is_leave() || (is_out_of_office(event) && self.owner().is_none());
         let organizer = event.organizer.as_deref().filter(|_| is_own_leave);
         let emails = organizer.into_iter().chain(sole_attendee(event));

@@ -40,7 +40,7 @@ fn holidays_are_recognized_only_by_title_or_feed_name() {
 }
 
 /// Holidays and observances change how the rest of a feed is interpreted, so this test tries every combination of
-/// them.
+/// holidays, observances and personal events.
 #[test]
 fn personal_event_in_holiday_feed_never_applies_to_everyone() {
     let groups: [&[&str]; 6] = [
@@ -73,7 +73,7 @@ fn personal_event_in_holiday_feed_never_applies_to_everyone() {
 }
 
 #[test]
-fn unknown_titles_are_ignored_in_mixed_holiday_feed() {
+fn unknown_titles_are_ignored_if_holiday_feed_has_personal_events() {
     let observance = described("Halloween", "Observance");
     check(&auto(), EVERYONE, &[(observance.clone(), "Observance"), (day("Matariki"), "everyone")]);
     for (personal, expected, unknown) in

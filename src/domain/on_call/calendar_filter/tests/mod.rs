@@ -84,7 +84,7 @@ fn auto() -> CalendarFilter {
 }
 
 #[test]
-fn company_feed_applies_each_event_to_named_person() {
+fn company_feed_applies_each_event_to_the_person_it_names() {
     let cases = [
         (day("Ann Lee (Time off - 3 days)"), "Ann Lee"),
         (hour("Ann Lee (Doctor - 4 hours)"), "Ann Lee"),
@@ -294,7 +294,7 @@ fn user_mentioned_in_passing_stays_on_call() {
 }
 
 #[test]
-fn calendar_owner_stays_on_call_during_colleagues_leave() {
+fn calendar_owner_stays_on_call_when_a_colleague_is_on_leave() {
     for (event, expected) in [
         (day("Zed OOO"), "unknown Zed"),
         (invited("Zed in Spain", "zed", &["ann"]), "unknown zed@example.org"),
@@ -311,7 +311,7 @@ fn calendar_owner_stays_on_call_during_colleagues_leave() {
 }
 
 #[test]
-fn title_that_only_mentions_leave_or_closure_is_not_time_off() {
+fn mentioning_leave_or_a_closure_does_not_make_an_event_time_off() {
     for title in ["Vacation requests due", "PTO blackout", "Urlaub buchen", "Leave for airport"] {
         check(&auto(), EVERYONE, &[(invited(title, "ann", &[]), "NotMarked")]);
         check(&auto(), ANN, &[(day(title), "NotMarked")]);
@@ -328,7 +328,7 @@ fn title_that_only_mentions_leave_or_closure_is_not_time_off() {
 }
 
 #[test]
-fn ambiguous_leave_is_not_assigned_to_organizer_or_namesake() {
+fn ambiguous_leave_is_not_assigned_to_organizer_or_similarly_named_user() {
     for (event, expected) in [
         (invited("PTO (zed)", "ann", &[]), "NotMarked"),
         (invited("Parental leave", "ann", &["zed"]), "unknown zed@example.org"),
@@ -343,7 +343,7 @@ fn ambiguous_leave_is_not_assigned_to_organizer_or_namesake() {
 }
 
 #[test]
-fn date_in_title_is_not_treated_as_name() {
+fn date_in_a_title_is_not_treated_as_a_name() {
     for title in ["OOO May 3-7", "OOO 30/4 - 4 May", "Vacation Feb 1-5", "OOO Mon-Fri", "PTO (Thu-Fri)"] {
         check(&auto(), EVERYONE, &[(invited(title, "ann", &[]), "Ann Lee")]);
         check(&auto(), ANN, &[(day(title), "Ann Lee")]);

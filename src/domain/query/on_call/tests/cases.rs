@@ -154,7 +154,7 @@ fn absent_user_gets_a_stand_in() {
          Fri 09 00:00 cid for bob
          Sat 10 00:00 cid",
     );
-    // An absence in the middle of a shift.
+    // An absence in the middle of a shift splits that shift.
     check(
         "Europe/Berlin; ann bob every 7d from 2026-01-05 00:00; away ann 2026-01-06 12:00 + 12h",
         WEEK.0,
@@ -238,7 +238,7 @@ fn layer_is_reported_when_all_its_users_are_absent() {
 
 #[test]
 fn handoffs_follow_wall_clock_time() {
-    // A 23-hour Sunday and a 25-hour Sunday.
+    // The first range includes a 23-hour Sunday, and the second includes a 25-hour Sunday.
     for (from, until, day) in [
         ("2026-03-27 12:00", "2026-03-31 00:00", [27, 28, 29, 30]),
         ("2026-10-23 12:00", "2026-10-27 00:00", [23, 24, 25, 26]),
@@ -274,7 +274,7 @@ fn handoffs_follow_wall_clock_time() {
 }
 
 #[test]
-fn handoff_in_dst_transition_uses_earliest_instant() {
+fn skipped_or_repeated_handoff_time_resolves_to_earliest_instant() {
     check(
         "Europe/Berlin; ann bob every 1d from 2026-03-27 02:30",
         "2026-03-28 00:00",

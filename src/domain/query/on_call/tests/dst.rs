@@ -87,8 +87,8 @@ fn assert_covers(zone: &str, shifts: &[Shift], range: Span) {
     assert!(shifts.iter().all(|shift| !shift.span.is_empty()), "{zone}");
 }
 
-/// Returns three times of day: one in or near the skipped or repeated hour, one at the transition, and one
-/// unrelated to it. `n` is used to pick different times for each transition.
+/// Returns three times of day for a transition: one in or near the skipped or repeated hour, one at the transition
+/// itself, and an unrelated one. `n` varies the times from one transition to the next.
 fn times_of_day(zone: &Zone, change: Timestamp, n: usize) -> [DateTime; 3] {
     let shown = zone.civil(change);
     let before = zone.civil(change.minus(Duration::from_secs(1)));

@@ -118,8 +118,8 @@ proptest! {
             let served = rota.on_call(at);
             let shown = shifts.iter().find(|shift| shift.span.contains(at)).map(|shift| shift.on_call);
             prop_assert_eq!(served, shown);
-            // Precedence: an override, then the highest layer with an available user, and as a last resort an
-            // absent user.
+            // An override takes precedence, followed by the highest layer with an available user. An absent user is
+            // on call only as a last resort.
             let overriding = overrides.iter().find(|shift| shift.span.contains(at)).map(|shift| shift.on_call);
             let serving = layers.iter().rev().find_map(|(_, shifts)| {
                 shifts.iter().find(|shift| shift.span.contains(at)).map(|shift| shift.on_call)

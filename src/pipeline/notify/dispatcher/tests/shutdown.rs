@@ -18,7 +18,7 @@ async fn shutdown_waits_for_in_flight_messages() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dispatcher_finishes_sending_without_busy_looping_after_stage_exits() {
+async fn dispatcher_does_not_spin_while_finishing_sends_after_stage_exits() {
     let email = fake(Channel::Email, Box::new(|_| after(2_000, sent())));
     let (mut harness, mut work) = Harness::unstarted(&[Arc::clone(&email)]);
     harness.page(1, &[Channel::Email]);

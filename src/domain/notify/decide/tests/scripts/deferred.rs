@@ -1,8 +1,9 @@
-//! Tests for notifications that a provider defers. They are still retried, but the page does not wait for them.
+//! Tests for notifications that a provider defers. These notifications are still retried, but their page does not
+//! wait for them.
 
 use super::*;
 
-/// An outcome in which the provider defers the message for a minute.
+/// Returns an outcome in which the provider defers the message for a minute.
 fn deferred(ids: &'static str) -> In {
     let after = Some(Duration::from_secs(60));
     In::Outcome(ids, US, AttemptOutcome::Retry { after, reason: Arc::from("greylisted") })

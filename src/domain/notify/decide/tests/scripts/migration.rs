@@ -19,7 +19,7 @@ fn legacy_state(script: Vec<(f64, Vec<In>, &str)>) -> State {
 }
 
 #[test]
-fn format_version_follows_incidents_stage_and_never_decreases() {
+fn storage_format_follows_the_incidents_stage_without_ever_decreasing() {
     let enable = |format| vec![In::Incidents(IncidentsFact::FormatEnabled { format, at: at(0.0) })];
     let script =
         vec![(0.0, enable(2), "format 6"), (1.0, enable(NEWEST), "format 8"), (2.0, enable(NEWEST), "")];

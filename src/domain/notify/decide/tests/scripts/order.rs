@@ -18,8 +18,8 @@ fn urgent_page_never_waits_behind_low_urgency_page() {
             // Page 13 is not its service's first page, so it is bundled with the waiting low-urgency page.
             (42.0, vec![Page(13, EMAIL_RULE, &[]), Offer(US, ROOM)], "page 13; us claims 13-0,2-0"),
             (43.0, vec![Page(23, EMAIL_RULE, &[]), Low(12, EMAIL_RULE), Offer(US, ROOM)], "page 23; page 12"),
-            // The bundling window of the first low-urgency message has closed, and the urgent page joins the
-            // bundle.
+            // The bundling window that the first low-urgency message started has ended, so urgent page 23 and
+            // low-urgency page 12 are sent as one bundle.
             (70.0, vec![Offer(US, ROOM)], "us claims 23-0,12-0"),
         ],
     );
@@ -57,7 +57,7 @@ fn urgent_pages_are_sent_first_when_capacity_is_limited() {
 }
 
 #[test]
-fn reminder_does_not_delay_first_page_for_its_service() {
+fn reminder_does_not_delay_first_page_from_the_same_service() {
     let reminder = || {
         let purpose = Purpose::Reminder;
         In::Incidents(IncidentsFact::UserPaged(Box::new(UserPaged {
@@ -108,7 +108,8 @@ impl Phone {
         Self { state, pages: 0, outcome: AttemptOutcome::sent("SM") }
     }
 
-    /// Pages the user by SMS, once per urgency. Returns the number of incidents in each resulting message.
+    /// Sends the user one SMS page for each entry in `urgencies`. Returns the number of incidents in each resulting
+    /// message.
     fn page(&mut self, seconds: u64, urgencies: &[Urgency]) -> Vec<usize> {
         let now = at(0.0).plus(Duration::from_secs(seconds));
         let mut inputs = Vec::new();
@@ -148,7 +149,7 @@ fn pages_over_hourly_limit_are_sent_as_one_summary() {
         [0; 0],
         "low-urgency pages should be held once the hourly limit is reached"
     );
-    // Bundled even though they are the first pages of two different services.
+    // The two urgent pages are bundled, even though each is the first page of a different service.
     assert_eq!(
         phone.page(after + 1, &[High, High]),
         [4],
@@ -168,7 +169,7 @@ fn pages_over_hourly_limit_are_sent_as_one_summary() {
 }
 
 #[test]
-fn hourly_limit_applies_even_to_first_page_for_each_service() {
+fn hourly_limit_applies_even_to_the_first_page_from_a_service() {
     let max = usize::try_from(SMS.spec().hourly_max.unwrap()).unwrap();
     let mut phone = Phone::new();
     // Use 100 services, because each service's first page is sent as a separate message.

@@ -1,4 +1,5 @@
-//! Tests for delivery reports, which a provider sends when it could not deliver a message that it had accepted.
+//! Tests for delivery reports. A provider sends such a report when it has accepted a message but could not deliver
+//! it.
 
 use super::*;
 

@@ -5,7 +5,8 @@ use crate::notification::limits::{ATTEMPTS_MAX, URGENT_ATTEMPTS_MAX};
 
 type Script = Vec<(f64, Vec<In>, &'static str)>;
 
-/// Builds a script in which every attempt before `attempt` fails, and `attempt` itself is left claimed.
+/// Builds a script in which every attempt before number `attempt` fails. The script ends once that attempt has been
+/// claimed.
 fn until_attempt(page: In, attempt: u32) -> Script {
     let mut script = vec![(0.0, vec![page, Offer(US, ROOM)], "page 1; us claims 1-0")];
     for failed in 1..attempt {
@@ -49,7 +50,7 @@ fn throttled_send_does_not_consume_last_attempt() {
 }
 
 #[test]
-fn abandoned_notification_records_receiver_error_not_throttling() {
+fn abandoned_notification_reports_the_receiver_error_instead_of_the_throttling() {
     let mut script = until_attempt(Page(1, &[(0, HOOK)], &[]), 2);
     script.push((2.0, vec![throttled("1-0")], "postpone 1-0 700ms"));
     script.push((599.0, vec![Offer(US, ROOM)], "us claims 1-0"));
