@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use url::{Url, form_urlencoded};
 
 use super::http::{Request, read_request};
-use super::server::{ServerThread, Shared};
+use super::server::{MockProvider, Shared};
 
 /// The value that tests write to secret files.
 pub const SECRET: &str = "s3cretOfTheGateway";
@@ -58,7 +58,7 @@ impl Reply {
 }
 
 #[derive(Default)]
-struct Record {
+pub struct Record {
     requests: Vec<Request>,
     /// The text of each delivered message.
     accepted: Vec<String>,
@@ -66,22 +66,15 @@ struct Record {
     transactions: BTreeSet<String>,
 }
 
-pub struct Server {
-    running: ServerThread,
-    record: Shared<Record>,
-}
+pub type Server = MockProvider<Record>;
 
 impl Server {
     pub fn start(provider: Provider) -> Self {
-        let record = Shared::new(Record::default());
-        let running = ServerThread::start_recording(&record, move |stream, record| async move {
-            serve(stream, provider, &record).await
-        });
-        Self { running, record }
+        Self::serve(move |stream, record| serve(stream, provider, record))
     }
 
     pub fn url(&self) -> String {
-        format!("http://{}", self.running.address)
+        self.origin()
     }
 
     /// Queues a failure that applies to one request.
@@ -99,7 +92,7 @@ impl Server {
     }
 }
 
-async fn serve(stream: TcpStream, provider: Provider, record: &Shared<Record>) -> std::io::Result<()> {
+async fn serve(stream: TcpStream, provider: Provider, record: Shared<Record>) -> std::io::Result<()> {
     let mut stream = BufReader::new(stream);
     while let Some(request) = read_request(&mut stream, 1).await? {
         let result = provider.handle(&request);

@@ -9,7 +9,7 @@ use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 use super::http::{Request, read_request};
-use super::server::{ServerThread, Shared};
+use super::server::{MockProvider, Shared};
 
 /// Topics with this prefix require authentication.
 pub const PROTECTED: &str = "private";
@@ -37,30 +37,21 @@ pub enum Failure {
 }
 
 #[derive(Default)]
-struct Record {
+pub struct Record {
     published: Vec<Value>,
     requests: Vec<Request>,
     failures: VecDeque<Failure>,
 }
 
-pub struct Server {
-    running: ServerThread,
-    record: Shared<Record>,
-}
+pub type Server = MockProvider<Record>;
 
 impl Server {
     pub fn start() -> Self {
-        let record = Shared::new(Record::default());
-        let running =
-            ServerThread::start_recording(
-                &record,
-                |stream, record| async move { serve(stream, &record).await },
-            );
-        Self { running, record }
+        Self::serve(serve)
     }
 
     pub fn url(&self) -> String {
-        format!("http://{}", self.running.address)
+        self.origin()
     }
 
     /// Queues a failure that applies to one request.
@@ -88,7 +79,7 @@ impl Server {
     }
 }
 
-async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()> {
+async fn serve(stream: TcpStream, record: Shared<Record>) -> std::io::Result<()> {
     let mut stream = BufReader::new(stream);
     while let Some(request) = read_request(&mut stream, 1).await? {
         let message = publish(&request);

@@ -14,7 +14,7 @@ use url::form_urlencoded;
 
 use super::http::{Request, read_request};
 use super::json;
-use super::server::{ServerThread, Shared};
+use super::server::{MockProvider, Shared};
 
 /// The only valid API token.
 pub const TOKEN: &str = "azGDORePK8gMaC0QOYAMyEEuzJnyUi";
@@ -53,7 +53,7 @@ struct Ringing {
 }
 
 #[derive(Default)]
-struct Record {
+pub struct Record {
     messages: Vec<Fields>,
     /// Emergency-priority messages, keyed by receipt.
     ringing: BTreeMap<String, Ringing>,
@@ -66,24 +66,15 @@ struct Record {
     violations: Vec<String>,
 }
 
-pub struct Server {
-    running: ServerThread,
-    record: Shared<Record>,
-}
+pub type Server = MockProvider<Record>;
 
 impl Server {
     pub fn start() -> Self {
-        let record = Shared::new(Record::default());
-        let running =
-            ServerThread::start_recording(
-                &record,
-                |stream, record| async move { serve(stream, &record).await },
-            );
-        Self { running, record }
+        Self::serve(serve)
     }
 
     pub fn url(&self) -> String {
-        format!("http://{}", self.running.address)
+        self.origin()
     }
 
     /// Returns a configuration that reads the token from the file `token`.
@@ -140,7 +131,7 @@ impl Server {
     }
 }
 
-async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()> {
+async fn serve(stream: TcpStream, record: Shared<Record>) -> std::io::Result<()> {
     let mut stream = BufReader::new(stream);
     while let Some(request) = read_request(&mut stream, 1).await? {
         let failure = record.with(|record| {

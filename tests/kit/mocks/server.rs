@@ -13,6 +13,45 @@ use tokio::sync::oneshot;
 
 const RECEIVE_BUFFER_BYTES: u32 = 32 * 1024;
 
+/// A mock provider: a server, and a record of type `R` that the server shares with the test. Each provider's module
+/// adds the methods that read its record.
+pub struct MockProvider<R> {
+    thread: ServerThread,
+    pub(super) record: Shared<R>,
+}
+
+impl<R: Default + Send + 'static> MockProvider<R> {
+    /// Serves each connection with `serve`.
+    pub(super) fn serve<F>(serve: impl Fn(TcpStream, Shared<R>) -> F + Send + 'static) -> Self
+    where
+        F: Future<Output = std::io::Result<()>> + Send + 'static,
+    {
+        Self::serve_at(IpAddr::V4(Ipv4Addr::LOCALHOST), serve)
+    }
+
+    /// Like [`serve`](Self::serve), but listens on the given local address.
+    pub(super) fn serve_at<F>(ip: IpAddr, serve: impl Fn(TcpStream, Shared<R>) -> F + Send + 'static) -> Self
+    where
+        F: Future<Output = std::io::Result<()>> + Send + 'static,
+    {
+        let record = Shared::new(R::default());
+        let shared = record.clone();
+        let thread = ServerThread::start_at(ip, move |stream| {
+            let serving = serve(stream, shared.clone());
+            async move {
+                // An I/O error means that the client disconnected, which affects only this connection.
+                let _disconnected = serving.await;
+            }
+        });
+        Self { thread, record }
+    }
+
+    /// Returns the server's URL, without a path.
+    pub(super) fn origin(&self) -> String {
+        format!("http://{}", self.thread.address)
+    }
+}
+
 /// A server that stops when it is dropped.
 pub(super) struct ServerThread {
     pub(super) address: SocketAddr,
@@ -27,25 +66,6 @@ impl ServerThread {
         F: Future<Output = ()> + Send + 'static,
     {
         Self::start_at(IpAddr::V4(Ipv4Addr::LOCALHOST), serve)
-    }
-
-    /// Serves each connection with `serve`, which also gets the mock's shared `record`.
-    pub(super) fn start_recording<T, F>(
-        record: &Shared<T>,
-        serve: impl Fn(TcpStream, Shared<T>) -> F + Send + 'static,
-    ) -> Self
-    where
-        T: Send + 'static,
-        F: Future<Output = std::io::Result<()>> + Send + 'static,
-    {
-        let record = record.clone();
-        Self::start(move |stream| {
-            let serving = serve(stream, record.clone());
-            async move {
-                // An I/O error means that the client disconnected, which affects only this connection.
-                let _disconnected = serving.await;
-            }
-        })
     }
 
     /// Like [`start`](Self::start), but listens on the given local address.

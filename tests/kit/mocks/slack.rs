@@ -18,7 +18,7 @@ use tokio::net::TcpStream;
 use url::form_urlencoded;
 
 use super::http::{Request, read_request};
-use super::server::{ServerThread, Shared};
+use super::server::{MockProvider, Shared};
 use super::{json, slack_socket};
 
 /// The only valid tokens, and the secret that signs requests.
@@ -51,7 +51,7 @@ pub enum Failure {
 }
 
 #[derive(Default)]
-pub(super) struct Record {
+pub struct Record {
     /// The current content of each message, in posting order.
     messages: Vec<Value>,
     /// The times at which messages were posted, by conversation.
@@ -71,24 +71,15 @@ pub(super) struct Record {
     pressed: usize,
 }
 
-pub struct Server {
-    running: ServerThread,
-    record: Shared<Record>,
-}
+pub type Server = MockProvider<Record>;
 
 impl Server {
     pub fn start() -> Self {
-        let record = Shared::new(Record::default());
-        let running =
-            ServerThread::start_recording(
-                &record,
-                |stream, record| async move { serve(stream, &record).await },
-            );
-        Self { running, record }
+        Self::serve(serve)
     }
 
     pub fn url(&self) -> String {
-        format!("http://{}/api", self.running.address)
+        format!("{}/api", self.origin())
     }
 
     /// Returns the channel's configuration. Each entry in `secrets` is a setting that refers to a file, paired with
@@ -159,7 +150,7 @@ impl Server {
                 "type": "button", "block_id": "b", "action_id": button["action_id"], "value": button["value"],
                 "action_ts": format!("1548426417.{n:06}"),
             }],
-            "response_url": format!("http://{}/reply", self.running.address),
+            "response_url": format!("{}/reply", self.origin()),
         })
     }
 
@@ -201,11 +192,11 @@ pub fn call_back(address: &str, payload: &Value, secret: &str, age: Duration) ->
     response.split(' ').nth(1).unwrap().parse().unwrap()
 }
 
-async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()> {
+async fn serve(stream: TcpStream, record: Shared<Record>) -> std::io::Result<()> {
     let mut stream = BufReader::new(stream);
     while let Some(request) = read_request(&mut stream, 1).await? {
         if request.path.starts_with("/link") {
-            return slack_socket::serve(stream, &request, record).await;
+            return slack_socket::serve(stream, &request, &record).await;
         }
         let (result, failure) = record.with(|record| record.respond(&request));
         let ok = |result: Result<Value, &str>| match result {

@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 
 use super::http::{Request, read_request};
 use super::json;
-use super::server::{ServerThread, Shared};
+use super::server::{MockProvider, Shared};
 
 /// The configuration that lets the Teams channel reach this mock.
 pub const CONFIG: &str = "[deliver.teams]\nallow = [\"127.0.0.0/8\"]\n";
@@ -37,32 +37,23 @@ pub enum Failure {
 }
 
 #[derive(Default)]
-struct Record {
+pub struct Record {
     cards: Vec<Value>,
     failures: VecDeque<Failure>,
 }
 
-pub struct Server {
-    running: ServerThread,
-    record: Shared<Record>,
-}
+pub type Server = MockProvider<Record>;
 
 impl Server {
     pub fn start() -> Self {
-        let record = Shared::new(Record::default());
-        let running =
-            ServerThread::start_recording(
-                &record,
-                |stream, record| async move { serve(stream, &record).await },
-            );
-        Self { running, record }
+        Self::serve(serve)
     }
 
     /// The URL of the workflow.
     pub fn url(&self) -> String {
         format!(
-            "http://{}/workflows/1a2b/triggers/manual/paths/invoke?api-version=1&sv=1.0&sig=Ab-c_9",
-            self.running.address
+            "{}/workflows/1a2b/triggers/manual/paths/invoke?api-version=1&sv=1.0&sig=Ab-c_9",
+            self.origin()
         )
     }
 
@@ -77,7 +68,7 @@ impl Server {
     }
 }
 
-async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()> {
+async fn serve(stream: TcpStream, record: Shared<Record>) -> std::io::Result<()> {
     let mut stream = BufReader::new(stream);
     while let Some(request) = read_request(&mut stream, 1).await? {
         let card = card(&request);

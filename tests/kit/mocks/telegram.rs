@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 
 use super::http::{Request, read_request};
 use super::json;
-use super::server::{ServerThread, Shared};
+use super::server::{MockProvider, Shared};
 
 /// Valid tokens for two bots. A mock server holds the chats and updates of only one bot.
 pub const OTHER_TOKEN: &str = "220201543:AAHdqTcvCH1vGWJxfSeofSAs0K5PALDsaw";
@@ -38,7 +38,7 @@ pub enum Failure {
 }
 
 #[derive(Default)]
-struct Record {
+pub struct Record {
     /// The current content of each message, in sending order.
     messages: Vec<Value>,
     /// The notifications shown to users who pressed a button.
@@ -52,24 +52,15 @@ struct Record {
     ahead: Duration,
 }
 
-pub struct Server {
-    running: ServerThread,
-    record: Shared<Record>,
-}
+pub type Server = MockProvider<Record>;
 
 impl Server {
     pub fn start() -> Self {
-        let record = Shared::new(Record::default());
-        let running =
-            ServerThread::start_recording(
-                &record,
-                |stream, record| async move { serve(stream, &record).await },
-            );
-        Self { running, record }
+        Self::serve(serve)
     }
 
     pub fn url(&self) -> String {
-        format!("http://{}", self.running.address)
+        self.origin()
     }
 
     pub fn config(&self, token: &Path, more: &str) -> String {
@@ -158,14 +149,14 @@ impl Server {
     }
 }
 
-async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()> {
+async fn serve(stream: TcpStream, record: Shared<Record>) -> std::io::Result<()> {
     let mut stream = BufReader::new(stream);
     while let Some(request) = read_request(&mut stream, 1).await? {
         let body: Value = serde_json::from_slice(&request.body).unwrap_or_default();
         let method = |token| request.path.strip_prefix(&format!("/bot{token}/"));
         let (status, body) = match method(TOKEN).or(method(OTHER_TOKEN)) {
             None => rejection(401, "Unauthorized"),
-            Some("getUpdates") => updates(record, &body).await,
+            Some("getUpdates") => updates(&record, &body).await,
             Some("sendMessage") => {
                 let failure = record.with(|record| record.failures.pop_front());
                 match failure {

@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 use url::{Url, form_urlencoded};
 
 use super::http::{Request, read_request};
-use super::server::{ServerThread, Shared};
+use super::server::{MockProvider, Shared};
 
 pub const ACCOUNT: &str = "AC00000000000000000000000000000001";
 /// The account's auth token.
@@ -73,7 +73,7 @@ impl Sent {
 }
 
 #[derive(Default)]
-struct Record {
+pub struct Record {
     /// Number of requests to send a message or place a call, whether accepted or not.
     attempts: usize,
     sent: Vec<Sent>,
@@ -86,10 +86,7 @@ struct Record {
     failures: VecDeque<Failure>,
 }
 
-pub struct Server {
-    running: ServerThread,
-    record: Shared<Record>,
-}
+pub type Server = MockProvider<Record>;
 
 impl Server {
     pub fn start() -> Self {
@@ -98,20 +95,11 @@ impl Server {
 
     /// Like [`start`](Self::start), but listens on the given local address.
     pub fn start_at(ip: IpAddr) -> Self {
-        let record = Shared::new(Record::default());
-        let shared = record.clone();
-        let running = ServerThread::start_at(ip, move |stream| {
-            let record = shared.clone();
-            async move {
-                // An I/O error means that the client disconnected, which affects only this connection.
-                let _disconnected = serve(stream, &record).await;
-            }
-        });
-        Self { running, record }
+        Self::serve_at(ip, serve)
     }
 
     pub fn url(&self) -> String {
-        format!("http://{}", self.running.address)
+        self.origin()
     }
 
     /// Returns the `pd` configuration section for using this server.
@@ -238,7 +226,7 @@ pub fn post(url: &str, form: &[(&str, &str)], token: &str) -> (u16, String) {
     (status.unwrap_or_else(|| panic!("no answer: {response:?}")), response_body.to_owned())
 }
 
-async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()> {
+async fn serve(stream: TcpStream, record: Shared<Record>) -> std::io::Result<()> {
     let client = stream.peer_addr()?.ip();
     let mut stream = BufReader::new(stream);
     while let Some(request) = read_request(&mut stream, 1).await? {
