@@ -17,10 +17,8 @@ use crate::incident::action::ActionKind;
 use crate::incident::responder::ResponderReply;
 use crate::incident::{
     CancelReason, EscalateReason, Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome, ResolveReason,
-    Status,
 };
 use crate::notification::id::NotificationId;
-use crate::notification::purpose::Purpose;
 use crate::notify;
 use crate::on_call::schedule::ScheduleOnCall;
 use crate::state::State;
@@ -417,23 +415,17 @@ impl Explainer<'_> {
             self.push(id, None, PageReason::NoRule(urgency));
         }
         let notify = self.notify;
+        let status = &self.incident.status;
         for page in notify.pages_of(Some(self.incident.number)) {
-            let user_page =
-                notify.pages.get(&page).filter(|known| known.is_for(id) && !self.is_obsolete(known.purpose));
+            // A notification that was in flight when the incident was acknowledged or resolved can still be planned.
+            // It is left out, because it will be canceled before its next attempt.
+            let user_page = notify
+                .pages
+                .get(&page)
+                .filter(|known| known.is_for(id) && known.purpose.cancel_reason(status).is_none());
             for message in user_page.into_iter().flat_map(|known| known.open_ids(page)) {
                 self.planned(id, message, now);
             }
-        }
-    }
-
-    /// Whether the incident's status has made a notification with this purpose unnecessary. A notification can
-    /// still be planned if it was in flight when the incident was acknowledged or resolved. It will be canceled
-    /// before its next attempt.
-    fn is_obsolete(&self, purpose: Purpose) -> bool {
-        match self.incident.status {
-            Status::Triggered => false,
-            Status::Acknowledged => purpose.escalates(),
-            Status::Resolved { .. } => purpose.asks(),
         }
     }
 

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::notice::Notice;
 use crate::id::{ObjectId, UserId};
 use crate::incident::event_type::IncidentEvent;
+use crate::incident::{CancelReason, Status};
 use crate::on_call::shift_notice::ShiftNotice;
 
 /// Why someone gets a message. The variants before `Responder` are part of the escalation: the user is expected to
@@ -74,6 +75,16 @@ impl Purpose {
     /// Whether the recipient is expected to act on the incident, and may reply.
     pub fn asks(self) -> bool {
         self.escalates() || matches!(self, Self::Responder | Self::Reminder)
+    }
+
+    /// Returns why a message with this purpose is no longer needed once its incident has this status, or `None` if
+    /// the status is no reason to cancel it.
+    pub fn cancel_reason(self, status: &Status) -> Option<CancelReason> {
+        match status {
+            Status::Acknowledged if self.escalates() => Some(CancelReason::Acknowledged),
+            Status::Resolved { .. } if self.asks() => Some(CancelReason::Resolved),
+            Status::Triggered | Status::Acknowledged | Status::Resolved { .. } => None,
+        }
     }
 
     /// Whether the message only reports the incident's status. Such a message does not count as reaching anyone.

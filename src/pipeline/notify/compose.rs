@@ -110,29 +110,37 @@ fn still_needed(state: &State, claim: &Claim, item: &Item) -> Result<Option<Arc<
     // If the incident is missing, it has been resolved and archived.
     let incident =
         item.number.and_then(|number| state.incidents.get(&number)).ok_or(CancelReason::Resolved)?;
-    match (item.purpose, &incident.status) {
-        (Purpose::Event(_) | Purpose::Post, _) => return Ok(Some(Arc::clone(incident))),
-        (Purpose::StatusUpdate { .. }, _) if claim.recipient.user().is_none() => {
-            return Ok(Some(Arc::clone(incident)));
-        }
-        _ if mutants::is(Mutant::NoRecheckBeforeSend) => {}
-        (Purpose::StatusUpdate { .. } | Purpose::StatusChange, _) => {}
-        (_, Status::Resolved { .. }) => return Err(CancelReason::Resolved),
-        (Purpose::Responder, _) => {
-            let is_pending = |responder: &Responder| {
-                Some(responder.user) == claim.recipient.user() && responder.reply == ResponderReply::Pending
-            };
-            if !incident.responders.iter().any(is_pending) {
-                return Err(CancelReason::Answered);
-            }
-        }
-        (Purpose::Reminder, Status::Triggered) => return Err(CancelReason::Unacknowledged),
-        (Purpose::Reminder, Status::Acknowledged) | (_, Status::Triggered) => {}
-        (_, Status::Acknowledged) => return Err(CancelReason::Acknowledged),
+    let is_for_user = match item.purpose {
+        Purpose::Event(_) | Purpose::Post => false,
+        Purpose::StatusUpdate { .. } => claim.recipient.user().is_some(),
+        _ => true,
+    };
+    if !is_for_user {
+        return Ok(Some(Arc::clone(incident)));
+    }
+    if !mutants::is(Mutant::NoRecheckBeforeSend)
+        && let Some(reason) = cancel_reason(incident, claim, item.purpose)
+    {
+        return Err(reason);
     }
     let user = claim.user(state).ok_or(CancelReason::ContactRemoved)?;
     user.contact_method(claim.contact.id).ok_or(CancelReason::ContactRemoved)?;
     Ok(Some(Arc::clone(incident)))
+}
+
+/// Returns why the incident no longer calls for this notification, or `None` if it still does.
+fn cancel_reason(incident: &Incident, claim: &Claim, purpose: Purpose) -> Option<CancelReason> {
+    if let Some(reason) = purpose.cancel_reason(&incident.status) {
+        return Some(reason);
+    }
+    let is_pending = |responder: &Responder| {
+        Some(responder.user) == claim.recipient.user() && responder.reply == ResponderReply::Pending
+    };
+    match purpose {
+        Purpose::Responder if !incident.responders.iter().any(is_pending) => Some(CancelReason::Answered),
+        Purpose::Reminder if incident.status == Status::Triggered => Some(CancelReason::Unacknowledged),
+        _ => None,
+    }
 }
 
 /// Returns the circuit breaker key for an address: a URL's host and port, or a gateway's name. The key is empty for
