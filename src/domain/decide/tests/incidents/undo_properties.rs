@@ -1,5 +1,6 @@
 //! Tests that an action has no effect if it is undone immediately.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use proptest::prelude::*;
@@ -9,7 +10,7 @@ use crate::decide::tests::script::change;
 use crate::decide::tests::system::properties::{Step, check_state, run, run_held, steps};
 use crate::decide::tests::world::World;
 use crate::id::IncidentNumber;
-use crate::incident::PageId;
+use crate::incident::{PageId, Status};
 use crate::state::State;
 
 fn undoable(world: &World, action: u8, number: u64, other: u64) -> Operation {
@@ -42,7 +43,7 @@ fn without_undo_traces(state: &State) -> State {
         ..state.clone()
     };
     for number in state.incidents.keys() {
-        let incident = std::sync::Arc::make_mut(stripped.incidents.get_mut(number).unwrap());
+        let incident = Arc::make_mut(stripped.incidents.get_mut(number).unwrap());
         incident.timeline.clear();
         incident.revision = 0;
         incident.updated_at = incident.created_at;
@@ -58,6 +59,22 @@ fn without_undo_traces(state: &State) -> State {
         }
     }
     stripped
+}
+
+/// Returns the state that an undo should lead to, given the states before and after the action.
+///
+/// A merge that raises the target's urgency pages the assignees again. An undo does not retract those pages, so the
+/// target keeps them.
+fn expected_after_undo(before: &State, after_action: &State) -> State {
+    let mut expected = before.clone();
+    for (number, changed) in &after_action.incidents {
+        let Some(incident) = expected.incidents.get_mut(number) else { continue };
+        let was_paging = incident.status == Status::Triggered && incident.hold.is_none();
+        if was_paging && incident.urgency != changed.urgency {
+            Arc::make_mut(incident).escalation.pages.clone_from(&changed.escalation.pages);
+        }
+    }
+    expected
 }
 
 proptest! {
@@ -82,10 +99,11 @@ proptest! {
             && before.users.contains_key(&world.user("ann"))
         {
             check_state(&world.state);
+            let expected = expected_after_undo(&before, &world.state);
             let undone = world.submit(Some("ann"), Operation::Undo);
             check_state(&world.state);
             prop_assert!(matches!(undone, CommandResult::Done(CommandOutput::Undone(_))), "{:?}", undone);
-            prop_assert_eq!(without_undo_traces(&world.state), without_undo_traces(&before));
+            prop_assert_eq!(without_undo_traces(&world.state), without_undo_traces(&expected));
         }
     }
 }
