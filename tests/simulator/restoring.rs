@@ -11,7 +11,7 @@ use super::simulation_run::{SimulationRun, StartPolicy, machine_name};
 use super::trace::Trace;
 use super::{CHECK_INTERVAL, process};
 
-/// How long the stores are unavailable during a restore. No nonempty store can be restored faster than this.
+/// How long the stores are unavailable during a restore. Restoring any data takes at least this long.
 const RESTORE_DURATION: Duration = Duration::from_millis(1200);
 
 /// A point-in-time backup of all stores.

@@ -97,7 +97,7 @@ mod tests {
                 r#"{{"page":{{"epoch":0,"n":1}},"number":{stored},"service":"PSOURCE","user":"PTEAM01","urgency":"high","purpose":"ping","at":{at},"steps":[]}}"#,
                 at = serde_json::json!(Timestamp::EPOCH),
             );
-            let page: UserPaged = serde_json::from_str(&stored).expect("it is a page");
+            let page: UserPaged = serde_json::from_str(&stored).expect("the stored page should parse");
             assert_eq!(
                 (page.number, page.source.as_str(), page.recipient.as_str()),
                 (number, "PSOURCE", "PTEAM01")

@@ -58,7 +58,7 @@ fn layers_and_overrides_reproduce_fetched_shifts() {
 }
 
 #[test]
-fn import_keeps_changes_beyond_the_fetched_period() {
+fn import_keeps_overrides_swaps_and_end_dates_beyond_fetched_period() {
     let account = import(recorded(), None);
     let starts = |name| {
         Vec::from_iter(

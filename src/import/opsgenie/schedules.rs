@@ -202,8 +202,8 @@ fn people<'a>(account: &'a Field, participant: &'a Field, depth: usize) -> Vec<&
     }
 }
 
-/// Returns one layer for each user who is on call at the same time. The error names the feature that layers do not
-/// support.
+/// Converts a rotation to layers. If its shifts have several users on call at once, each position in a shift gets
+/// a parallel layer. On failure, returns a description of the unsupported feature.
 fn layers(out: &Builder, account: &Field, rotation: &Field) -> Result<Vec<Layer>, &'static str> {
     const UNKNOWN: &str = "unsupported shift lengths or time restrictions";
     let shift_users = |participant| {

@@ -207,7 +207,11 @@ mod tests {
             _ => CanaryStatus::default(),
         };
         assert_eq!(results.update(secs(12), seen), [on_time, twice]);
-        assert_eq!(results.update(secs(13), seen), Vec::<u64>::new(), "once each");
+        assert_eq!(
+            results.update(secs(13), seen),
+            Vec::<u64>::new(),
+            "each delivery should be reported only once"
+        );
         assert_eq!(
             results.update(secs(400), |n, _| if n == late { delivered(1) } else { CanaryStatus::default() }),
             [late]

@@ -327,7 +327,7 @@ mod tests {
     #[test]
     fn only_retries_of_the_same_event_share_an_id() {
         let id_of = |sent_as: &str, body: &str| {
-            let (parsed, _) = events_v2::read(body.as_bytes(), None, true).expect("it is an event");
+            let (parsed, _) = events_v2::read(body.as_bytes(), None, true).expect("the event should parse");
             event_id(sent_as, None, &parsed)
         };
         let body = |action: &str, key: &str| {
@@ -358,7 +358,7 @@ mod tests {
             let body = format!(
                 r#"{{"event_action":"{action}","dedup_key":"k","payload":{{"summary":"s","source":"h","severity":"info"}}}}"#
             );
-            let (parsed, _) = events_v2::read(body.as_bytes(), None, true).expect("it is an event");
+            let (parsed, _) = events_v2::read(body.as_bytes(), None, true).expect("the event should parse");
             assert_eq!(event_id("one", key, &parsed).to_string(), id, "{action}");
         }
     }

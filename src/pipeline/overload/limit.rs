@@ -142,10 +142,14 @@ mod tests {
     #[test]
     fn limit_shrinks_on_queue_delay_not_append_latency() {
         for (name, waits, low) in [
-            ("all are quick", &[5][..], false),
-            ("some are slow, as conditional writes are", &[5, 5, 5, 1200], false),
-            ("most are slow, but a line does not stand", &[1200, 1200, 1200, 1200, 90], false),
-            ("everybody stands in line", &[700, 900, 1200], true),
+            ("the limit stays high when all queue delays are short", &[5][..], false),
+            ("the limit stays high when occasional queue delays are long", &[5, 5, 5, 1200], false),
+            (
+                "the limit stays high when most delays are long but the queue drains",
+                &[1200, 1200, 1200, 1200, 90],
+                false,
+            ),
+            ("the limit shrinks when all queue delays are long", &[700, 900, 1200], true),
         ] {
             let share = share_after(200, waits);
             assert_eq!(share < 0.1, low, "{name}: {share}");
@@ -167,7 +171,7 @@ mod tests {
         while limit.bound() != MAX {
             now += Duration::from_millis(50);
             limit.appended(now, Duration::from_millis(10), true);
-            assert!(now - before < Duration::from_secs(60), "not back after a minute");
+            assert!(now - before < Duration::from_secs(60), "the limit should recover within a minute");
         }
         assert!(!limit.is_standing());
     }

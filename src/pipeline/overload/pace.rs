@@ -84,20 +84,30 @@ mod tests {
     #[test]
     fn scheduled_work_slows_and_then_stops_as_store_degrades() {
         for (name, foreground, expected_rest_ms, expected_reason) in [
-            ("quiet", Foreground::default(), 1000, None),
-            ("as usual", appends(10, 10), 1000, None),
-            ("a fast store that varies", appends(40, 1), 1000, None),
-            ("slower", appends(200, 100), 2000, None),
-            ("much slower", appends(400, 100), 4000, Some("store write latency is 400 ms (normally 100 ms)")),
-            ("busy", Foreground { pressure: Pressure::Busy, ..appends(10, 10) }, 4000, None),
+            ("work runs at the normal pace on an idle store", Foreground::default(), 1000, None),
+            ("work runs at the normal pace at normal write latency", appends(10, 10), 1000, None),
+            ("latency jitter on a fast store does not slow work", appends(40, 1), 1000, None),
+            ("doubled write latency doubles the pause between runs", appends(200, 100), 2000, None),
             (
-                "overloaded",
+                "quadrupled write latency slows and defers work",
+                appends(400, 100),
+                4000,
+                Some("store write latency is 400 ms (normally 100 ms)"),
+            ),
+            (
+                "a busy process slows work without deferring it",
+                Foreground { pressure: Pressure::Busy, ..appends(10, 10) },
+                4000,
+                None,
+            ),
+            (
+                "an overloaded process slows and defers work",
                 Foreground { pressure: Pressure::Overloaded, ..appends(10, 10) },
                 4000,
                 Some("the process is overloaded"),
             ),
             (
-                "failing",
+                "failing store writes defer work",
                 Foreground { failing: true, ..Foreground::default() },
                 1000,
                 Some("writes to the store are failing"),

@@ -53,13 +53,13 @@ mod tests {
     fn entry_is_done_only_after_second_stage_consumes_it() {
         let mut progress = PipelineProgress::default();
         for (name, (intake, incidents, notify), passed) in [
-            ("nothing", (0, 5, 5), 0),
-            ("the first stage has taken it", (3, 7, 5), 0),
-            ("and more", (6, 9, 6), 0),
-            ("the second has come to the first mark", (6, 9, 7), 3),
-            ("and between the marks", (6, 10, 8), 3),
-            ("and past both", (6, 11, 11), 6),
-            ("both at once", (9, 14, 14), 9),
+            ("no entries are done before any are consumed", (0, 5, 5), 0),
+            ("entries consumed only by the incidents stage are not done", (3, 7, 5), 0),
+            ("no entries are done while the notify stage is before the first mark", (6, 9, 6), 0),
+            ("the first entries are done when the notify stage reaches their mark", (6, 9, 7), 3),
+            ("no more entries are done while the notify stage is between marks", (6, 10, 8), 3),
+            ("all entries are done when the notify stage passes both marks", (6, 11, 11), 6),
+            ("entries consumed by both stages in one update are done", (9, 14, 14), 9),
         ] {
             assert_eq!(progress.passed(StageProgress { intake, incidents, notify }), passed, "{name}");
         }

@@ -87,16 +87,36 @@ mod tests {
         let ms = Duration::from_millis;
         let none = LoadSignals::default();
         for (name, signals, expected) in [
-            ("nothing", none, Pressure::None),
-            ("a little waits", LoadSignals { fill: 0.4, lag: ms(99), ..none }, Pressure::None),
-            ("half of the room", LoadSignals { fill: 0.5, ..none }, Pressure::Busy),
-            ("a line", LoadSignals { standing: true, ..none }, Pressure::Busy),
-            ("a long line", LoadSignals { standing: true, fill: 0.6, ..none }, Pressure::Overloaded),
-            ("a failing store", LoadSignals { failing: true, ..none }, Pressure::Busy),
-            ("late", LoadSignals { lag: ms(100), ..none }, Pressure::Busy),
-            ("too late", LoadSignals { lag: ms(400), ..none }, Pressure::Overloaded),
-            ("refused just now", LoadSignals { rejected: Some(ms(1999)), ..none }, Pressure::Overloaded),
-            ("refused a while ago", LoadSignals { rejected: Some(ms(2000)), ..none }, Pressure::None),
+            ("an idle process has no pressure", none, Pressure::None),
+            (
+                "queue fill and lag below their thresholds cause no pressure",
+                LoadSignals { fill: 0.4, lag: ms(99), ..none },
+                Pressure::None,
+            ),
+            ("a half-full queue counts as busy", LoadSignals { fill: 0.5, ..none }, Pressure::Busy),
+            ("a standing queue counts as busy", LoadSignals { standing: true, ..none }, Pressure::Busy),
+            (
+                "a standing queue over half full counts as overloaded",
+                LoadSignals { standing: true, fill: 0.6, ..none },
+                Pressure::Overloaded,
+            ),
+            ("a failing store counts as busy", LoadSignals { failing: true, ..none }, Pressure::Busy),
+            ("100 ms of event loop lag counts as busy", LoadSignals { lag: ms(100), ..none }, Pressure::Busy),
+            (
+                "400 ms of event loop lag counts as overloaded",
+                LoadSignals { lag: ms(400), ..none },
+                Pressure::Overloaded,
+            ),
+            (
+                "a rejection less than 2 s ago counts as overloaded",
+                LoadSignals { rejected: Some(ms(1999)), ..none },
+                Pressure::Overloaded,
+            ),
+            (
+                "a rejection 2 s ago causes no pressure",
+                LoadSignals { rejected: Some(ms(2000)), ..none },
+                Pressure::None,
+            ),
         ] {
             assert_eq!(Pressure::from_signals(&signals), expected, "{name}");
         }

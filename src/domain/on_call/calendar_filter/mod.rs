@@ -216,7 +216,7 @@ pub enum Decision {
 pub struct Decisions {
     /// One decision per event, in feed order.
     pub events: Vec<Decision>,
-    /// Whether the feed holds the time off of individual people.
+    /// Whether the feed lists time off for individual people.
     pub names_people: bool,
 }
 

@@ -12,7 +12,8 @@ pub(super) const LEAVE: Phrases = &[
     "zeitausgleich", "personal day", "comp day", "flex day", "lieu day", "fmla",
 ];
 
-/// Abbreviations that mean leave at the end of a title. They match only in uppercase, because Al is also a name.
+/// Abbreviations for time off, recognized only at the end of a title. They must be uppercase, so that the name "Al"
+/// does not match.
 pub(super) const LEAVE_CODES: Phrases = &["AL", "LSL", "RDO"];
 
 /// Words that mean leave only on an all-day event. In a shorter event they can mean something else, as in "Leave

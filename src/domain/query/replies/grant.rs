@@ -76,7 +76,9 @@ mod tests {
         let now = Timestamp::from_millis(1_767_225_600_000);
         let method =
             state.users.values().flat_map(|user| &user.contact_methods).map(|method| method.id).next();
-        let grant = |state: &State| ReplyGrant::new(state, method.expect("the founder's"), Vec::new(), now);
+        let grant = |state: &State| {
+            ReplyGrant::new(state, method.expect("a contact method should exist"), Vec::new(), now)
+        };
         let first = grant(&state);
         assert!(first.owner(&state, now).is_ok());
         assert_eq!(first.owner(&state, now.plus(REPLY_LIFETIME)), Err(ReplyRejection::Expired));

@@ -46,12 +46,17 @@ fn visible_incident_change_marks_its_messages_outdated() {
     let acked_while_resending = incident(1, &acknowledged, &ann, &["d:1", "d:3"]);
     let acked_before_sending = incident(1, &acknowledged, &ann, &[]);
     for (what, old, new, expected) in [
-        ("nothing", &sent, &sent, &[][..]),
-        ("sent", &new, &sent, &[]),
-        ("sent again", &sent, &sent_again, &[]),
-        ("acknowledged", &sent, &acked, &["d:1"]),
-        ("acknowledged while it was sent again", &acked, &acked_while_resending, &["d:1", "d:3"]),
-        ("acknowledged while it was sent", &acked_before_sending, &acked, &["d:1"]),
+        ("an unchanged incident outdates no messages", &sent, &sent, &[][..]),
+        ("sending the first message outdates no messages", &new, &sent, &[]),
+        ("sending a second message outdates no messages", &sent, &sent_again, &[]),
+        ("an acknowledgment outdates the sent message", &sent, &acked, &["d:1"]),
+        (
+            "a resend recorded after an acknowledgment outdates both messages",
+            &acked,
+            &acked_while_resending,
+            &["d:1", "d:3"],
+        ),
+        ("a message recorded after an acknowledgment is outdated", &acked_before_sending, &acked, &["d:1"]),
     ] {
         let found = outdated(&state(&[old, &other]), &state(&[new, &other]));
         let found: Vec<_> = found.iter().map(|(_, receipt)| &**receipt).collect();

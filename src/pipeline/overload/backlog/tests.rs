@@ -76,7 +76,11 @@ impl Bench {
 
 #[test]
 fn load_within_capacity_is_never_rejected() {
-    for (name, per_step, capacity) in [("slow", 1, 2), ("quick", 300, 301), ("just", 250, 250)] {
+    for (name, per_step, capacity) in [
+        ("a low load within capacity is accepted", 1, 2),
+        ("a high load just below capacity is accepted", 300, 301),
+        ("a load exactly at capacity is accepted", 250, 250),
+    ] {
         let mut bench = Bench::new();
         let accepted = bench.run(120, &[(1, per_step)], capacity);
         assert_eq!(accepted, [4 * per_step], "{name}");

@@ -89,7 +89,7 @@ fn incident_does_not_flap_near_threshold() {
     assert_eq!(sim.history, ["6: pd/late/incidents opens"]);
     let mut sim = Simulation::new(1);
     sim.run(1000, |_, now| behind(if now % 10 < 4 { 61 } else { 0 }));
-    assert_eq!(sim.history, Vec::<String>::new(), "never for long enough");
+    assert_eq!(sim.history, Vec::<String>::new(), "brief lag spikes should not open an incident");
 }
 
 #[test]

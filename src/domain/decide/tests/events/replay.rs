@@ -175,7 +175,7 @@ fn outage_page_is_recorded_once_as_the_incidents_first_page() {
     let second = &world.state.incidents[&IncidentNumber::new(2)];
     assert_eq!(second.started_at(), at(100));
     let FirstPage::Missed(late) = first_page(&world.state, second, world.now) else {
-        panic!("it was not in time")
+        panic!("the first page should count as late")
     };
     assert_eq!((late.took, late.cause), (Some(Duration::from_secs(11)), MissCause::OutagePage));
 }

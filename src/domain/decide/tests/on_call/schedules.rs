@@ -359,7 +359,9 @@ fn schedule_or_user_in_use_cannot_be_deleted() {
     let change_policy = |rule| Operation::UpdatePolicy { id: policy, change: rules(rule) };
     let missing = "PNOTHER".parse::<ScheduleId>().unwrap();
     let verdict = world.submit(None, change_policy(target(Target::Schedule(missing))));
-    let CommandResult::Rejected(rejection) = verdict else { panic!("a policy that points nowhere") };
+    let CommandResult::Rejected(rejection) = verdict else {
+        panic!("a policy that targets a missing schedule should be rejected")
+    };
     assert_eq!(rejection.to_string(), "level 1: no schedule with ID PNOTHER");
     world.submit(None, change_policy(target(Target::Schedule(schedule))));
     let verdict = world.submit(None, Operation::DeleteSchedule { id: schedule });
@@ -367,7 +369,9 @@ fn schedule_or_user_in_use_cannot_be_deleted() {
     assert_eq!(verdict, CommandResult::Rejected(Rejection::InUse { errors }));
     let cid = world.user("cid");
     let verdict = world.submit(None, Operation::DeleteUser { id: cid });
-    let CommandResult::Rejected(rejection) = verdict else { panic!("a user on a schedule") };
+    let CommandResult::Rejected(rejection) = verdict else {
+        panic!("deleting a user who is on a schedule should be rejected")
+    };
     assert!(rejection.to_string().contains("they are on schedule `ops`"), "{rejection}");
 
     // Feeds and calendars are removed with their schedule or user.

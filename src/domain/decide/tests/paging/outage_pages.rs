@@ -101,7 +101,7 @@ fn at(second: u64) -> Timestamp {
 const NONE: [&str; 0] = [];
 
 #[test]
-fn restart_does_not_affect_delay_bundling_or_escalation_of_outage_pages() {
+fn outage_pages_are_delayed_bundled_and_escalated_despite_restart() {
     for restarts in [false, true] {
         let mut outage = Outage::new(World::new());
         outage.trigger("a");

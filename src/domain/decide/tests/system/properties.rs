@@ -349,7 +349,7 @@ pub(crate) fn check_state(state: &State) {
     assert!(state.open_alerts.keys().all(known), "an open alert does not belong to any incident");
     for ((service, key), number) in &state.groups {
         let incident = &state.incidents[number];
-        let group = incident.group.as_ref().expect("a group has an incident that knows of it");
+        let group = incident.group.as_ref().expect("an incident in the group index should have a group");
         assert!(incident.service == *service && group.keys.contains(key) && incident.is_open());
     }
 }

@@ -245,7 +245,7 @@ impl Model {
                 if let NotifyOutcome::Sent { receipt } = outcome {
                     self.sent.entry(id.page()).or_default().insert(Arc::clone(receipt));
                     self.receipts.push((
-                        number.expect("it is about an incident"),
+                        number.expect("a sent notification should have an incident number"),
                         recipient.assume_user(),
                         Arc::clone(receipt),
                     ));

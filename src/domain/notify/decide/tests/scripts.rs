@@ -96,7 +96,7 @@ fn check_from(mut state: State, name: &str, drained: bool, script: Vec<(f64, Vec
 #[test]
 fn notification_is_claimed_once_due_and_capacity_is_available() {
     check(
-        "due at once",
+        "a notification with no delay is claimed immediately",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, EMAIL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -104,7 +104,7 @@ fn notification_is_claimed_once_due_and_capacity_is_available() {
         ],
     );
     check(
-        "an offer before the page does as well",
+        "capacity offered earlier in the same batch is used for a new page",
         true,
         vec![
             (0.0, vec![Offer(US, ROOM), Page(1, &[(0, HOOK)], &[])], "page 1; us claims 1-0"),
@@ -112,7 +112,7 @@ fn notification_is_claimed_once_due_and_capacity_is_available() {
         ],
     );
     check(
-        "without room it waits",
+        "a notification waits for capacity, and only the claiming process can report its outcome",
         false,
         vec![
             (0.0, vec![Page(1, &[(0, EMAIL)], &[]), Offer(US, &[(HOOK, 9), (EMAIL, 0)])], "page 1"),
@@ -120,14 +120,18 @@ fn notification_is_claimed_once_due_and_capacity_is_available() {
             (6.0, vec![sent("1-0")], ""),
         ],
     );
-    check("nothing to plan", true, vec![(0.0, vec![Page(1, &[], &[EMAIL])], "page 1; unreached 1")]);
     check(
-        "a page is taken over once",
+        "a page with no steps ends as unreached",
+        true,
+        vec![(0.0, vec![Page(1, &[], &[EMAIL])], "page 1; unreached 1")],
+    );
+    check(
+        "a duplicate page is planned only once",
         false,
         vec![(0.0, vec![Page(1, &[(0, EMAIL)], &[]), Page(1, &[(0, EMAIL)], &[])], "page 1")],
     );
     check(
-        "acknowledged in the same batch",
+        "a page acknowledged in the same batch is canceled before it is claimed",
         true,
         vec![(
             0.0,
@@ -136,7 +140,7 @@ fn notification_is_claimed_once_due_and_capacity_is_available() {
         )],
     );
     check(
-        "later steps come when they are due",
+        "a delayed step is claimed when it is due, and no earlier",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, EMAIL), (60, SMS)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -154,7 +158,7 @@ fn notification_is_claimed_once_due_and_capacity_is_available() {
 fn unneeded_notifications_are_canceled() {
     const STEPS: &[(u64, Channel)] = &[(0, EMAIL), (60, SMS)];
     check(
-        "resolved: the claimed one runs on",
+        "resolving an incident cancels planned notifications but lets a claimed one finish",
         true,
         vec![
             (0.0, vec![Page(1, STEPS, &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -163,7 +167,7 @@ fn unneeded_notifications_are_canceled() {
         ],
     );
     check(
-        "the last look before sending",
+        "an acknowledgment detected just before sending cancels all of the page's notifications",
         true,
         vec![
             (0.0, vec![Page(1, STEPS, &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -175,7 +179,7 @@ fn unneeded_notifications_are_canceled() {
         ],
     );
     check(
-        "a contact method that is gone makes room for the next",
+        "if a contact method is found to be removed at send time, the next one is tried immediately",
         false,
         vec![
             (0.0, vec![Page(1, STEPS, &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -188,7 +192,7 @@ fn unneeded_notifications_are_canceled() {
     );
     let removed = |channel| IncidentsFact::ContactMethodRemoved { user: user(0), id: contact(0, channel).id };
     check(
-        "a contact method is removed",
+        "removing a contact method cancels its notification and moves the next one forward",
         false,
         vec![
             (0.0, vec![Page(1, STEPS, &[]), Page(1_001, STEPS, &[])], "page 1; page 1001"),
@@ -197,7 +201,7 @@ fn unneeded_notifications_are_canceled() {
         ],
     );
     check(
-        "a user is removed",
+        "deleting a user cancels all of their planned notifications",
         true,
         vec![
             (0.0, vec![Page(1, STEPS, &[])], "page 1"),
@@ -215,7 +219,7 @@ fn unneeded_notifications_are_canceled() {
         In::Incidents(IncidentsFact::IncidentAssigned { number, by, users, at: at(1.0) })
     };
     check(
-        "given to somebody else",
+        "assigning an incident cancels a user's notifications only if it goes to someone else",
         true,
         vec![
             (0.0, vec![Page(1, STEPS, &[])], "page 1"),
@@ -229,7 +233,7 @@ fn unneeded_notifications_are_canceled() {
 fn failed_attempt_leads_to_a_retry_or_the_next_contact_method() {
     const STEPS: &[(u64, Channel)] = &[(0, EMAIL), (60, SMS)];
     check(
-        "tried again, and then it goes",
+        "a temporary failure is retried after a backoff, and the retry succeeds",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, EMAIL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -240,7 +244,7 @@ fn failed_attempt_leads_to_a_retry_or_the_next_contact_method() {
         ],
     );
     check(
-        "a failure brings the next contact method forward",
+        "after a permanent failure, the next contact method is tried immediately",
         true,
         vec![
             (0.0, vec![Page(1, STEPS, &[HOOK]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -249,7 +253,7 @@ fn failed_attempt_leads_to_a_retry_or_the_next_contact_method() {
         ],
     );
     check(
-        "but not once somebody was reached",
+        "a failure does not move the next step forward once the user has been reached",
         true,
         vec![
             (
@@ -265,7 +269,7 @@ fn failed_attempt_leads_to_a_retry_or_the_next_contact_method() {
         ],
     );
     check(
-        "nor while another is on its way",
+        "a failure does not move the next step forward while another message is in flight",
         false,
         vec![
             (
@@ -278,7 +282,7 @@ fn failed_attempt_leads_to_a_retry_or_the_next_contact_method() {
         ],
     );
     check(
-        "given up after ten minutes",
+        "retries of an SMS stop after ten minutes",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, SMS)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -292,7 +296,7 @@ fn failed_attempt_leads_to_a_retry_or_the_next_contact_method() {
 #[test]
 fn message_with_unknown_outcome_is_resent_only_if_receiver_deduplicates() {
     check(
-        "the next planned contact method, then a spare one",
+        "unknown outcomes fall back to the next planned contact method, then to a spare one",
         true,
         vec![
             (
@@ -312,7 +316,7 @@ fn message_with_unknown_outcome_is_resent_only_if_receiver_deduplicates() {
         ],
     );
     check(
-        "a webhook is sent again, with the same id",
+        "a webhook is resent with the same ID after an unknown outcome or an expired claim",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, HOOK)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -324,7 +328,7 @@ fn message_with_unknown_outcome_is_resent_only_if_receiver_deduplicates() {
         ],
     );
     check(
-        "a claim without an outcome, and one that comes too late",
+        "an expired email claim ends as unknown, and a late outcome is ignored",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, EMAIL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -334,7 +338,7 @@ fn message_with_unknown_outcome_is_resent_only_if_receiver_deduplicates() {
         ],
     );
     check(
-        "an outcome in time is not overtaken by the timer",
+        "an outcome takes precedence over a claim expiry in the same batch",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, EMAIL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -343,7 +347,7 @@ fn message_with_unknown_outcome_is_resent_only_if_receiver_deduplicates() {
     );
     let epoch = || In::Incidents(IncidentsFact::EpochStarted { epoch: 1, at: at(9.0) });
     check(
-        "a restored backup: what a clock that may be wrong says to be due later is not sent either",
+        "after a restore, even a notification that is not yet due ends as unknown and is not sent",
         true,
         vec![
             (
@@ -357,7 +361,7 @@ fn message_with_unknown_outcome_is_resent_only_if_receiver_deduplicates() {
         ],
     );
     check(
-        "a restored backup: no contact method that is not in the user's rules is tried under an id that may be used",
+        "after a restore, no spare contact method is tried, as its message ID may already be used",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, EMAIL)], &[SMS]), Offer(US, &[(HOOK, 9)])], "page 1"),
@@ -365,7 +369,7 @@ fn message_with_unknown_outcome_is_resent_only_if_receiver_deduplicates() {
         ],
     );
     check(
-        "a restored backup: nothing is sent again",
+        "after a restore, claimed and planned notifications end as unknown and are not resent",
         true,
         vec![
             (
@@ -391,7 +395,7 @@ fn message_with_unknown_outcome_is_resent_only_if_receiver_deduplicates() {
 fn alert_storms_are_bundled() {
     const STEP: &[(u64, Channel)] = &[(0, EMAIL)];
     check(
-        "the first page of each service at once, the others together",
+        "each service's first page is emailed immediately, and later pages are bundled",
         true,
         vec![
             (
@@ -422,7 +426,7 @@ fn alert_storms_are_bundled() {
         ],
     );
     check(
-        "not on channels that do not bundle, but no more than there is room",
+        "webhooks are not bundled, and each process claims only as many as it has capacity for",
         false,
         vec![(
             0.0,

@@ -10,7 +10,9 @@ async fn shutdown_waits_for_in_flight_messages() {
     harness.step();
     harness.shutdown.cancel();
     harness.task.take().unwrap().await.unwrap();
-    let [Input::Capacity { channels, .. }] = &harness.offers()[..] else { panic!("not an offer") };
+    let [Input::Capacity { channels, .. }] = &harness.offers()[..] else {
+        panic!("expected exactly one capacity offer")
+    };
     assert!(channels.iter().all(|(_, capacity)| *capacity == 0), "{channels:?}");
     harness.step();
     assert!(harness.state.notifications.is_empty());
@@ -30,7 +32,7 @@ async fn dispatcher_does_not_spin_while_finishing_sends_after_stage_exits() {
         polls += 1;
         // Virtual time does not advance while a task is busy, so without this check a spinning task would hang the
         // test.
-        assert!(polls < 100, "it asks again and again instead of waiting");
+        assert!(polls < 100, "the dispatcher is busy-polling instead of waiting");
         work.as_mut().poll(cx)
     });
     ended.await;

@@ -12,7 +12,7 @@ fn deferred(ids: &'static str) -> In {
 #[test]
 fn deferred_notification_does_not_delay_next_contact_method() {
     check(
-        "the next contact method at once, then the next level, and the mail goes on",
+        "a deferred email is still retried while its page falls back to SMS and ends as unreached",
         true,
         vec![
             (
@@ -31,7 +31,7 @@ fn deferred_notification_does_not_delay_next_contact_method() {
         ],
     );
     check(
-        "until the incident is acknowledged",
+        "a deferred email is canceled when the incident is acknowledged",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, EMAIL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -40,7 +40,7 @@ fn deferred_notification_does_not_delay_next_contact_method() {
         ],
     );
     check(
-        "or half a day has passed",
+        "an email that is still being deferred after 12 hours fails",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, EMAIL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -50,7 +50,7 @@ fn deferred_notification_does_not_delay_next_contact_method() {
         ],
     );
     check(
-        "nobody is called for what is tried again in a moment, nor while another message is on its way",
+        "a deferred email causes no fallback while another message is in flight or about to be retried",
         false,
         vec![
             (

@@ -5,7 +5,7 @@ use super::*;
 #[test]
 fn process_failure_releases_webhook_claims_but_not_email_claims() {
     check(
-        "the webhook is sent again immediately, and the email never",
+        "when a process fails, its webhook is resent immediately and its email is never resent",
         true,
         vec![
             (
@@ -24,7 +24,7 @@ fn process_failure_releases_webhook_claims_but_not_email_claims() {
 #[test]
 fn outcome_from_process_that_lost_its_claim_is_ignored() {
     check(
-        "only the outcome of the new claim counts",
+        "after a failover, only the outcome from the process with the new claim counts",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, HOOK)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -39,7 +39,7 @@ fn outcome_from_process_that_lost_its_claim_is_ignored() {
 fn subscription_event_is_resent_only_after_claim_expires() {
     const SUBSCRIPTION: Channel = Channel::Subscription;
     check(
-        "its events are ordered",
+        "to preserve order, a failed process's subscription event waits for its claim to expire",
         false,
         vec![
             (

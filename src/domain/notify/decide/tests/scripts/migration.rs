@@ -9,7 +9,12 @@ use crate::notify::{evolve, snapshot};
 /// Returns the state that results from replaying a script's facts as a journal in the first format.
 fn legacy_state(script: Vec<(f64, Vec<In>, &str)>) -> State {
     let mut state = State::default();
-    for fact in check_from(new_state(), "before the migration", false, script) {
+    for fact in check_from(
+        new_state(),
+        "the setup script builds the journal from before the migration",
+        false,
+        script,
+    ) {
         if !matches!(fact, Fact::PageCheckPlanned { .. } | Fact::MessageNoted(_)) {
             evolve(&mut state, &fact);
         }
@@ -23,7 +28,12 @@ fn storage_format_follows_the_incidents_stage_without_ever_decreasing() {
     let enable = |format| vec![In::Incidents(IncidentsFact::FormatEnabled { format, at: at(0.0) })];
     let script =
         vec![(0.0, enable(2), "format 6"), (1.0, enable(NEWEST), "format 8"), (2.0, enable(NEWEST), "")];
-    check_from(State::default(), "formats", true, script);
+    check_from(
+        State::default(),
+        "the storage format follows the incidents stage and never decreases",
+        true,
+        script,
+    );
 }
 
 #[test]
@@ -38,7 +48,12 @@ fn legacy_bundling_window_still_delays_urgent_pages() {
         ),
         (30.0, vec![Offer(US, ROOM)], "us claims 21-0,11-0"),
     ];
-    check_from(state, "window", false, script);
+    check_from(
+        state,
+        "a bundling window from before the migration still delays an urgent page",
+        false,
+        script,
+    );
 }
 
 #[test]
@@ -53,5 +68,5 @@ fn delivery_reports_for_pre_migration_messages_are_ignored() {
         (61.0, vec![sent_as("1-1", "CA1")], "sent 1-1"),
         (62.0, vec![undelivered(1, "CA1")], "undelivered 1"),
     ];
-    check_from(state, "reports", true, script);
+    check_from(state, "delivery reports apply only to messages sent after the migration", true, script);
 }

@@ -8,7 +8,7 @@ const SMS_RULE: &[(u64, Channel)] = &[(0, SMS)];
 #[test]
 fn urgent_page_never_waits_behind_low_urgency_page() {
     check(
-        "a bundling window holds back only what is not more urgent",
+        "a bundling window delays only pages that are no more urgent than the one that started it",
         false,
         vec![
             (0.0, vec![Page(3, EMAIL_RULE, &[]), Offer(US, ROOM)], "page 3; us claims 3-0"),
@@ -24,7 +24,7 @@ fn urgent_page_never_waits_behind_low_urgency_page() {
         ],
     );
     check(
-        "a message that fails holds back nothing",
+        "a permanent failure ends the message's bundling window and releases the waiting pages",
         false,
         vec![
             (0.0, vec![Page(3, EMAIL_RULE, &[]), Offer(US, ROOM)], "page 3; us claims 3-0"),
@@ -38,7 +38,7 @@ fn urgent_page_never_waits_behind_low_urgency_page() {
 fn urgent_pages_are_sent_first_when_capacity_is_limited() {
     const ONE: &[(Channel, usize)] = &[(SMS, 1), (HOOK, 1)];
     check(
-        "whoever is paged, and on channels that do not bundle, too",
+        "urgent pages are claimed first across all users, even on channels that do not bundle",
         false,
         vec![
             (
@@ -66,7 +66,7 @@ fn reminder_does_not_delay_first_page_from_the_same_service() {
         })))
     };
     check(
-        "it waits, and the page after it does not",
+        "a reminder waits for the bundling window, but its service's first page does not",
         false,
         vec![
             (0.0, vec![Page(2, EMAIL_RULE, &[]), Offer(US, ROOM)], "page 2; us claims 2-0"),
@@ -80,7 +80,7 @@ fn reminder_does_not_delay_first_page_from_the_same_service() {
 #[test]
 fn simultaneous_pages_share_one_phone_call() {
     check(
-        "the line would be busy",
+        "simultaneous pages share one phone call, and the next call waits a minute",
         false,
         vec![
             (

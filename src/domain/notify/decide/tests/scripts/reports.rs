@@ -25,7 +25,7 @@ pub(super) fn undelivered(n: u64, receipt: &str) -> In {
 #[test]
 fn undelivered_message_triggers_fallback_to_next_contact_method() {
     check(
-        "a text message, then a call; a report that is repeated changes nothing",
+        "an undelivered SMS falls back to a call, and duplicate or unrelated reports are ignored",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, SMS), (600, CALL)], &[HOOK]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -41,7 +41,7 @@ fn undelivered_message_triggers_fallback_to_next_contact_method() {
         ],
     );
     check(
-        "a message that failed at once, and one that did not arrive",
+        "a page ends as unreached when its SMS is undelivered and its call then fails",
         true,
         vec![
             (
@@ -59,7 +59,7 @@ fn undelivered_message_triggers_fallback_to_next_contact_method() {
 #[test]
 fn fallback_waits_while_another_message_may_still_arrive() {
     check(
-        "an accepted mail",
+        "an undelivered SMS causes no fallback if an email for the same page was accepted",
         true,
         vec![
             (
@@ -74,7 +74,7 @@ fn fallback_waits_while_another_message_may_still_arrive() {
         ],
     );
     check(
-        "a call whose report is awaited",
+        "after an undelivered SMS, a page stays reached until its call is also reported undelivered",
         true,
         vec![
             (
@@ -92,7 +92,7 @@ fn fallback_waits_while_another_message_may_still_arrive() {
 #[test]
 fn delivery_reports_are_ignored_after_an_hour() {
     check(
-        "later ones change nothing, and the page is forgotten",
+        "a delivery report is ignored after an hour, and the page is removed from the state",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, SMS)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -106,7 +106,7 @@ fn delivery_reports_are_ignored_after_an_hour() {
 #[test]
 fn undelivered_bundle_triggers_fallback_for_each_bundled_page() {
     check(
-        "two incidents in one text message",
+        "when a bundled SMS is undelivered, each of its pages falls back or ends as unreached",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, SMS)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -136,7 +136,7 @@ fn undelivered_bundle_triggers_fallback_for_each_bundled_page() {
 fn page_created_before_restore_sends_no_further_messages() {
     let epoch = || In::Incidents(IncidentsFact::EpochStarted { epoch: 1, at: at(9.0) });
     check(
-        "its incident escalates instead",
+        "an undelivered page from before a restore ends as unreached without a fallback",
         true,
         vec![
             (0.0, vec![Page(1, &[(0, SMS), (60, EMAIL)], &[HOOK]), Offer(US, ROOM)], "page 1; us claims 1-0"),

@@ -36,7 +36,7 @@ fn urgent_pages_get_more_attempts_than_other_notifications() {
     {
         let mut script = until_attempt(page, attempts);
         script.push((f64::from(attempts), vec![retry("1-0")], "failed 1-0; unreached 1"));
-        check("attempts", true, script);
+        check("an SMS fails at the attempt limit for its urgency", true, script);
     }
 }
 
@@ -46,7 +46,7 @@ fn throttled_send_does_not_consume_last_attempt() {
     script.push((8.0, vec![throttled("1-0")], "postpone 1-0 700ms"));
     script.push((9.0, vec![Offer(US, ROOM)], "us claims 1-0"));
     script.push((10.0, vec![sent("1-0")], "sent 1-0; reached 1"));
-    check("throttled", true, script);
+    check("a throttled send does not use up the last attempt", true, script);
 }
 
 #[test]
@@ -55,7 +55,8 @@ fn abandoned_notification_reports_the_receiver_error_instead_of_the_throttling()
     script.push((2.0, vec![throttled("1-0")], "postpone 1-0 700ms"));
     script.push((599.0, vec![Offer(US, ROOM)], "us claims 1-0"));
     script.push((600.0, vec![throttled("1-0")], "failed 1-0; unreached 1"));
-    let facts = check_from(new_state(), "abandoned", true, script);
+    let facts =
+        check_from(new_state(), "a webhook that is still throttled after ten minutes fails", true, script);
     let outcome = facts.iter().find_map(|fact| match fact {
         Fact::NotificationEnded { outcome, .. } => Some(outcome),
         _ => None,
@@ -70,7 +71,12 @@ fn only_urgent_webhook_failures_mark_receiver_as_failing() {
         (Low(1, &[(0, HOOK)]), vec![]),
         (Page(1, &[(0, SMS)], &[]), vec![]),
     ] {
-        let facts = check_from(new_state(), "failing", false, until_attempt(page, 3));
+        let facts = check_from(
+            new_state(),
+            "a notification is claimed a third time after two failed attempts",
+            false,
+            until_attempt(page, 3),
+        );
         let failing = state_after(&facts).failing_receivers();
         let found: Vec<_> = failing.into_iter().map(|receiver| (receiver.since, receiver.error)).collect();
         assert_eq!(found, expected);
@@ -98,6 +104,6 @@ fn only_latest_page_per_incident_is_retried() {
             (2.0, vec![Offer(US, ROOM)], "us claims 2-0"),
             (2.1, vec![retry("2-0")], "postpone 2-0 700ms"),
         ];
-        check("superseded", false, script);
+        check("a page's retries stop only if a newer page is for the same incident", false, script);
     }
 }

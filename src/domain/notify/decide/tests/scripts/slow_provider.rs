@@ -6,7 +6,7 @@ use super::*;
 fn slow_provider_causes_fallback_to_next_contact_method() {
     let page = || Page(1, &[(0, EMAIL), (120, EMAIL), (300, SMS), (600, CALL)], &[]);
     check(
-        "two silent providers, of which the first answers late",
+        "two slow providers each cause a fallback after 10 s, and a late response still counts",
         false,
         vec![
             (0.0, vec![page(), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -18,7 +18,7 @@ fn slow_provider_causes_fallback_to_next_contact_method() {
         ],
     );
     check(
-        "an answer in time",
+        "a provider that responds within 10 s causes no fallback",
         false,
         vec![
             (0.0, vec![page(), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -27,7 +27,7 @@ fn slow_provider_causes_fallback_to_next_contact_method() {
         ],
     );
     check(
-        "a message that never gets its turn",
+        "a message that stays unclaimed for 10 s causes a fallback",
         false,
         vec![(0.0, vec![page()], "page 1"), (10.0, vec![], "advance 1-2")],
     );
@@ -36,7 +36,7 @@ fn slow_provider_causes_fallback_to_next_contact_method() {
 #[test]
 fn intentional_delays_do_not_count_as_provider_latency() {
     check(
-        "a first rule with a delay",
+        "the slow-provider timer starts only after the first rule's delay",
         false,
         vec![
             (0.0, vec![Page(1, &[(60, EMAIL), (300, SMS)], &[])], "page 1"),
@@ -46,7 +46,7 @@ fn intentional_delays_do_not_count_as_provider_latency() {
         ],
     );
     check(
-        "a call that waits for the line",
+        "the slow-provider timer does not run while a call waits for the previous call to end",
         false,
         vec![
             (0.0, vec![Page(1, &[(0, CALL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
@@ -62,7 +62,7 @@ fn intentional_delays_do_not_count_as_provider_latency() {
 fn late_claim_does_not_restart_slow_provider_timer() {
     let page = || Page(1, &[(0, EMAIL), (300, SMS), (600, CALL)], &[]);
     check(
-        "its turn comes when the messages before it time out",
+        "a message claimed just before the slow-provider timeout still falls back on time",
         false,
         vec![
             (0.0, vec![page()], "page 1"),
@@ -73,7 +73,7 @@ fn late_claim_does_not_restart_slow_provider_timer() {
         ],
     );
     check(
-        "and it is postponed",
+        "a message that is claimed late and then postponed still falls back on time",
         false,
         vec![
             (0.0, vec![page()], "page 1"),
@@ -83,7 +83,7 @@ fn late_claim_does_not_restart_slow_provider_timer() {
         ],
     );
     check(
-        "the contact method after one that failed has its own time",
+        "after a permanent failure, the next contact method gets a full slow-provider timeout",
         false,
         vec![
             (0.0, vec![page(), Offer(US, ROOM)], "page 1; us claims 1-0"),
