@@ -41,11 +41,7 @@ impl Routes {
         let route = endpoint.route;
         let status = StatusCode::from_u16(route.status).expect("endpoints declare valid statuses");
         let serve = move |request: Request, api: Arc<Api>| async move {
-            let (mut head, body) = request.into_parts();
-            let cx = RequestContext::from_request_parts(&mut head, &api).await?;
-            let path = Path::<P>::from_request_parts(&mut head, &api).await;
-            let path = path.map_err(|rejection| Error::invalid(rejection.body_text()))?.0;
-            let body = body::read::<B>(body, route.optional_envelope).await?;
+            let (cx, path, body) = extract_arguments::<P, B>(request, api, route.optional_envelope).await?;
             Ok(response::json(status, &handler.call(cx, path, body).await?))
         };
         self.insert(route, BoxedHandler(Arc::new(move |request, api| serve(request, api).boxed())))
@@ -100,6 +96,25 @@ impl Routes {
         self.router = self.router.merge(other.router);
         self
     }
+}
+
+/// Extracts a handler's arguments from a request. This is a separate function so that it is compiled once for each
+/// pair of argument types, instead of once for each handler.
+async fn extract_arguments<P, B>(
+    request: Request,
+    api: Arc<Api>,
+    optional_envelope: Option<&str>,
+) -> ApiResult<(RequestContext, P, B)>
+where
+    P: DeserializeOwned + Send,
+    B: DeserializeOwned,
+{
+    let (mut head, body) = request.into_parts();
+    let cx = RequestContext::from_request_parts(&mut head, &api).await?;
+    let path = Path::<P>::from_request_parts(&mut head, &api).await;
+    let path = path.map_err(|rejection| Error::invalid(rejection.body_text()))?.0;
+    let body = body::read::<B>(body, optional_envelope).await?;
+    Ok((cx, path, body))
 }
 
 /// An async function that takes the request context, followed by the path parameters and the body if the endpoint

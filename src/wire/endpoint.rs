@@ -43,6 +43,15 @@ pub struct Endpoint<P, B, R> {
     types: PhantomData<fn(P, B) -> R>,
 }
 
+// Deriving these would require `P`, `B` and `R` to be `Copy`.
+impl<P, B, R> Copy for Endpoint<P, B, R> {}
+
+impl<P, B, R> Clone for Endpoint<P, B, R> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
 /// An endpoint's metadata, without its type parameters.
 #[derive(Clone, Copy, Debug)]
 pub struct Route {

@@ -32,7 +32,7 @@ const IS_REQUESTED_RESPONDER: SelfService =
     SelfService::CheckedByHandler("responder requests sent to the caller");
 const OWN_SUBSCRIPTION: SelfService = SelfService::CheckedByHandler("the caller's own subscription");
 
-pub const LIST_INCIDENTS: Endpoint<(), (), Paged<Incident>> =
+pub static LIST_INCIDENTS: Endpoint<(), (), Paged<Incident>> =
     standard("GET /incidents", Observe, "List incidents").query(&[
         STATUSES,
         URGENCIES,
@@ -51,108 +51,108 @@ pub const LIST_INCIDENTS: Endpoint<(), (), Paged<Incident>> =
         INCLUDE,
         TIME_ZONE,
     ]);
-pub const CREATE_INCIDENT: Endpoint<(), One<IncidentCreate>, One<Incident>> =
+pub static CREATE_INCIDENT: Endpoint<(), One<IncidentCreate>, One<Incident>> =
     standard("POST /incidents", Respond, "Create an incident").limit(Document).status(201);
-pub const UPDATE_INCIDENTS: Endpoint<(), Many<IncidentUpdate>, Paged<Incident>> =
+pub static UPDATE_INCIDENTS: Endpoint<(), Many<IncidentUpdate>, Paged<Incident>> =
     standard("PUT /incidents", Respond, "Update several incidents").limit(Document).or_self(IS_INVOLVED);
-pub const GET_INCIDENT: Endpoint<Id, (), One<Incident>> =
+pub static GET_INCIDENT: Endpoint<Id, (), One<Incident>> =
     standard("GET /incidents/{id}", Observe, "Get an incident").query(&[INCLUDE, TIME_ZONE]);
-pub const UPDATE_INCIDENT: Endpoint<Id, One<IncidentUpdate>, One<Incident>> =
+pub static UPDATE_INCIDENT: Endpoint<Id, One<IncidentUpdate>, One<Incident>> =
     standard("PUT /incidents/{id}", Respond, "Update an incident").limit(Document).or_self(IS_INVOLVED);
-pub const SEND_PAGE: Endpoint<(), One<PageCreate>, One<SentPage>> =
+pub static SEND_PAGE: Endpoint<(), One<PageCreate>, One<SentPage>> =
     extension("POST /pages", Respond, "Page a user, team or service").limit(Document).status(201);
-pub const GET_INCIDENT_SUMMARY: Endpoint<Id, (), One<IncidentSummary>> =
+pub static GET_INCIDENT_SUMMARY: Endpoint<Id, (), One<IncidentSummary>> =
     extension("GET /incidents/{id}/summary", Observe, "Summarize an incident");
-pub const GET_POSTMORTEM: Endpoint<Id, (), One<Postmortem>> =
+pub static GET_POSTMORTEM: Endpoint<Id, (), One<Postmortem>> =
     extension("GET /incidents/{id}/postmortem", Observe, "Draft a postmortem").query(&[TIME_ZONE]).slow();
-pub const GET_OVERVIEW: Endpoint<(), (), One<Overview>> =
+pub static GET_OVERVIEW: Endpoint<(), (), One<Overview>> =
     extension("GET /overview", Observe, "Get your shifts and incidents");
-pub const LIST_INCIDENT_EVENTS: Endpoint<Id, (), Paged<StoredEvent>> =
+pub static LIST_INCIDENT_EVENTS: Endpoint<Id, (), Paged<StoredEvent>> =
     extension("GET /incidents/{id}/events", Observe, "List incident events");
-pub const SNOOZE_INCIDENT: Endpoint<Id, Snooze, One<Incident>> =
+pub static SNOOZE_INCIDENT: Endpoint<Id, Snooze, One<Incident>> =
     standard("POST /incidents/{id}/snooze", Respond, "Snooze an incident").status(201).or_self(IS_INVOLVED);
-pub const SNOOZE_INCIDENTS: Endpoint<(), BulkSnooze, Paged<Incident>> =
+pub static SNOOZE_INCIDENTS: Endpoint<(), BulkSnooze, Paged<Incident>> =
     extension("POST /incidents/snooze", Respond, "Snooze several incidents")
         .limit(Document)
         .or_self(IS_INVOLVED);
-pub const MERGE_INCIDENTS: Endpoint<Id, Merge, One<Incident>> =
+pub static MERGE_INCIDENTS: Endpoint<Id, Merge, One<Incident>> =
     standard("PUT /incidents/{id}/merge", Respond, "Merge incidents").limit(Document);
-pub const RATE_INCIDENT: Endpoint<Id, One<Rating>, One<Rating>> =
+pub static RATE_INCIDENT: Endpoint<Id, One<Rating>, One<Rating>> =
     extension("PUT /incidents/{id}/rating", Respond, "Rate an incident").or_self(IS_INVOLVED);
-pub const EXPLAIN_INCIDENT: Endpoint<Id, (), One<Explanation>> =
+pub static EXPLAIN_INCIDENT: Endpoint<Id, (), One<Explanation>> =
     extension("GET /incidents/{id}/explanation", Observe, "Explain who was paged").query(&[TIME_ZONE]).slow();
 /// Previews an incident's notifications. This requires `Respond` access, because a preview contains working links
 /// that act on the caller's behalf, as a real notification does.
-pub const PREVIEW_MESSAGES: Endpoint<Id, (), Many<MessagePreview>> =
+pub static PREVIEW_MESSAGES: Endpoint<Id, (), Many<MessagePreview>> =
     extension("GET /incidents/{id}/message_preview", Respond, "Preview notifications")
         .query(&[CHANNEL])
         .slow();
-pub const REVOKE_PAGE_LINKS: Endpoint<(), (), ()> =
+pub static REVOKE_PAGE_LINKS: Endpoint<(), (), ()> =
     extension("DELETE /page_links", Administer, "Revoke incident page links");
-pub const GET_LAST_ACTION: Endpoint<(), (), One<LastAction>> =
+pub static GET_LAST_ACTION: Endpoint<(), (), One<LastAction>> =
     extension("GET /undo", Observe, "Get your last action");
-pub const UNDO: Endpoint<(), (), One<Undo>> = extension("POST /undo", Respond, "Undo your last action");
+pub static UNDO: Endpoint<(), (), One<Undo>> = extension("POST /undo", Respond, "Undo your last action");
 
-pub const LIST_NOTES: Endpoint<Id, (), Many<Note>> =
+pub static LIST_NOTES: Endpoint<Id, (), Many<Note>> =
     standard("GET /incidents/{id}/notes", Observe, "List notes");
-pub const CREATE_NOTE: Endpoint<Id, One<NoteCreate>, One<Note>> =
+pub static CREATE_NOTE: Endpoint<Id, One<NoteCreate>, One<Note>> =
     standard("POST /incidents/{id}/notes", Respond, "Create a note").limit(Document).or_self(IS_INVOLVED);
-pub const UPDATE_NOTE: Endpoint<Ids, One<NoteCreate>, One<Note>> =
+pub static UPDATE_NOTE: Endpoint<Ids, One<NoteCreate>, One<Note>> =
     standard("PUT /incidents/{id}/notes/{note_id}", Respond, "Update a note").limit(Document);
-pub const DELETE_NOTE: Endpoint<Ids, (), ()> =
+pub static DELETE_NOTE: Endpoint<Ids, (), ()> =
     standard("DELETE /incidents/{id}/notes/{note_id}", Respond, "Delete a note");
-pub const LIST_LINKS: Endpoint<Id, (), Many<Link>> =
+pub static LIST_LINKS: Endpoint<Id, (), Many<Link>> =
     extension("GET /incidents/{id}/links", Observe, "List links");
-pub const CREATE_LINK: Endpoint<Id, One<LinkCreate>, One<Link>> =
+pub static CREATE_LINK: Endpoint<Id, One<LinkCreate>, One<Link>> =
     extension("POST /incidents/{id}/links", Respond, "Create a link").limit(Document).status(201);
-pub const DELETE_LINK: Endpoint<Ids, (), ()> =
+pub static DELETE_LINK: Endpoint<Ids, (), ()> =
     extension("DELETE /incidents/{id}/links/{link_id}", Respond, "Delete a link");
 
-pub const REQUEST_RESPONDERS: Endpoint<Id, RequestCreate, One<ResponderRequest>> =
+pub static REQUEST_RESPONDERS: Endpoint<Id, RequestCreate, One<ResponderRequest>> =
     standard("POST /incidents/{id}/responder_requests", Respond, "Request responders").limit(Document);
-pub const CANCEL_RESPONDER_REQUEST: Endpoint<Id, RequestCancel, RequestCancelled> =
+pub static CANCEL_RESPONDER_REQUEST: Endpoint<Id, RequestCancel, RequestCancelled> =
     standard("PUT /incidents/{id}/responder_requests/cancel", Respond, "Cancel a responder request")
         .limit(Document);
-pub const REPLY_TO_RESPONDER_REQUEST: Endpoint<Id, RequestReply, One<ResponderRequest>> =
+pub static REPLY_TO_RESPONDER_REQUEST: Endpoint<Id, RequestReply, One<ResponderRequest>> =
     extension("PUT /incidents/{id}/responder_requests/reply", Respond, "Reply to a responder request")
         .limit(Document)
         .or_self(IS_REQUESTED_RESPONDER);
-pub const LIST_STATUS_UPDATES: Endpoint<Id, (), Many<StatusUpdate>> =
+pub static LIST_STATUS_UPDATES: Endpoint<Id, (), Many<StatusUpdate>> =
     extension("GET /incidents/{id}/status_updates", Observe, "List status updates");
-pub const CREATE_STATUS_UPDATE: Endpoint<Id, StatusUpdateCreate, One<StatusUpdate>> =
+pub static CREATE_STATUS_UPDATE: Endpoint<Id, StatusUpdateCreate, One<StatusUpdate>> =
     standard("POST /incidents/{id}/status_updates", Respond, "Create a status update").limit(Document);
-pub const LIST_SUBSCRIBERS: Endpoint<Id, (), Paged<Subscriber>> =
+pub static LIST_SUBSCRIBERS: Endpoint<Id, (), Paged<Subscriber>> =
     standard("GET /incidents/{id}/status_updates/subscribers", Observe, "List subscribers");
-pub const ADD_SUBSCRIBERS: Endpoint<Id, Subscribers, Many<Subscription>> =
+pub static ADD_SUBSCRIBERS: Endpoint<Id, Subscribers, Many<Subscription>> =
     standard("POST /incidents/{id}/status_updates/subscribers", Respond, "Add subscribers")
         .limit(Document)
         .or_self(OWN_SUBSCRIPTION);
-pub const REMOVE_SUBSCRIBERS: Endpoint<Id, Subscribers, Unsubscribed> =
+pub static REMOVE_SUBSCRIBERS: Endpoint<Id, Subscribers, Unsubscribed> =
     standard("POST /incidents/{id}/status_updates/unsubscribe", Respond, "Remove subscribers")
         .limit(Document)
         .or_self(OWN_SUBSCRIPTION);
 
-pub const LIST_ALERTS: Endpoint<Id, (), Paged<Alert>> =
+pub static LIST_ALERTS: Endpoint<Id, (), Paged<Alert>> =
     standard("GET /incidents/{id}/alerts", Observe, "List alerts").query(&[
         ALERT_KEY,
         STATUSES,
         SORT_ALERTS,
         INCLUDE,
     ]);
-pub const UPDATE_ALERTS: Endpoint<Id, Many<AlertUpdate>, Paged<Alert>> =
+pub static UPDATE_ALERTS: Endpoint<Id, Many<AlertUpdate>, Paged<Alert>> =
     standard("PUT /incidents/{id}/alerts", Respond, "Update several alerts").limit(Document);
-pub const GET_ALERT: Endpoint<Ids, (), One<Alert>> =
+pub static GET_ALERT: Endpoint<Ids, (), One<Alert>> =
     standard("GET /incidents/{id}/alerts/{alert_id}", Observe, "Get an alert");
-pub const UPDATE_ALERT: Endpoint<Ids, One<AlertUpdate>, One<Alert>> =
+pub static UPDATE_ALERT: Endpoint<Ids, One<AlertUpdate>, One<Alert>> =
     standard("PUT /incidents/{id}/alerts/{alert_id}", Respond, "Update an alert").limit(Document);
 
-pub const LIST_LOG_ENTRIES: Endpoint<(), (), Paged<LogEntry>> =
+pub static LIST_LOG_ENTRIES: Endpoint<(), (), Paged<LogEntry>> =
     standard("GET /log_entries", Observe, "List log entries")
         .query(&[IS_OVERVIEW, SINCE, UNTIL, INCLUDE, TIME_ZONE])
         .slow();
-pub const GET_LOG_ENTRY: Endpoint<Id, (), One<LogEntry>> =
+pub static GET_LOG_ENTRY: Endpoint<Id, (), One<LogEntry>> =
     standard("GET /log_entries/{id}", Observe, "Get a log entry").query(&[INCLUDE, TIME_ZONE]);
-pub const LIST_INCIDENT_LOG_ENTRIES: Endpoint<Id, (), Paged<LogEntry>> =
+pub static LIST_INCIDENT_LOG_ENTRIES: Endpoint<Id, (), Paged<LogEntry>> =
     standard("GET /incidents/{id}/log_entries", Observe, "List incident log entries").query(&[
         IS_OVERVIEW,
         SINCE,
@@ -160,11 +160,11 @@ pub const LIST_INCIDENT_LOG_ENTRIES: Endpoint<Id, (), Paged<LogEntry>> =
         INCLUDE,
         TIME_ZONE,
     ]);
-pub const LIST_USER_LOG_ENTRIES: Endpoint<Id, (), Paged<LogEntry>> =
+pub static LIST_USER_LOG_ENTRIES: Endpoint<Id, (), Paged<LogEntry>> =
     extension("GET /users/{id}/log_entries", Observe, "List user log entries")
         .query(&[IS_OVERVIEW, SINCE, UNTIL, INCLUDE, TIME_ZONE])
         .slow();
-pub const LIST_NOTIFICATIONS: Endpoint<(), (), Paged<ListedNotification>> =
+pub static LIST_NOTIFICATIONS: Endpoint<(), (), Paged<ListedNotification>> =
     standard("GET /notifications", Observe, "List notifications")
         .query(&[NOTIFICATION_TYPE, IS_OVERVIEW, SINCE, UNTIL, TIME_ZONE])
         .slow();

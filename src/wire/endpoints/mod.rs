@@ -1,4 +1,7 @@
 //! Every endpoint of the API, each declared once.
+//!
+//! The endpoints are statics. As constants, their schema functions would be compiled again in every crate that uses
+//! them.
 
 mod catalog;
 mod events;
@@ -46,7 +49,7 @@ pub fn delete(kind: Kind, id: &str) -> Option<Call<()>> {
 }
 
 /// The endpoints that list, get and delete objects of a kind.
-const fn routes_of(kind: Kind) -> (Route, Option<Route>, Option<Route>) {
+fn routes_of(kind: Kind) -> (Route, Option<Route>, Option<Route>) {
     match kind {
         Kind::User => (LIST_USERS.route, Some(GET_USER.route), Some(DELETE_USER.route)),
         Kind::Team => (LIST_TEAMS.route, Some(GET_TEAM.route), Some(DELETE_TEAM.route)),

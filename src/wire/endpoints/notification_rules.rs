@@ -10,61 +10,61 @@ use crate::rest::notification_rule::{
     HandoffRule, HandoffRuleUpdate, NotificationRule, NotificationRuleUpdate, StatusRule, StatusRuleUpdate,
 };
 
-pub const LIST_NOTIFICATION_RULES: Endpoint<Id, (), Many<NotificationRule>> =
+pub static LIST_NOTIFICATION_RULES: Endpoint<Id, (), Many<NotificationRule>> =
     standard("GET /users/{id}/notification_rules", Observe, "List notification rules")
         .query(&[URGENCY, INCLUDE]);
-pub const CREATE_NOTIFICATION_RULE: Endpoint<Id, One<NotificationRuleUpdate>, One<NotificationRule>> =
+pub static CREATE_NOTIFICATION_RULE: Endpoint<Id, One<NotificationRuleUpdate>, One<NotificationRule>> =
     standard("POST /users/{id}/notification_rules", Administer, "Create a notification rule")
         .status(201)
         .or_self(OWN_ACCOUNT);
-pub const GET_NOTIFICATION_RULE: Endpoint<Ids, (), One<NotificationRule>> =
+pub static GET_NOTIFICATION_RULE: Endpoint<Ids, (), One<NotificationRule>> =
     standard("GET /users/{id}/notification_rules/{rule_id}", Observe, "Get a notification rule")
         .query(&[INCLUDE]);
-pub const UPDATE_NOTIFICATION_RULE: Endpoint<Ids, One<NotificationRuleUpdate>, One<NotificationRule>> =
+pub static UPDATE_NOTIFICATION_RULE: Endpoint<Ids, One<NotificationRuleUpdate>, One<NotificationRule>> =
     standard("PUT /users/{id}/notification_rules/{rule_id}", Administer, "Update a notification rule")
         .or_self(OWN_ACCOUNT);
-pub const DELETE_NOTIFICATION_RULE: Endpoint<Ids, (), ()> =
+pub static DELETE_NOTIFICATION_RULE: Endpoint<Ids, (), ()> =
     standard("DELETE /users/{id}/notification_rules/{rule_id}", Administer, "Delete a notification rule")
         .or_self(OWN_ACCOUNT);
 
-pub const LIST_HANDOFF_RULES: Endpoint<Id, (), Many<HandoffRule>> =
+pub static LIST_HANDOFF_RULES: Endpoint<Id, (), Many<HandoffRule>> =
     standard("GET /users/{id}/oncall_handoff_notification_rules", Observe, "List handoff rules")
         .query(&[URGENCY]);
-pub const CREATE_HANDOFF_RULE: Endpoint<Id, One<HandoffRuleUpdate>, One<HandoffRule>> =
+pub static CREATE_HANDOFF_RULE: Endpoint<Id, One<HandoffRuleUpdate>, One<HandoffRule>> =
     standard("POST /users/{id}/oncall_handoff_notification_rules", Administer, "Create a handoff rule")
         .status(201)
         .or_self(OWN_ACCOUNT);
-pub const GET_HANDOFF_RULE: Endpoint<Ids, (), One<HandoffRule>> =
+pub static GET_HANDOFF_RULE: Endpoint<Ids, (), One<HandoffRule>> =
     standard("GET /users/{id}/oncall_handoff_notification_rules/{rule_id}", Observe, "Get a handoff rule");
-pub const UPDATE_HANDOFF_RULE: Endpoint<Ids, One<HandoffRuleUpdate>, One<HandoffRule>> = standard(
+pub static UPDATE_HANDOFF_RULE: Endpoint<Ids, One<HandoffRuleUpdate>, One<HandoffRule>> = standard(
     "PUT /users/{id}/oncall_handoff_notification_rules/{rule_id}",
     Administer,
     "Update a handoff rule",
 )
 .or_self(OWN_ACCOUNT);
-pub const DELETE_HANDOFF_RULE: Endpoint<Ids, (), ()> = standard(
+pub static DELETE_HANDOFF_RULE: Endpoint<Ids, (), ()> = standard(
     "DELETE /users/{id}/oncall_handoff_notification_rules/{rule_id}",
     Administer,
     "Delete a handoff rule",
 )
 .or_self(OWN_ACCOUNT);
 
-pub const LIST_STATUS_RULES: Endpoint<Id, (), Many<StatusRule>> =
+pub static LIST_STATUS_RULES: Endpoint<Id, (), Many<StatusRule>> =
     extension("GET /users/{id}/status_change_notification_rules", Observe, "List status rules")
         .query(&[URGENCY]);
-pub const CREATE_STATUS_RULE: Endpoint<Id, One<StatusRuleUpdate>, One<StatusRule>> =
+pub static CREATE_STATUS_RULE: Endpoint<Id, One<StatusRuleUpdate>, One<StatusRule>> =
     extension("POST /users/{id}/status_change_notification_rules", Administer, "Create a status rule")
         .status(201)
         .or_self(OWN_ACCOUNT);
-pub const GET_STATUS_RULE: Endpoint<Ids, (), One<StatusRule>> =
+pub static GET_STATUS_RULE: Endpoint<Ids, (), One<StatusRule>> =
     extension("GET /users/{id}/status_change_notification_rules/{rule_id}", Observe, "Get a status rule");
-pub const UPDATE_STATUS_RULE: Endpoint<Ids, One<StatusRuleUpdate>, One<StatusRule>> = extension(
+pub static UPDATE_STATUS_RULE: Endpoint<Ids, One<StatusRuleUpdate>, One<StatusRule>> = extension(
     "PUT /users/{id}/status_change_notification_rules/{rule_id}",
     Administer,
     "Update a status rule",
 )
 .or_self(OWN_ACCOUNT);
-pub const DELETE_STATUS_RULE: Endpoint<Ids, (), ()> = extension(
+pub static DELETE_STATUS_RULE: Endpoint<Ids, (), ()> = extension(
     "DELETE /users/{id}/status_change_notification_rules/{rule_id}",
     Administer,
     "Delete a status rule",

@@ -9,37 +9,37 @@ use crate::rest::analytics::{Analytics, AnalyticsRequest, IncidentMetrics, Respo
 use crate::rest::envelope::One;
 use crate::rest::report::{NoiseRow, PersonRow, Promise, Report, ServiceRow, WorkingTimes};
 
-pub const REPORT_PEOPLE: Endpoint<(), WorkingTimes, One<Report<PersonRow>>> =
+pub static REPORT_PEOPLE: Endpoint<(), WorkingTimes, One<Report<PersonRow>>> =
     extension("POST /reports/people", Observe, "Report on-call load")
         .query(&[SINCE, UNTIL, SERVICE_IDS, SCHEDULE_IDS, TIME_ZONE])
         .limit(Document)
         .slow();
-pub const REPORT_SERVICES: Endpoint<(), (), One<Report<ServiceRow>>> =
+pub static REPORT_SERVICES: Endpoint<(), (), One<Report<ServiceRow>>> =
     extension("GET /reports/services", Observe, "Report response times")
         .query(&[SINCE, UNTIL, SERVICE_IDS])
         .slow();
-pub const REPORT_NOISE: Endpoint<(), (), One<Report<NoiseRow>>> =
+pub static REPORT_NOISE: Endpoint<(), (), One<Report<NoiseRow>>> =
     extension("GET /reports/noise", Observe, "Report noisy alerts")
         .query(&[SINCE, UNTIL, SERVICE_IDS])
         .slow();
-pub const REPORT_SLO: Endpoint<(), (), One<Promise>> =
+pub static REPORT_SLO: Endpoint<(), (), One<Promise>> =
     extension("GET /reports/promise", Observe, "Report the delivery SLO")
         .query(&[SINCE, UNTIL, SERVICE_IDS, TIME_ZONE])
         .slow();
 
-pub const ANALYZE_INCIDENTS: Endpoint<(), AnalyticsRequest, Analytics<IncidentMetrics>> =
+pub static ANALYZE_INCIDENTS: Endpoint<(), AnalyticsRequest, Analytics<IncidentMetrics>> =
     standard("POST /analytics/metrics/incidents/all", Observe, "Get incident metrics").slow().repeatable();
-pub const ANALYZE_SERVICES: Endpoint<(), AnalyticsRequest, Analytics<IncidentMetrics>> =
+pub static ANALYZE_SERVICES: Endpoint<(), AnalyticsRequest, Analytics<IncidentMetrics>> =
     standard("POST /analytics/metrics/incidents/services", Observe, "Get incident metrics by service")
         .slow()
         .repeatable();
-pub const ANALYZE_TEAMS: Endpoint<(), AnalyticsRequest, Analytics<IncidentMetrics>> =
+pub static ANALYZE_TEAMS: Endpoint<(), AnalyticsRequest, Analytics<IncidentMetrics>> =
     standard("POST /analytics/metrics/incidents/teams", Observe, "Get incident metrics by team")
         .slow()
         .repeatable();
-pub const ANALYZE_RESPONDERS: Endpoint<(), AnalyticsRequest, Analytics<ResponderMetrics>> =
+pub static ANALYZE_RESPONDERS: Endpoint<(), AnalyticsRequest, Analytics<ResponderMetrics>> =
     standard("POST /analytics/metrics/responders/all", Observe, "Get responder metrics").slow().repeatable();
-pub const ANALYZE_TEAM_RESPONDERS: Endpoint<(), AnalyticsRequest, Analytics<ResponderMetrics>> =
+pub static ANALYZE_TEAM_RESPONDERS: Endpoint<(), AnalyticsRequest, Analytics<ResponderMetrics>> =
     standard("POST /analytics/metrics/responders/teams", Observe, "Get responder metrics by team")
         .slow()
         .repeatable();
