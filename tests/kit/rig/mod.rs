@@ -42,6 +42,8 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often a condition is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The longest pause between two checks in [`Rig::wait_until`].
+const WAIT_INTERVAL_MAX: Duration = Duration::from_millis(250);
 
 /// A server and a client for it. Dropping the rig kills the server and removes all its files.
 pub struct Rig {
@@ -438,13 +440,15 @@ impl Rig {
         }
     }
 
-    /// Waits until `condition` holds.
+    /// Waits until `condition` holds. Checks become less frequent during a long wait, because most of them send a
+    /// request or run a command, which takes CPU time from other tests. To measure a duration, use [`poll`].
     ///
     /// # Panics
     /// Panics if that takes longer than `limit`. The message includes the server's output.
     pub fn wait_until(&self, what: &str, limit: Duration, condition: impl FnMut() -> bool) {
+        let backoff = |elapsed: Duration| (elapsed / 10).clamp(POLL_INTERVAL, WAIT_INTERVAL_MAX);
         assert!(
-            poll(limit, condition),
+            poll_with_pause(limit, backoff, condition),
             "timed out after {limit:?} waiting until {what}; server output:\n{}",
             self.output()
         );
@@ -534,7 +538,16 @@ pub fn event(routing_key: &str, action: &str, dedup_key: &str) -> Value {
 }
 
 /// Polls `condition` until it is true. Returns `false` if that takes longer than `limit`.
-pub fn poll(limit: Duration, mut condition: impl FnMut() -> bool) -> bool {
+pub fn poll(limit: Duration, condition: impl FnMut() -> bool) -> bool {
+    poll_with_pause(limit, |_elapsed| POLL_INTERVAL, condition)
+}
+
+/// Like [`poll`], but `pause` computes the time to sleep from the time that has elapsed.
+fn poll_with_pause(
+    limit: Duration,
+    pause: impl Fn(Duration) -> Duration,
+    mut condition: impl FnMut() -> bool,
+) -> bool {
     // Measure elapsed time instead of counting attempts, because each check also takes time.
     let clock = SystemClock::new();
     loop {
@@ -544,6 +557,6 @@ pub fn poll(limit: Duration, mut condition: impl FnMut() -> bool) -> bool {
         if clock.monotonic() >= limit {
             return false;
         }
-        std::thread::sleep(POLL_INTERVAL);
+        std::thread::sleep(pause(clock.monotonic()));
     }
 }
