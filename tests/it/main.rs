@@ -8,6 +8,7 @@ mod configuration;
 mod docs;
 mod import;
 mod incidents;
+mod monitoring;
 mod notifications;
 mod on_call;
 mod overload;

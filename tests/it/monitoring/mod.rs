@@ -1,0 +1,4 @@
+//! Tests how `pd` checks itself: drills and self-monitoring.
+
+mod drills;
+mod self_monitoring;
