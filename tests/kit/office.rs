@@ -70,6 +70,11 @@ impl Office {
         self.rig.advance_clock(time);
     }
 
+    /// Advances the clock past the 30 seconds in which a second email to the same address would be held back.
+    pub fn skip_bundling_window(&self) {
+        self.wait(Duration::from_secs(30));
+    }
+
     pub fn go_to(&self, time: &str) {
         let now = SystemClock::new().now().plus(*self.ahead.borrow());
         self.wait(Duration::from_secs(Timestamp::parse(time).unwrap().since(now).as_secs() + 1));

@@ -178,8 +178,10 @@ fn subscribers_of_merged_incident_receive_updates_and_resolution() {
     office.trigger("shop", "checkout is down");
     office.trigger("search", "search is down");
     office.wait_for_email("search-list", "search is down");
+    office.skip_bundling_window();
     office.run("pd priority P1 2; pd merge 2 --into 1");
     office.wait_for_email("search-list", "[#2] Merged into #1: search is down");
+    office.skip_bundling_window();
 
     let output = office.run("pd update 1 'we found the cause'");
     assert_contains_all(
@@ -191,6 +193,7 @@ fn subscribers_of_merged_incident_receive_updates_and_resolution() {
         assert_contains_all(&email, &["\nUpdate from ", ": we found the cause"]);
         assert!(!email.contains("Why:"), "{email}");
     }
+    office.skip_bundling_window();
     office.run("pd resolve 1 -m 'rolled back'");
     for name in ["boss", "shop-list", "search-list"] {
         assert_contains_all(

@@ -201,6 +201,7 @@ fn post_updates(office: &Office, bob: &Screen) {
         bob.wait_for_text(&format!("bob: {message}"));
         wait_for_words(bob, "posted a status update on #2; notifying sue (email sue@example.org)");
         assert_contains_all(&office.wait_for_email("sue", "Update"), &[message]);
+        office.skip_bundling_window();
     }
 }
 
