@@ -283,6 +283,23 @@ fn responder_can_join_by_acknowledging_already_acknowledged_incident() {
 }
 
 #[test]
+fn pending_responder_is_paged_again_after_merge_is_undone() {
+    let office = office();
+    office.trigger("shop", "checkout is down");
+    office.trigger("search", "search is down");
+    office.run("pd ack 1 2; pd responder add 2 carol");
+    assert_contains_all(&office.wait_for_email("carol", "Help needed"), &["search is down"]);
+    office.skip_bundling_window();
+    office.run("pd merge 2 --into 1");
+    assert_contains_all(&office.wait_for_email("carol", "Help needed"), &["checkout is down"]);
+    office.skip_bundling_window();
+
+    office.run("pd undo");
+    assert_contains_all(&office.wait_for_email("carol", "Help needed"), &["search is down"]);
+    assert_contains_all(&office.run("as carol pd responder join 2; pd show 2"), &["carol (joined)"]);
+}
+
+#[test]
 fn resolution_bundled_with_update_is_not_dropped() {
     let office = office();
     office.trigger("shop", "checkout is down");

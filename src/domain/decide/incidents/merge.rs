@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use pd_base::triage::DEFAULT_PRIORITY;
 
-use super::responders::RESPONDERS_MAX;
+use super::responders::{self, RESPONDERS_MAX};
 use super::status_update::SUBSCRIBERS_MAX;
 use crate::access::actor::Agent;
 use crate::command::{CommandOutput, Rejection};
@@ -14,14 +14,13 @@ use crate::decide::draft::Draft;
 use crate::decide::events::group::ALERTS_MAX;
 use crate::decide::incidents::{acknowledgement, urgency};
 use crate::decide::notifications::information;
-use crate::decide::paging::{escalation, hold, page};
+use crate::decide::paging::{escalation, hold};
 use crate::decide::{check, events};
 use crate::fact::Fact;
 use crate::id::IncidentNumber;
 use crate::incident::merged_source::{MergedSource, RaisedPriority};
-use crate::incident::responder::{Responder, ResponderReply};
+use crate::incident::responder::Responder;
 use crate::incident::{EscalateReason, Incident, ReleaseReason, ResolveReason, Status, UnacknowledgeReason};
-use crate::notification::purpose::Purpose;
 use crate::state::State;
 use crate::user::Urgency;
 
@@ -203,10 +202,7 @@ fn carry_over(
     }
     // Page the pending responders again. Resolving the source canceled their pages, and the links in those pages no
     // longer let them join.
-    for responder in carried.responders.iter().filter(|responder| responder.reply == ResponderReply::Pending)
-    {
-        page::page_user(draft, number, responder.user, Purpose::Responder);
-    }
+    responders::page_pending(draft, number, &carried.responders);
     Ok(())
 }
 

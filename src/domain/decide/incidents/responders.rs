@@ -10,7 +10,7 @@ use crate::decide::draft::Draft;
 use crate::decide::paging::{escalation, page};
 use crate::fact::Fact;
 use crate::id::{IncidentNumber, PolicyId, UserId};
-use crate::incident::responder::ResponderReply;
+use crate::incident::responder::{Responder, ResponderReply};
 use crate::incident::{Incident, UnreachedReason};
 use crate::notification::purpose::Purpose;
 use crate::user::User;
@@ -88,6 +88,15 @@ pub(crate) fn request(
         }
     }
     Ok(CommandOutput::Changed)
+}
+
+/// Pages each of these responders who has not replied yet.
+pub(super) fn page_pending(draft: &mut Draft, number: IncidentNumber, responders: &[Responder]) {
+    for responder in responders {
+        if responder.reply == ResponderReply::Pending {
+            page::page_user(draft, number, responder.user, Purpose::Responder);
+        }
+    }
 }
 
 /// Cancels pending requests.

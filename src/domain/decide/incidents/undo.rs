@@ -7,7 +7,7 @@ use pd_base::time::Timestamp;
 use crate::access::actor::Agent;
 use crate::command::{CommandOutput, IncidentChange, Rejection, StatusChange};
 use crate::decide::draft::Draft;
-use crate::decide::incidents::urgency;
+use crate::decide::incidents::{responders, urgency};
 use crate::decide::on_call::override_actions;
 use crate::decide::paging::{escalation, hold, page};
 use crate::decide::{check, events};
@@ -201,6 +201,11 @@ fn restore(draft: &mut Draft, action: &LastAction, before: &UndoState) -> Result
         hold::recheck(draft, number);
     } else {
         page_again(draft, number, before, action.at);
+    }
+    if action.what == ActionKind::Merge && draft.open_incident(number).is_some() {
+        // The merge canceled the pages to this incident's responders and paged them for the target instead. The undo
+        // has now withdrawn those requests from the target.
+        responders::page_pending(draft, number, &incident.responders);
     }
     Ok(())
 }

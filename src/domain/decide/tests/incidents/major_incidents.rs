@@ -307,6 +307,27 @@ fn participants_carried_over_by_merge_are_removed_on_undo() {
 }
 
 #[test]
+fn undoing_merge_pages_only_responders_who_have_not_replied() {
+    let mut world = World::new();
+    open(&mut world, None);
+    open(&mut world, None);
+    set_status(&mut world, "ann", StatusChange::Acknowledged);
+    let acknowledge =
+        IncidentChange { status: Some(StatusChange::Acknowledged), ..IncidentChange::of(SECOND) };
+    let users = vec![world.user("bob"), world.user("cid")];
+    let request =
+        Operation::RequestResponders { incident: SECOND, message: "".into(), users, policies: Vec::new() };
+    world.accepts(Some("ann"), request);
+    // Bob joins by acknowledging.
+    change(&mut world, "bob", acknowledge);
+    world.accepts(Some("ann"), Operation::Merge { into: FIRST, sources: vec![SECOND] });
+    take_messages(&mut world);
+
+    world.accepts(Some("ann"), Operation::Undo);
+    assert_eq!(take_messages(&mut world), ["cid Responder"]);
+}
+
+#[test]
 fn retried_note_on_archived_incident_is_added_once() {
     let mut world = World::new();
     open(&mut world, None);
