@@ -82,7 +82,7 @@ async fn message_with_rejected_blocks_is_resent_as_plain_text() {
 }
 
 #[tokio::test]
-async fn bundle_of_six_long_incidents_keeps_all_buttons() {
+async fn bundle_of_six_incidents_with_long_text_keeps_all_buttons() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::start();
     let secrets = [("token_file", TOKEN), ("signing_secret_file", SIGNING_SECRET)];

@@ -251,7 +251,7 @@ fn commands_are_readable() {
 }
 
 #[test]
-fn notices_are_readable() {
+fn golden_notices_deserialize_and_cover_every_variant() {
     let notices: Vec<Notice> = [
         "6/team-notices.jsonl",
         "7/credentials-notices.jsonl",

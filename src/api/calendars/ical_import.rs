@@ -207,7 +207,7 @@ async fn groups_by_zone(
     groups
 }
 
-/// Returns the periods in which all users of a layer are absent, for the schedules that include these users.
+/// For each schedule that includes any of `users`, returns the periods in which everyone in a layer is absent.
 pub(crate) fn absent_layers(
     cx: &RequestContext,
     users: &BTreeSet<UserId>,

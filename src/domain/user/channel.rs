@@ -124,9 +124,8 @@ pub enum ExtraField {
 pub struct SendLimits {
     /// Maximum number of claimed messages, both in flight and queued, when the provider is slow.
     pub claimed: usize,
-    /// The maximum number of claimed messages when the provider is fast. On channels that cannot deduplicate, this
-    /// equals `claimed`. If a process crashes, its claimed messages on those channels are abandoned instead of
-    /// retried, so it should hold few claims.
+    /// Maximum number of claimed messages when the provider is fast. On channels that cannot deduplicate, a crash
+    /// abandons the claimed messages instead of retrying them, so this limit stays as low as `claimed`.
     pub claimed_max: usize,
     /// Maximum number of messages in flight.
     pub sending: usize,

@@ -1,5 +1,5 @@
 //! `pd user contact` and `pd user rule`: manage a user's contact methods and notification rules. These commands
-//! call the user endpoints directly, which allow users to edit their own settings.
+//! call the user endpoints directly, because those endpoints let users edit their own settings.
 
 use std::time::Duration;
 

@@ -101,7 +101,7 @@ fn at(second: u64) -> Timestamp {
 const NONE: [&str; 0] = [];
 
 #[test]
-fn outage_pages_are_delayed_bundled_and_escalated_despite_restart() {
+fn outage_pages_are_the_same_with_and_without_restart() {
     for restarts in [false, true] {
         let mut outage = Outage::new(World::new());
         outage.trigger("a");
