@@ -134,3 +134,16 @@ async fn dry_run_parameter_never_makes_a_change() {
     fixture.call("DELETE", &format!("{path}?dry_run=true"), None).await.expect(204);
     assert_eq!(fixture.get(&path).await["team"]["name"], "web");
 }
+
+#[tokio::test]
+async fn every_spelling_of_dry_run_previews_an_offboarding() {
+    let fixture = Fixture::new();
+    let bob = json!({"user": {"name": "bob", "email": "bob@example.org"}});
+    let bob = fixture.call("POST", "/users", Some(bob)).await.expect(201);
+    let path = format!("/users/{}", bob["user"]["id"].as_str().unwrap());
+    for query in ["dry_run=true", "dry_run", "dry_run=", "dry-run", "dry-run=1", "dryRun=true", "dry%5Frun"] {
+        let body = json!({"offboarding": {}});
+        fixture.call("POST", &format!("{path}/offboarding?{query}"), Some(body)).await.expect(200);
+        assert_eq!(fixture.get(&path).await["user"]["name"], "bob", "{query}");
+    }
+}

@@ -7,6 +7,7 @@ use jiff::tz::{TimeZone, TimeZoneDatabase};
 use pd_base::time::{Timestamp, parse_local};
 use pd_base::zone::Zone;
 use pd_wire::endpoint::Route;
+use pd_wire::param::DRY_RUN;
 use pd_wire::rest::envelope::Page;
 use url::form_urlencoded;
 
@@ -29,7 +30,8 @@ pub struct Query {
 
 impl Query {
     pub fn parse(text: &str) -> Self {
-        Self { pairs: form_urlencoded::parse(text.as_bytes()).into_owned().collect(), route: None }
+        let pairs = form_urlencoded::parse(text.as_bytes()).into_owned().map(normalize_dry_run).collect();
+        Self { pairs, route: None }
     }
 
     /// Returns all non-empty values of `name`, whether written as `name[]=a`, `name[0]=a` or `name=a`.
@@ -119,6 +121,15 @@ impl Query {
     pub(crate) fn includes(&self, name: &str) -> bool {
         self.all("include").any(|included| included == name)
     }
+}
+
+/// Reads `dry-run`, `dryRun` and a missing value as `dry_run=true`. Ignoring them, like other unknown or empty
+/// parameters, would make the change that the caller only wanted to preview.
+fn normalize_dry_run((name, value): (String, String)) -> (String, String) {
+    if !["dry_run", "dry-run", "dryrun"].iter().any(|spelling| name.eq_ignore_ascii_case(spelling)) {
+        return (name, value);
+    }
+    (DRY_RUN.name.to_owned(), if value.is_empty() { "true".to_owned() } else { value })
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

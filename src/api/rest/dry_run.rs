@@ -33,10 +33,7 @@ pub(crate) async fn mark_if_requested(request: Request, next: Next) -> Response 
     if is_declared || request.method().is_safe() {
         return next.run(request).await;
     }
-    let text = request.uri().query().unwrap_or("");
-    // A caller who leaves out the value, or spells the name like the CLI's flag, does not want a change either.
-    let is_bare = text.split('&').any(|pair| matches!(pair.trim_end_matches('='), "dry_run" | "dry-run"));
-    match Query::parse(&text.replace("dry-run=", "dry_run=")).flag(DRY_RUN.name).map(|flag| flag || is_bare) {
+    match Query::parse(request.uri().query().unwrap_or("")).flag(DRY_RUN.name) {
         Ok(true) => mark(request, next).await,
         Ok(false) => next.run(request).await,
         Err(error) => error.into_response(),
