@@ -1,6 +1,7 @@
 //! Small helpers for human-readable text.
 
 use std::borrow::Cow;
+use std::time::Duration;
 
 /// Formats a count with a singular or plural noun: `1 policy`, `2 policies`.
 pub fn count_of(count: impl std::fmt::Display, noun: &str) -> String {
@@ -29,6 +30,22 @@ pub fn truncate<'a>(text: &'a str, chars_max: usize, ellipsis: &str) -> Cow<'a, 
 pub fn is_control(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
+}
+
+/// Formats a duration exactly, such as `1 day 30 minutes`. Words suit every client, whereas the API counts seconds
+/// or minutes, and the CLI has its own syntax.
+pub fn duration_in_words(duration: Duration) -> String {
+    const UNITS: [(&str, u128); 5] =
+        [("day", 86_400_000), ("hour", 3_600_000), ("minute", 60_000), ("second", 1_000), ("millisecond", 1)];
+    let mut millis = duration.as_millis();
+    let mut parts = Vec::new();
+    for (unit, size) in UNITS {
+        if millis >= size {
+            parts.push(count_of(millis / size, unit));
+            millis %= size;
+        }
+    }
+    if parts.is_empty() { "0 seconds".to_owned() } else { parts.join(" ") }
 }
 
 #[cfg(test)]

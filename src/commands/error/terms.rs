@@ -47,6 +47,16 @@ const COMMANDS: &[Terms] = &[
     },
     Terms { command: "cover", fields: &[], phrases: &[] },
     Terms {
+        command: "drill",
+        fields: &[
+            ("seconds", "--for"),
+            ("by_ms", "--by"),
+            ("datacenter", "--datacenter"),
+            ("channel", "--channel"),
+        ],
+        phrases: &[],
+    },
+    Terms {
         command: "escalate",
         fields: &[("escalation_level", "--level"), ("content", "the note")],
         phrases: &[],

@@ -5,6 +5,7 @@ mod servers;
 use std::time::Duration;
 
 use clap::builder::PossibleValuesParser;
+use pd_base::config::exact_duration;
 use pd_client::{Client, Typed};
 use pd_domain::user::channel::Channel;
 use pd_wire::endpoints;
@@ -202,16 +203,20 @@ async fn run_drill(session: &mut Session, client: &Client, args: &Run) -> anyhow
     if let Some(preview) = args.dry.check(client, &request).await? {
         let kinds = client.many(&endpoints::LIST_DRILL_KINDS.call()).await?;
         let does = kinds.iter().find(|kind| kind.id == args.name).map(|kind| escape(&kind.does));
-        let description =
-            format!("run {} for {} s: {}", args.name, new_drill.seconds, does.unwrap_or_default());
+        let description = format!(
+            "run {} for {}: {}",
+            args.name,
+            format_length(new_drill.seconds),
+            does.unwrap_or_default()
+        );
         return preview.report(session, "drill", &new_drill, &description);
     }
     let mut drill = client.one::<Drill>(&request).await?;
     session.out.note(&format!(
-        "{} on {} for {} s; run `pd drill stop` to end it early",
+        "{} on {} for {}; run `pd drill stop` to end it early",
         escape(&drill.does),
         escape(&drill.node),
-        drill.seconds
+        format_length(drill.seconds)
     ));
     let servers = Servers::discover(client).await?;
     let poll = endpoints::GET_DRILL.call_at(&drill.id);
@@ -251,6 +256,10 @@ async fn failure_duration(client: &Client, args: &Run) -> anyhow::Result<Duratio
     let is_single_node =
         args.name == "node" && client.one(&endpoints::GET_STATUS.call()).await?.processes.len() < 2;
     Ok(Duration::from_secs(if is_single_node || args.name == "database" { 30 } else { 300 }))
+}
+
+fn format_length(seconds: u64) -> String {
+    exact_duration(Duration::from_secs(seconds))
 }
 
 fn phase_text(phase: &str, drill: &Drill) -> String {
@@ -311,9 +320,9 @@ fn describe(drill: &Drill, times: &TimeFormat) -> String {
         out += &format!("  {}\n", tone.paint(&escape(reason)));
     }
     out += &format!(
-        "  {}, for {} s; started {}",
+        "  {}, for {}; started {}",
         escape(&drill.does),
-        drill.seconds,
+        format_length(drill.seconds),
         times.show(&drill.begun_at)
     );
     if let Some(number) = drill.incident_number {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use pd_base::error_text::excerpt;
-use pd_base::text::count_of;
+use pd_base::text::duration_in_words;
 
 /// Maximum length of free text, in characters.
 pub(crate) const TEXT_MAX: usize = 10_000;
@@ -70,20 +70,4 @@ impl Errors {
         }
         if self.listed.is_empty() { Ok(()) } else { Err(self.listed) }
     }
-}
-
-/// Formats a duration exactly, such as `1 day 30 minutes`. Words suit every client, whereas the API counts seconds
-/// or minutes, and the CLI has its own syntax.
-fn duration_in_words(duration: Duration) -> String {
-    const UNITS: [(&str, u128); 5] =
-        [("day", 86_400_000), ("hour", 3_600_000), ("minute", 60_000), ("second", 1_000), ("millisecond", 1)];
-    let mut millis = duration.as_millis();
-    let mut parts = Vec::new();
-    for (unit, size) in UNITS {
-        if millis >= size {
-            parts.push(count_of(millis / size, unit));
-            millis %= size;
-        }
-    }
-    if parts.is_empty() { "0 seconds".to_owned() } else { parts.join(" ") }
 }

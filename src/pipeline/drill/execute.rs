@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use pd_base::clock::within;
+use pd_base::text::duration_in_words;
 use pd_domain::id::IncidentNumber;
 use pd_wire::rest::drill::Drill;
 
@@ -94,8 +95,8 @@ impl<'a> RunningDrill<'a> {
         let kind = &self.drill.kind;
         let node = &self.drill.node;
         let description = &self.drill.does;
-        let secs = self.drill.seconds;
-        let summary = format!("drill {kind} on {node}: {description}, for {secs} s");
+        let duration = duration_in_words(self.plan.duration);
+        let summary = format!("drill {kind} on {node}: {description}, for {duration}");
         let announce = async {
             host.prepare(self.plan.fault.channel()).await?;
             host.send(&key, Some(&summary)).await?;

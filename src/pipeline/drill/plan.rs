@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use pd_base::text::duration_in_words;
 use pd_domain::user::channel::Channel;
 use pd_wire::rest::drill::NewDrill;
 use strum::{EnumDiscriminants, EnumString, IntoStaticStr, VariantArray};
@@ -25,8 +26,10 @@ const LATENCY_MAX: Duration = Duration::from_secs(2);
 
 /// Default clock skew in milliseconds. It exceeds the skew that is tolerated between nodes.
 const SKEW_DEFAULT_MS: i64 = 20_000;
-/// Maximum clock skew in milliseconds.
-const SKEW_MAX_MS: i64 = 60_000;
+/// Maximum clock skew in either direction.
+const SKEW_MAX: Duration = Duration::from_secs(60);
+/// Minimum added latency or clock skew.
+const OFFSET_MIN: Duration = Duration::from_millis(1);
 
 /// A failure to inject, with its parameters. [`FaultKind`] has the same variants without parameters.
 #[derive(Clone, PartialEq, Eq, Debug, EnumDiscriminants)]
@@ -116,11 +119,8 @@ impl Plan {
             format!("kind: unknown drill `{}`; expected one of {}", request.kind, names.join(", "))
         })?;
         let duration = Duration::from_secs(request.seconds);
-        if duration < MIN || duration > MAX {
-            let min = MIN.as_secs();
-            let max = MAX.as_secs();
-            return Err(format!("seconds: expected {min} to {max}, not {}", request.seconds));
-        }
+        let max = if kind == FaultKind::Database { DATABASE_OUTAGE_MAX } else { MAX };
+        check_range("seconds", duration, MIN, max)?;
         check_option(request.datacenter.is_none() || kind == FaultKind::Datacenter, "datacenter", kind)?;
         check_option(request.channel.is_none() || kind == FaultKind::Provider, "channel", kind)?;
         check_option(
@@ -135,27 +135,18 @@ impl Plan {
             FaultKind::SlowStore => {
                 let latency = request
                     .by_ms
-                    .map_or(Ok(LATENCY_DEFAULT), |ms| u64::try_from(ms).map(Duration::from_millis));
-                let latency = latency.ok().filter(|latency| !latency.is_zero() && *latency <= LATENCY_MAX);
-                let max = LATENCY_MAX.as_millis();
-                InjectedFault::SlowStore(latency.ok_or_else(|| format!("by_ms: expected 1 to {max}"))?)
+                    .map_or(Ok(LATENCY_DEFAULT), |ms| u64::try_from(ms).map(Duration::from_millis))
+                    .map_err(|_| "by_ms cannot be negative for the slow-store drill")?;
+                check_range("by_ms", latency, OFFSET_MIN, LATENCY_MAX)?;
+                InjectedFault::SlowStore(latency)
             }
             FaultKind::Node => InjectedFault::Node,
-            FaultKind::Database if duration > DATABASE_OUTAGE_MAX => {
-                let max = DATABASE_OUTAGE_MAX.as_secs();
-                return Err(format!(
-                    "seconds: expected at most {max} for the database drill, not {}",
-                    request.seconds
-                ));
-            }
             FaultKind::Database => InjectedFault::Database,
             FaultKind::Provider => InjectedFault::Provider(channel(request.channel.as_deref(), health)?),
             FaultKind::DuplicateInput => InjectedFault::DuplicateInput,
             FaultKind::Clock => {
                 let skew_ms = request.by_ms.unwrap_or(SKEW_DEFAULT_MS);
-                if skew_ms == 0 || skew_ms.abs() > SKEW_MAX_MS {
-                    return Err(format!("by_ms: expected -{SKEW_MAX_MS} to {SKEW_MAX_MS}, excluding 0"));
-                }
+                check_range("by_ms", Duration::from_millis(skew_ms.unsigned_abs()), OFFSET_MIN, SKEW_MAX)?;
                 InjectedFault::Clock(skew_ms)
             }
         };
@@ -167,6 +158,14 @@ impl Plan {
     pub(crate) fn canary_interval(&self) -> Duration {
         (self.duration / 60).clamp(Duration::from_secs(1), Duration::from_secs(5))
     }
+}
+
+fn check_range(field: &str, value: Duration, min: Duration, max: Duration) -> Result<(), String> {
+    if (min..=max).contains(&value) {
+        return Ok(());
+    }
+    let [value, min, max] = [value, min, max].map(duration_in_words);
+    Err(format!("{field} must be between {min} and {max} (got {value})"))
 }
 
 fn check_option(applies: bool, option: &str, kind: FaultKind) -> Result<(), String> {
@@ -246,19 +245,19 @@ mod tests {
             );
         };
         check(|request| request.kind = "fire".to_owned(), "expected one of datacenter, slow-store");
-        check(|request| request.seconds = 0, "expected 1 to 1800");
-        check(|request| request.seconds = 1801, "expected 1 to 1800");
-        check(|request| request.by_ms = Some(0), "excluding 0");
-        check(|request| request.by_ms = Some(-60_001), "-60000 to 60000");
+        check(|request| request.seconds = 0, "between 1 second and 30 minutes");
+        check(|request| request.seconds = 1801, "between 1 second and 30 minutes");
+        check(|request| request.by_ms = Some(0), "between 1 millisecond and 1 minute");
+        check(|request| request.by_ms = Some(-60_001), "between 1 millisecond and 1 minute");
         check(|request| request.datacenter = Some("dc1".to_owned()), "does not apply to the clock drill");
         check(|request| request.channel = Some("email".to_owned()), "does not apply to the clock drill");
         check(
             |request| (request.kind, request.by_ms) = ("slow-store".to_owned(), Some(-5)),
-            "expected 1 to 2000",
+            "cannot be negative",
         );
         check(
             |request| (request.kind, request.by_ms) = ("slow-store".to_owned(), Some(2001)),
-            "expected 1 to 2000",
+            "between 1 millisecond and 2 seconds",
         );
         check(
             |request| (request.kind, request.channel) = ("provider".to_owned(), Some("email".to_owned())),

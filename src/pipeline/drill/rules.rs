@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use pd_base::text::duration_in_words;
 use pd_domain::user::Channel;
 
 use super::plan::{InjectedFault, Plan};
@@ -72,11 +73,11 @@ pub(crate) fn rejection_reason(plan: &Plan, health: &SystemHealth) -> Option<Str
     }
     let stops_processing = matches!(plan.fault, InjectedFault::Node | InjectedFault::Database);
     if stops_processing && health.healthy_peers == 0 && plan.duration > SINGLE_PROCESS_STALL_MAX {
-        let max = SINGLE_PROCESS_STALL_MAX.as_secs();
-        let requested = plan.duration.as_secs();
+        let max = duration_in_words(SINGLE_PROCESS_STALL_MAX);
+        let requested = duration_in_words(plan.duration);
         return Some(format!(
-            "no other process is available to take over: a single process can be stalled for at most {max} s, \
-             not {requested} s"
+            "no other process is available to take over: a single process can be stalled for at most {max}, \
+             not {requested}"
         ));
     }
     None

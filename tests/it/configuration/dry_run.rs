@@ -106,7 +106,7 @@ fn dry_run_describes_changes_without_making_them() {
     would("key create ci --read", "would create the token ci");
     would("rule add second --drop --first", "second\t");
     would("context add lab --url http://127.0.0.1:1", "would add lab to ");
-    would("drill run provider --channel webhook --for 5s", "would run provider for 5 s");
+    would("drill run provider --channel webhook --for 5s", "would run provider for 5s");
     let (stdout, _, code) = run(&rig, "rule remove flood --dry-run");
     assert_eq!(
         (stdout.as_str(), code),
