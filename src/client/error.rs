@@ -48,6 +48,9 @@ pub enum Error {
         /// Whether the endpoint itself does not exist, as opposed to the requested object.
         is_unknown_path: bool,
     },
+    /// An event names a service that has no routing key.
+    #[error("service `{service}` has no integration that accepts events")]
+    NoIntegration { service: String },
     /// Several resources match a name.
     #[error("`{name}` is ambiguous ({} matches){}", candidates.len(), format_candidates(candidates))]
     Ambiguous {

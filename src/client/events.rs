@@ -15,13 +15,6 @@ use super::typed::Typed;
 /// The event field that holds the service's name until its routing key has been looked up.
 pub const SERVICE_FIELD: &str = "service";
 
-const NO_INTEGRATION: &str = "has no integration that accepts events";
-
-/// Returns the service's name if `message` is the error for a service that cannot receive events.
-pub fn service_without_integration(message: &str) -> Option<&str> {
-    message.strip_prefix("service `")?.strip_suffix(NO_INTEGRATION)?.strip_suffix("` ")
-}
-
 /// Looks up a service's routing key. A user who is not allowed to see the key gets a masked version of it. The
 /// server accepts a masked key for testing events.
 ///
@@ -40,10 +33,6 @@ pub async fn is_disabled(client: &Client, name: &str) -> Result<bool, Error> {
     Ok(named_service(client, name).await?.status == "disabled")
 }
 
-fn not_found(message: String) -> Error {
-    Error::NotFound { message, path: "/services".to_owned(), is_unknown_path: false }
-}
-
 async fn named_service(client: &Client, name: &str) -> Result<Typed<Service>, Error> {
     let request = endpoints::LIST_SERVICES.call().with(param::INCLUDE, "integrations");
     let services = client.all::<Service>(&request).await?;
@@ -58,7 +47,8 @@ async fn named_service(client: &Client, name: &str) -> Result<Typed<Service>, Er
             let suggestion = names::suggest(name, services.iter().map(|service| service.name.as_str()));
             let suggestion =
                 suggestion.map(|suggestion| format!("; did you mean `{suggestion}`?")).unwrap_or_default();
-            return Err(not_found(format!("service `{name}` not found{suggestion}")));
+            let message = format!("service `{name}` not found{suggestion}");
+            return Err(Error::NotFound { message, path: "/services".to_owned(), is_unknown_path: false });
         }
     };
     Ok(service.clone())
@@ -71,7 +61,7 @@ async fn find_service(client: &Client, name: &str) -> Result<(String, String), E
     let keyed = integrations.filter(|integration| !integration.integration_key.is_empty());
     let integration = keyed
         .min_by_key(|integration| integration.head.kind != EVENTS_V2)
-        .ok_or_else(|| not_found(format!("service `{}` {NO_INTEGRATION}", service.name)))?;
+        .ok_or_else(|| Error::NoIntegration { service: service.name.clone() })?;
     Ok((service.head.id.clone(), integration.integration_key.clone()))
 }
 

@@ -2,9 +2,8 @@
 
 use pd_base::time::Timestamp;
 use pd_wire::endpoint::Call;
-use pd_wire::rest::envelope::{Many, One, Paged};
+use pd_wire::rest::envelope::{Many, Paged};
 use pd_wire::rest::incident::{BulkSnooze, Incident, IncidentStatus, IncidentUpdate, Snooze};
-use pd_wire::rest::note::{Note, NoteCreate};
 use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::{endpoints, param};
 
@@ -145,14 +144,6 @@ impl Client {
             self.dry_run(&snooze_call(ids, seconds, until, if_open)).await?;
         }
         Ok(())
-    }
-
-    /// Adds a note to an incident.
-    ///
-    /// # Errors
-    /// Returns an error if the request fails.
-    pub async fn add_note(&self, id: &str, content: &str) -> Result<Typed<Note>, Error> {
-        self.submit(endpoints::CREATE_NOTE.send_to(id, One(NoteCreate { content: content.to_owned() }))).await
     }
 }
 

@@ -107,16 +107,11 @@ pub fn find<'v, T: Borrow<Value>>(candidates: &'v [T], name: &str) -> NameMatch<
 /// just one word of a name.
 pub fn suggest<'n>(typed: &str, names: impl IntoIterator<Item = &'n str>) -> Option<&'n str> {
     let names: Vec<&str> = names.into_iter().collect();
-    // `nearest` lowercases only the input, so a capital letter in a name would count as a typo.
-    let lowercase: Vec<String> = names.iter().map(|name| name.to_lowercase()).collect();
-    let position = match nearest(typed, lowercase.iter().map(String::as_str)) {
-        Some(closest) => lowercase.iter().position(|name| name == closest),
-        None => {
-            let closest = nearest(typed, lowercase.iter().flat_map(|name| words(name)))?;
-            lowercase.iter().position(|name| words(name).any(|word| word == closest))
-        }
-    };
-    names.get(position?).copied()
+    if let Some(name) = nearest(typed, names.iter().copied()) {
+        return Some(name);
+    }
+    let closest = nearest(typed, names.iter().flat_map(|name| words(name)))?;
+    names.into_iter().find(|name| words(name).any(|word| word == closest))
 }
 
 /// Returns the words of a name that are long enough to be recognized despite a typo.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::ops::Deref;
 
 use pd_wire::endpoint::Call;
-use pd_wire::rest::envelope::{Many, Named, One, Paged};
+use pd_wire::rest::envelope::{Continuation, Many, Named, One, Paged};
 use pd_wire::tolerant;
 use serde::de::DeserializeOwned;
 use serde::{Serialize, Serializer};
@@ -193,7 +193,7 @@ impl Client {
                 return Err(response.invalid(format!("missing list `{key}`")));
             };
             if page.len() <= page_size {
-                cursor = body["next_cursor"].as_str().map(str::to_owned);
+                cursor = tolerant::read::<Continuation>(&body).unwrap_or_default().next_cursor;
             }
             page.truncate(page_size);
             // Stop at an empty page, because the offset would not advance and the same page would be requested

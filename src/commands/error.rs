@@ -7,7 +7,7 @@ use std::io;
 
 use pd_base::config;
 use pd_base::encoding::shell_quote;
-use pd_client::{contexts, events, spool};
+use pd_client::{contexts, spool};
 
 use super::lookup;
 use super::output::{Output, escape};
@@ -225,15 +225,12 @@ fn client_error(error: &pd_client::Error) -> (Exit, Option<String>) {
         }
         Error::Auth { is_denied: true, .. } => (Exit::Auth, None),
         Error::Auth { .. } => (Exit::Auth, Some(TOKEN_HINT.to_owned())),
-        Error::NotFound { message, path, is_unknown_path } => {
-            let hint = match events::service_without_integration(message) {
-                Some(service) => Some(format!(
-                    "add one with `pd integration add {} events`",
-                    escape(&shell_quote(service))
-                )),
-                None => lookup::list_hint(path, *is_unknown_path),
-            };
-            (Exit::NotFound, hint)
+        Error::NotFound { path, is_unknown_path, .. } => {
+            (Exit::NotFound, lookup::list_hint(path, *is_unknown_path))
+        }
+        Error::NoIntegration { service } => {
+            let service = escape(&shell_quote(service));
+            (Exit::NotFound, Some(format!("add one with `pd integration add {service} events`")))
         }
         Error::Ambiguous { .. } => {
             (Exit::Usage, Some("use a longer ID prefix, or the incident number".to_owned()))

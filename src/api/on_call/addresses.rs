@@ -149,7 +149,7 @@ fn all_failed(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Opt
 
 /// Returns the shell argument that identifies the user: their name, or their ID if the name is ambiguous or looks
 /// like an option.
-fn user_argument(view: &View<'_>, user: &User) -> String {
+pub(super) fn user_argument(view: &View<'_>, user: &User) -> String {
     let is_unique = view.state.users.with_name(&user.name).count() == 1;
     if is_unique && !user.name.starts_with('-') { shell_quote(&user.name) } else { user.id.to_string() }
 }

@@ -122,9 +122,8 @@ fn rule_commands(view: &View<'_>, user: UserId, urgencies: &[Urgency]) -> Option
             && !method.health.has_failed()
             && method.health.opted_out_at().is_none()
     })?;
-    // Fall back to IDs where a name would need shell quoting or a type would be ambiguous.
-    let is_plain_name = user.name.chars().all(char::is_alphanumeric);
-    let user_argument = if is_plain_name { user.name.to_string() } else { user.id.to_string() };
+    let user_argument = addresses::user_argument(view, user);
+    // Fall back to the ID where the type would be ambiguous.
     let same_type = user.contact_methods.iter().filter(|other| other.channel == method.channel).count();
     let method_argument =
         if same_type == 1 { method.channel.name().to_owned() } else { method.id.to_string() };

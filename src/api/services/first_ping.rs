@@ -1,6 +1,7 @@
 //! Points out heartbeats that are waiting for their first ping. Such a heartbeat has no deadline, so a job that
 //! never starts goes unnoticed.
 
+use pd_base::encoding::shell_quote;
 use pd_domain::service::heartbeat::{Health, Heartbeat};
 use pd_domain::state::State;
 use pd_wire::rest::analysis::Finding;
@@ -32,8 +33,7 @@ fn is_waiting(heartbeat: &Heartbeat) -> bool {
 
 fn advice(heartbeat: &Heartbeat) -> String {
     let name = &heartbeat.name;
-    let is_plain = name.chars().all(|character| character.is_alphanumeric() || "-_.".contains(character));
-    let argument = if is_plain { name.to_string() } else { format!("'{}'", name.replace('\'', r"'\''")) };
+    let argument = shell_quote(name);
     format!(
         "heartbeat {name} pages nobody until it gets its first ping; `pd heartbeat show {argument}` prints the URL"
     )

@@ -3,13 +3,13 @@
 // Optimal string alignment counts a swap of adjacent characters as one edit.
 use strsim::osa_distance as distance;
 
-/// Returns the name that is closest to `typed`, or `None` if none is close enough.
+/// Returns the name that is closest to `typed`, ignoring case, or `None` if none is close enough.
 pub fn nearest<'n>(typed: &str, names: impl IntoIterator<Item = &'n str>) -> Option<&'n str> {
     let typed = typed.to_lowercase();
     let limit = (typed.chars().count() / 3).max(1);
     names
         .into_iter()
-        .map(|name| (distance(&typed, name), name))
+        .map(|name| (distance(&typed, &name.to_lowercase()), name))
         .filter(|(edits, _)| *edits <= limit)
         .min_by_key(|(edits, _)| *edits)
         .map(|(_, name)| name)
@@ -39,6 +39,7 @@ mod tests {
         assert_eq!(nearest("lisen", names), Some("listen"));
         assert_eq!(nearest("public-url", names), Some("public_url"));
         assert_eq!(nearest("TLS", names), Some("tls"));
+        assert_eq!(nearest("apj", ["API"]), Some("API"));
         assert_eq!(nearest("colour", names), None);
     }
 }

@@ -61,7 +61,7 @@ impl<T> Paged<T> {
 }
 
 /// Where to continue a list that supports cursors as well as offsets.
-#[derive(Clone, PartialEq, Eq, Debug, Default, JsonSchema)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Deserialize, JsonSchema)]
 pub struct Continuation {
     /// Pass this value as `cursor` to get the next page. Omitted on the last page.
     pub next_cursor: Option<String>,
