@@ -1,9 +1,11 @@
-//! Asks the server whether a request would succeed, without making the change.
+//! Asks the server what a request would do, without making the change.
 
 use std::sync::atomic::Ordering;
 
 use pd_wire::endpoint::DRY_RUN_PREFIX;
 use pd_wire::endpoints;
+use pd_wire::rest::dry_run::DryRunOutcome;
+use pd_wire::rest::envelope::One;
 
 use super::error::Error;
 use super::http::Client;
@@ -15,13 +17,15 @@ impl Client {
     ///
     /// # Errors
     /// Returns the error that the real request would get.
-    pub async fn dry_run(&self, request: impl Into<Request>) -> Result<(), Error> {
+    pub async fn dry_run(&self, request: impl Into<Request>) -> Result<DryRunOutcome, Error> {
         let request = request.into();
         let path = request.path.clone();
         // The endpoints for events never respond with 404.
         let is_event = !request.with_token;
         match self.send(&with_prefix(request)).await {
-            Ok(_) => return Ok(()),
+            // An event is only validated, so the response has no body.
+            Ok(response) if response.status == 204 => return Ok(DryRunOutcome::default()),
+            Ok(response) => return Ok(response.json::<One<DryRunOutcome>>()?.0),
             Err(Error::PdOnly { .. }) => {}
             Err(Error::NotFound { message, is_unknown_path, .. }) => {
                 if !is_event && self.supports_dry_runs().await? {
@@ -31,7 +35,7 @@ impl Client {
             Err(error) => return Err(error),
         }
         self.warnings.saw_unchecked_dry_run.store(true, Ordering::Relaxed);
-        Ok(())
+        Ok(DryRunOutcome::default())
     }
 
     /// Older releases respond to an unknown path just as they do to an unknown ID, so try a path without an ID.

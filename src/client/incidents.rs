@@ -2,6 +2,7 @@
 
 use pd_base::time::Timestamp;
 use pd_wire::endpoint::Call;
+use pd_wire::rest::dry_run::DryRunOutcome;
 use pd_wire::rest::envelope::{Many, Paged};
 use pd_wire::rest::incident::{BulkSnooze, Incident, IncidentStatus, IncidentUpdate, Snooze};
 use pd_wire::rest::reference::ReferenceInput;
@@ -125,11 +126,12 @@ impl Client {
     }
 
     /// A [dry run](Self::dry_run) of [`Self::change_incidents`].
-    pub async fn check_incident_changes(&self, changes: &[IncidentUpdate]) -> Result<(), Error> {
+    pub async fn check_incident_changes(&self, changes: &[IncidentUpdate]) -> Result<DryRunOutcome, Error> {
+        let mut outcomes = Vec::new();
         for incidents in changes.chunks(BULK_MAX) {
-            self.dry_run(&endpoints::UPDATE_INCIDENTS.send(Many(incidents.to_vec()))).await?;
+            outcomes.push(self.dry_run(&endpoints::UPDATE_INCIDENTS.send(Many(incidents.to_vec()))).await?);
         }
-        Ok(())
+        Ok(DryRunOutcome::combine(outcomes))
     }
 
     /// A [dry run](Self::dry_run) of [`Self::snooze_incidents`].
@@ -139,11 +141,12 @@ impl Client {
         seconds: u64,
         until: Option<Timestamp>,
         if_open: bool,
-    ) -> Result<(), Error> {
+    ) -> Result<DryRunOutcome, Error> {
+        let mut outcomes = Vec::new();
         for ids in ids.chunks(BULK_MAX) {
-            self.dry_run(&snooze_call(ids, seconds, until, if_open)).await?;
+            outcomes.push(self.dry_run(&snooze_call(ids, seconds, until, if_open)).await?);
         }
-        Ok(())
+        Ok(DryRunOutcome::combine(outcomes))
     }
 }
 

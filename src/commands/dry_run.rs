@@ -1,9 +1,11 @@
 //! The `--dry-run` flag. A command sends its request as usual, but the server decides it without making the change.
 
 use pd_client::{Client, Request};
+use pd_wire::rest::dry_run::DryRunOutcome;
 use serde::Serialize;
 
 use super::error::Exit;
+use super::incidents::notified;
 use super::session::Session;
 
 #[derive(Debug, Clone, Copy, clap::Args)]
@@ -15,7 +17,7 @@ pub struct DryRun {
 
 /// A dry run that would succeed. Only this type can report one, so that no command skips the server's decision.
 #[must_use]
-pub struct Preview(());
+pub struct Preview(DryRunOutcome);
 
 impl DryRun {
     pub fn is_set(self) -> bool {
@@ -31,19 +33,24 @@ impl DryRun {
         client: &Client,
         request: impl Into<Request>,
     ) -> Result<Option<Preview>, pd_client::Error> {
-        if self.dry_run {
-            client.dry_run(request).await?;
+        if !self.dry_run {
+            return Ok(None);
         }
-        Ok(self.without_check())
+        Ok(Some(Preview(client.dry_run(request).await?)))
     }
 
     /// Like [`Self::check`], for a change that needs no request or whose requests have already been checked.
     pub fn without_check(self) -> Option<Preview> {
-        self.dry_run.then_some(Preview(()))
+        self.dry_run.then(|| Preview(DryRunOutcome::default()))
     }
 }
 
 impl Preview {
+    /// Previews a change that takes several requests, from the server's decision on each.
+    pub fn of_steps(outcomes: Vec<DryRunOutcome>) -> Self {
+        Self(DryRunOutcome::combine(outcomes))
+    }
+
     /// Prints what would be done. Machine-readable formats print `payload` instead, which is either the request body
     /// or the affected object.
     pub fn report(
@@ -53,19 +60,14 @@ impl Preview {
         payload: &impl Serialize,
         action: &str,
     ) -> anyhow::Result<Exit> {
-        self.report_text(session, kind, payload, format!("would {action}"))
-    }
-
-    /// Like [`Self::report`], but prints `text` as is. Use it when the command would change nothing.
-    pub fn report_text(
-        self,
-        session: &mut Session,
-        kind: &str,
-        payload: &impl Serialize,
-        text: String,
-    ) -> anyhow::Result<Exit> {
+        let Self(outcome) = self;
+        let text = if outcome.unchanged {
+            format!("no need to {action}; nothing changed")
+        } else {
+            format!("would {action}\n{}", notified::planned_pages(session, &outcome.paged))
+        };
         let now = session.now();
-        session.out.object(kind, payload, |_| text, now)?;
+        session.out.object(kind, payload, |_| text.trim_end().to_owned(), now)?;
         Ok(Exit::Ok)
     }
 }

@@ -122,7 +122,7 @@ async fn dry_run_parameter_never_makes_a_change() {
         fixture.call("POST", &format!("/teams?{query}"), Some(json!({"team": {"name": name}}))).await
     };
     for query in ["dry_run=true", "dry_run", "dry_run=", "dry-run=true"] {
-        create(query, "web").await.expect(204);
+        assert_eq!(create(query, "web").await.expect(200)["dry_run"]["unchanged"], false);
     }
     create("dry_run=true", "").await.error(400);
     let (_, error) = create("dry_run=yes", "web").await.error(400);
@@ -131,7 +131,7 @@ async fn dry_run_parameter_never_makes_a_change() {
 
     create("dry_run=false", "web").await.expect(201);
     let path = format!("/teams/{}", fixture.first_id("teams").await);
-    fixture.call("DELETE", &format!("{path}?dry_run=true"), None).await.expect(204);
+    fixture.call("DELETE", &format!("{path}?dry_run=true"), None).await.expect(200);
     assert_eq!(fixture.get(&path).await["team"]["name"], "web");
 }
 

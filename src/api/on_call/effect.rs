@@ -2,6 +2,7 @@
 
 use pd_as_code::shift_changes;
 use pd_domain::command::Operation;
+use pd_domain::decide::Decision;
 use pd_domain::query::on_call::moved_shifts::{long_stretches, moved_shifts};
 use pd_domain::span::merge_spans;
 use pd_domain::state::State;
@@ -24,7 +25,7 @@ impl RequestContext {
     pub(crate) fn dry_run(&self, operation: Operation) -> Result<(Effect, State), Error> {
         let now = self.deps().clock.now();
         let before = &*self.state;
-        let (_, after) = self.decide_on_copy(operation, None)?;
+        let (_, Decision { state: after, .. }) = self.decide_on_copy(operation, None)?;
         let mut effect = Effect { unchanged: after.audit_total == before.audit_total, ..Effect::default() };
         for (id, moves) in moved_shifts(before, &after, now) {
             let Some(schedule) = after.schedules.get(&id) else { continue };

@@ -10,7 +10,7 @@ use pd_domain::access::Access;
 use pd_domain::access::actor::Actor;
 use pd_domain::access::token::Token;
 use pd_domain::command::{Command, CommandOutput, CommandResult, Operation, Rejection};
-use pd_domain::decide::dry_run_command;
+use pd_domain::decide::{Decision, dry_run_command};
 use pd_domain::id::long_ids::LongIds;
 use pd_domain::id::{IdKey, ObjectId, UserId};
 use pd_domain::incident::{ClosedIncident, ResolveReason, Status};
@@ -58,7 +58,7 @@ pub struct RequestContext {
     from: Option<String>,
     requester: Option<UserId>,
     idempotency_key: Option<Arc<str>>,
-    is_dry_run: bool,
+    dry_run: Option<DryRun>,
 }
 
 impl FromRequestParts<Arc<Api>> for RequestContext {
@@ -88,7 +88,7 @@ impl FromRequestParts<Arc<Api>> for RequestContext {
             from: text("from").filter(|from| !from.is_empty()).map(str::to_owned),
             requester: None,
             idempotency_key,
-            is_dry_run: request.extensions.get::<DryRun>().is_some(),
+            dry_run: request.extensions.get::<DryRun>().cloned(),
             api: api.clone(),
         })
     }
@@ -194,28 +194,28 @@ impl RequestContext {
 
     /// Whether the request must change nothing. See [`super::dry_run`].
     pub(crate) fn is_dry_run(&self) -> bool {
-        self.is_dry_run
+        self.dry_run.is_some()
     }
 
     /// Rejects a dry run of a request whose outcome cannot be known without performing it.
     pub(crate) fn reject_dry_run(&self) -> Result<(), Error> {
-        if self.is_dry_run { Err(Error::invalid("this request does not support dry runs")) } else { Ok(()) }
+        if self.is_dry_run() { Err(Error::invalid("this request does not support dry runs")) } else { Ok(()) }
     }
 
-    /// Decides a command on a copy of the state, and returns its output and the resulting state.
+    /// Decides a command on a copy of the state, and returns its output and the decision.
     pub(crate) fn decide_on_copy(
         &self,
         operation: Operation,
         subject: Option<&str>,
-    ) -> Result<(CommandOutput, State), Error> {
+    ) -> Result<(CommandOutput, Decision), Error> {
         let now = self.deps().clock.now();
         let id = self.deps().ids.uuid(now);
         let command =
             Command { id, actor: self.actor()?, accepted_at: now, idempotency_key: None, operation };
-        let after = dry_run_command(&self.state, &command)
+        let decision = dry_run_command(&self.state, &command)
             .map_err(|rejection| self.explain_rejection(rejection, subject))?;
-        match after.command_results.get(&id).cloned() {
-            Some(CommandResult::Done(output)) => Ok((output, after)),
+        match decision.state.command_results.get(&id).cloned() {
+            Some(CommandResult::Done(output)) => Ok((output, decision)),
             _ => Err(Error::internal("the dry run produced no result")),
         }
     }
@@ -270,9 +270,10 @@ impl RequestContext {
         operation: Operation,
         subject: Option<&str>,
     ) -> Result<CommandOutput, Error> {
-        if self.is_dry_run {
-            let (output, after) = self.decide_on_copy(operation, subject)?;
-            self.state = Arc::new(after);
+        if let Some(dry_run) = &self.dry_run {
+            let (output, decision) = self.decide_on_copy(operation, subject)?;
+            self.state = Arc::new(decision.state);
+            dry_run.record(self.view()?.dry_run_outcome(&decision.facts));
             return Ok(output);
         }
         let actor = self.actor()?;

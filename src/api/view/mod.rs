@@ -3,6 +3,7 @@
 
 mod alert;
 pub(crate) mod analysis_text;
+mod dry_run;
 pub(crate) mod grouping;
 mod incident;
 mod policy;

@@ -3,6 +3,7 @@
 use pd_base::kind::Kind;
 use pd_client::names::{self, NameMatch};
 use pd_client::{Client, Typed};
+use pd_wire::rest::dry_run::DryRunOutcome;
 use pd_wire::rest::incident::{self, Incident, IncidentStatus, IncidentUpdate, NewAssignment};
 use pd_wire::rest::reference::ReferenceInput;
 
@@ -30,7 +31,7 @@ pub struct Assign {
     /// User to assign: name, email, ID or `me` (repeatable)
     #[arg(long, value_name = "USER", required_unless_present_any = ["policy", "incidents"], conflicts_with = "policy")]
     to: Vec<String>,
-    /// Escalation policy to assign, by name or ID; escalation starts at level 1
+    /// Another escalation policy to assign, by name or ID; escalation starts at level 1
     #[arg(long, value_name = "POLICY")]
     policy: Option<String>,
     #[command(flatten)]
@@ -57,7 +58,8 @@ pub async fn assign(session: &mut Session, mut args: Assign) -> anyhow::Result<E
         notified::names(&users)
     };
     let preview = |incident: &Incident| format!("assign {} to {assignees}", view::headline(incident));
-    change(session, args.of, args.note.message, |_| fields.clone(), preview, Change::Assignees).await
+    let kind = if args.policy.is_some() { Change::Policy } else { Change::Assignees };
+    change(session, args.of, args.note.message, |_| fields.clone(), preview, kind).await
 }
 
 /// Removes the users from the end of the arguments, as in `pd assign 12 ann`. A number, or a word that names an
@@ -219,6 +221,7 @@ async fn is_misspelled_value(session: &mut Session, first: &str, last: &str) -> 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Change {
     Assignees,
+    Policy,
     Level,
     Urgency,
     Priority,
@@ -230,7 +233,7 @@ impl Change {
     fn was_no_op(self, before: &Incident, after: &Incident) -> bool {
         let priority = |incident: &Incident| incident.priority.as_ref().map(|priority| priority.name.clone());
         match self {
-            Self::Assignees => {
+            Self::Assignees | Self::Policy => {
                 before.assignments == after.assignments
                     && before.escalation_policy.id == after.escalation_policy.id
                     && before.status == after.status
@@ -250,7 +253,15 @@ impl Change {
         let unchanged = |state: String| format!("{headline}: {state}; nothing changed");
         match (self, priority) {
             (Self::Assignees, _) if is_no_op => unchanged(format!("already assigned{to}")),
-            (Self::Assignees, _) => format!("assigned {headline}{to}"),
+            (Self::Policy, _) if is_no_op => format!(
+                "{}\n  to page its first level again, run `pd escalate {} --level 1`",
+                unchanged(format!(
+                    "already uses escalation policy {}",
+                    escape(incident.escalation_policy.name())
+                )),
+                incident.incident_number
+            ),
+            (Self::Assignees | Self::Policy, _) => format!("assigned {headline}{to}"),
             (Self::Level, _) => format!("escalated {headline}{to}"),
             (Self::Urgency, _) if is_no_op => unchanged(format!("already {urgency} urgency")),
             (Self::Urgency, _) => format!("set {urgency} urgency on {headline}"),
@@ -263,7 +274,7 @@ impl Change {
 
     fn pages(self, incident: &Incident) -> bool {
         match self {
-            Self::Assignees | Self::Level => true,
+            Self::Assignees | Self::Policy | Self::Level => true,
             Self::Urgency => incident.urgency == incident::Urgency::High,
             Self::Priority => false,
         }
@@ -303,17 +314,20 @@ async fn change(
     let changes: Vec<_> =
         before.iter().map(|incident| change_status::update_of(&incident.head.id, fields(incident))).collect();
     let is_dry_run = result.dry_run;
+    let mut outcomes = Vec::new();
     let submit = async |changes: &[IncidentUpdate]| {
         if !is_dry_run {
             return client.change_incidents(changes).await;
         }
-        client.check_incident_changes(changes).await?;
+        outcomes.push(client.check_incident_changes(changes).await?);
         let is_changed = |id: &String| changes.iter().any(|change| change.id.as_ref() == Some(id));
         Ok(before.iter().filter(|incident| is_changed(&incident.head.id)).cloned().collect())
     };
     result.change(session, &changes, |change| change.id.as_deref().unwrap_or_default(), submit).await?;
+    result.outcome = DryRunOutcome::combine(outcomes);
+    let no_ops = if is_dry_run { find_no_ops(&client, &changes, &result.outcome).await } else { Vec::new() };
     let preview_line = |incident: &Incident| {
-        if is_already_set(incident, &fields(incident)) {
+        if no_ops.contains(&incident.head.id) {
             kind.describe(incident, true)
         } else {
             format!("would {}", preview(incident))
@@ -333,11 +347,22 @@ async fn change(
     Ok(result.exit(false, false))
 }
 
-/// Whether the incident already has the urgency or priority that the update sets.
-fn is_already_set(incident: &Incident, update: &IncidentUpdate) -> bool {
-    let priority =
-        incident.priority.as_ref().map(|priority| ReferenceInput::new(Kind::Priority, &priority.head.id));
-    update.urgency.is_some_and(|urgency| incident.urgency == urgency) || update.priority == Some(priority)
+/// Returns the IDs of the incidents that a dry run would leave unchanged. The server reports one outcome for the whole
+/// batch, so a small batch is checked again, one incident at a time.
+async fn find_no_ops(client: &Client, changes: &[IncidentUpdate], batch: &DryRunOutcome) -> Vec<String> {
+    if batch.unchanged {
+        return changes.iter().filter_map(|change| change.id.clone()).collect();
+    }
+    let mut ids = Vec::new();
+    if (2..=notified::REPORTS_MAX).contains(&changes.len()) {
+        for change in changes {
+            let outcome = client.check_incident_changes(std::slice::from_ref(change)).await;
+            if outcome.is_ok_and(|outcome| outcome.unchanged) {
+                ids.extend(change.id.clone());
+            }
+        }
+    }
+    ids
 }
 
 fn lacks_requested_assignees(incident: &Incident, update: &IncidentUpdate) -> bool {
@@ -372,5 +397,6 @@ async fn print(
             text += &notified::pages(session, client, incident).await;
         }
     }
+    text += &notified::planned_pages(session, &result.outcome.paged);
     Ok(session.out.text(&text)?)
 }

@@ -7,6 +7,7 @@ use pd_base::text::count_of;
 use pd_base::time::Timestamp;
 use pd_client::{Client, Typed};
 use pd_wire::endpoints;
+use pd_wire::rest::dry_run::DryRunOutcome;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::incident::{Incident, IncidentStatus, IncidentUpdate};
 use pd_wire::rest::note::NoteCreate;
@@ -89,7 +90,7 @@ impl TargetStatus {
         ids: &[&str],
         if_open: bool,
         note: Option<&str>,
-    ) -> Result<(), pd_client::Error> {
+    ) -> Result<DryRunOutcome, pd_client::Error> {
         match self {
             Self::Snoozed(seconds, until) => client.check_snooze(ids, seconds, until, if_open).await,
             _ => client.check_incident_changes(&self.updates(client, ids, if_open, note)).await,
@@ -153,6 +154,8 @@ pub(crate) struct IncidentArgs {
 pub(crate) struct BulkResult {
     /// Print changes without making them.
     pub(crate) dry_run: bool,
+    /// What the server decided in a dry run.
+    pub(crate) outcome: DryRunOutcome,
     /// The note to add to the changed incidents, from `-m`.
     pub(crate) note: Option<String>,
     /// Changed incidents, in their new state.
@@ -183,8 +186,11 @@ impl BulkResult {
         for (index, incident) in self.done.iter().enumerate() {
             let call =
                 endpoints::CREATE_NOTE.send_to(&incident.head.id, One(NoteCreate { content: note.clone() }));
-            let added =
-                if self.dry_run { client.dry_run(&call).await } else { client.execute(call).await.map(drop) };
+            let added = if self.dry_run {
+                client.dry_run(&call).await.map(drop)
+            } else {
+                client.execute(call).await.map(drop)
+            };
             if let Err(error) = added {
                 let context = format!("the note was not added to {}", view::numbers(&self.done[index..]));
                 self.record_failures(session, &[], &anyhow::Error::from(error).context(context));
@@ -241,7 +247,7 @@ impl BulkResult {
         session: &mut Session,
         changes: &[T],
         name: impl Fn(&T) -> &str,
-        submit: impl AsyncFn(&[T]) -> Result<Vec<Typed<Incident>>, pd_client::Error>,
+        mut submit: impl AsyncFnMut(&[T]) -> Result<Vec<Typed<Incident>>, pd_client::Error>,
     ) -> Result<(), pd_client::Error> {
         match submit(changes).await {
             Err(pd_client::Error::Rejected { .. } | pd_client::Error::NotFound { .. })
@@ -353,16 +359,18 @@ pub(crate) async fn change_all(
     }
     let note = result.note.clone();
     let is_dry_run = result.dry_run;
+    let mut outcomes = Vec::new();
     let submit = async |ids: &[&str]| {
         if !is_dry_run {
             return target.submit_with_note(client, ids, false, note.as_deref()).await;
         }
-        target.dry_run(client, ids, false, note.as_deref()).await?;
+        outcomes.push(target.dry_run(client, ids, false, note.as_deref()).await?);
         Ok(open.iter().filter(|incident| ids.contains(&incident.head.id.as_str())).cloned().collect())
     };
     if let Err(error) = result.change(session, &ids, |id| id, submit).await {
         result.record_failure(session, &view::numbers(&open), error);
     }
+    result.outcome = DryRunOutcome::combine(outcomes);
     if !is_dry_run {
         still_paging::after_ending_holds(session, &open, &result.done);
     }
@@ -396,6 +404,7 @@ pub(crate) async fn print(
         text +=
             &format!("would {} {}{}\n", target.verb(), view::headline(incident), target.until_suffix(now));
     }
+    text += &notified::planned_pages(session, &result.outcome.paged);
     for incident in result.done.iter().filter(|_| !result.dry_run) {
         let until = incident.snoozed_until.as_ref().filter(|_| matches!(target, TargetStatus::Snoozed(..)));
         let until = until.map(|until| format!(" until {}", time_args::zoned_time(until))).unwrap_or_default();

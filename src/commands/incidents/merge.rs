@@ -47,9 +47,6 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let unchanged =
         format!("{}: already merged into {}; nothing changed", view::numbers(&found), view::headline(&into));
     if let Some(preview) = args.of.dry.check(&client, &call).await? {
-        if count == 0 {
-            return preview.report_text(session, "incident", &into, unchanged);
-        }
         return preview.report(session, "incident", &into, &action);
     }
     let is_prose = session.out.is_prose();

@@ -15,7 +15,7 @@ pub mod merge;
 pub mod message;
 mod message_option;
 pub mod note;
-mod notified;
+pub(crate) mod notified;
 pub mod open;
 pub mod page;
 pub mod postmortem;

@@ -8,7 +8,7 @@ use pd_client::names::shorten;
 use pd_wire::endpoints;
 use pd_wire::rest::incident::{Incident, IncidentStatus};
 use pd_wire::rest::reference::Reference;
-use pd_wire::rest::status_update::Subscriber;
+use pd_wire::rest::status_update::{Recipients, Subscriber};
 use pd_wire::rest::summary::IncidentSummary;
 
 use super::view;
@@ -48,6 +48,15 @@ pub(super) async fn pages(session: &mut Session, client: &Client, incident: &Inc
         return String::new();
     }
     format!("  paging {}\n", escape(&recipients.describe(NAMES_MAX)))
+}
+
+/// Like [`pages`], for a dry run.
+pub(crate) fn planned_pages(session: &mut Session, recipients: &Recipients) -> String {
+    view::warn_unreachable(session, recipients);
+    if recipients.is_empty() {
+        return String::new();
+    }
+    format!("  would page {}\n", escape(&recipients.describe(NAMES_MAX)))
 }
 
 /// Returns an indented line that lists the subscribers and channels that are notified of the resolution. Returns an

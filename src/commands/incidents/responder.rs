@@ -139,13 +139,6 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     };
     let action = format!("{action} {}", view::headline(&incident));
     if let Some(preview) = dry.check(&client, call.clone()).await? {
-        // Only the server knows who is on call for a policy, so a request that names one is never a known no-op.
-        if matches!(&args.what, Command::Add { policy, .. } if policy.is_empty())
-            && requested.iter().all(|user| is_already_asked(&incident, user))
-        {
-            let text = describe_added(session, &client, &incident, &incident, &requested).await;
-            return preview.report_text(session, "responder_request", &call.body, text);
-        }
         return preview.report(session, "responder_request", &call.body, &action);
     }
     let request =
@@ -167,13 +160,6 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
     session.out.object("responder_request", &request, |_| text, session.now())?;
     Ok(Exit::Ok)
-}
-
-/// Whether the user has a pending request or has joined. The server skips such users.
-fn is_already_asked(incident: &Incident, user: &Reference) -> bool {
-    incident.incidents_responders.iter().any(|responder| {
-        responder.user.id == user.id && matches!(responder.state.as_str(), "pending" | "joined")
-    })
 }
 
 /// Fails if there is no request to cancel. The server would reject the call too, but would name only IDs.

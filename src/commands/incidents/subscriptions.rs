@@ -63,24 +63,20 @@ impl Standing {
         for user in users {
             let name = lookup::find(client, Kind::User, user).await?;
             let mut preferences = client.one(&endpoints::GET_PREFERENCES.call_at(user)).await?.into_inner();
-            let before = preferences.subscriptions.clone();
+            let is_same = self.list || preferences.subscriptions.iter().any(is_match) != remove;
             if !self.list {
                 preferences.subscriptions.retain(|subscription| !is_match(subscription));
                 if !remove {
                     preferences.subscriptions.push(requested.clone());
                 }
-            }
-            if !self.list {
                 let call = endpoints::SET_PREFERENCES.send_to(user, One(preferences.clone()));
                 if dry.check(client, &call).await?.is_none() {
                     preferences = client.submit(call).await?.into_inner();
                 }
             }
             let all = preferences.subscriptions.iter().map(describe).collect::<Vec<_>>().join("; ");
-            let verb = if dry.is_set() { "would be subscribed to" } else { "is subscribed to" };
-            let is_same = before.len() == preferences.subscriptions.len()
-                && before.iter().all(|known| preferences.subscriptions.contains(known));
-            let unchanged = if is_same && !self.list && !dry.is_set() { " (nothing changed)" } else { "" };
+            let verb = if dry.is_set() && !is_same { "would be subscribed to" } else { "is subscribed to" };
+            let unchanged = if is_same && !self.list { " (nothing changed)" } else { "" };
             let text = format!(
                 "{} {verb} {}{unchanged}",
                 name.display_name().unwrap_or_default(),

@@ -129,6 +129,11 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     set_destination(&mut event, args.service.as_deref(), &args.delivery, &client)?;
     if let Some(preview) = args.dry.without_check() {
         check_event(session, &client, &event, &args.delivery).await?;
+        if let Some(service) = &args.service
+            && events::is_disabled(&client, service).await.unwrap_or(false)
+        {
+            session.out.warn("the service is disabled, so no incident would open; see `pd service enable`");
+        }
         let action = format!("trigger {}", escape(&EventHead::from_event(&event).payload.summary));
         return preview.report(session, "event", &event, &action);
     }
@@ -170,7 +175,8 @@ async fn check_event(
             ));
             Ok(())
         }
-        checked => Ok(checked?),
+        Err(error) => Err(error.into()),
+        Ok(_) => Ok(()),
     }
 }
 

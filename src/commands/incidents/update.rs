@@ -50,15 +50,14 @@ pub async fn update(session: &mut Session, args: Update) -> anyhow::Result<Exit>
     let incident = find_incident(&client, args.incident).await?;
     let body = StatusUpdateCreate { message: message.to_owned(), subject: Some(args.subject) };
     view::warn_if_merged(session, &incident);
-    let mut action = format!("post a status update on {}", view::headline(&incident));
-    if args.dry.is_set()
-        && let Some(summary) = notified::summary(&client, &incident).await
-    {
-        let audience = escape(&summary.audience.describe(notified::NAMES_MAX));
-        action += &format!("\nand notify {}", if audience.is_empty() { "nobody" } else { &audience });
-    }
     let call = endpoints::CREATE_STATUS_UPDATE.send_to(&incident.head.id, body.clone());
     if let Some(preview) = args.dry.check(&client, &call).await? {
+        let mut action = format!("post a status update on {}", view::headline(&incident));
+        if let Some(summary) = notified::summary(&client, &incident).await {
+            view::warn_unreachable(session, &summary.audience);
+            let audience = escape(&summary.audience.describe(notified::NAMES_MAX));
+            action += &format!("\nand notify {}", if audience.is_empty() { "nobody" } else { &audience });
+        }
         return preview.report(session, "status_update", &body, &action);
     }
     let update = client.submit(call).await?;

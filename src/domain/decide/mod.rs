@@ -81,16 +81,17 @@ pub fn preview_schedule(
     Ok((draft.finish().state, schedule))
 }
 
-/// Returns the state after a command, without running the timers and pages that would follow.
+/// Decides a command and the pages that it causes, without running any timers.
 ///
 /// # Errors
 /// Returns the rejection that the real command would produce.
-pub fn dry_run_command(state: &State, command: &Command) -> Result<State, Rejection> {
+pub fn dry_run_command(state: &State, command: &Command) -> Result<Decision, Rejection> {
     let mut draft = Draft::new(state, command.accepted_at);
     command::decide(&mut draft, command);
+    page::decide(&mut draft);
     match draft.state.command_results.get(&command.id) {
         Some(CommandResult::Rejected(rejection)) => Err(rejection.clone()),
-        Some(CommandResult::Done(_)) | None => Ok(draft.state),
+        Some(CommandResult::Done(_)) | None => Ok(draft.finish()),
     }
 }
 

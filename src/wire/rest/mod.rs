@@ -19,6 +19,7 @@ pub mod compat;
 pub mod contact_card;
 pub mod contact_method;
 pub mod drill;
+pub mod dry_run;
 pub mod email_relay;
 pub mod envelope;
 pub mod error;

@@ -78,6 +78,17 @@ impl Recipients {
         self.users.is_empty() && self.team_channels.is_empty()
     }
 
+    /// Adds the recipients that are not listed yet.
+    pub fn merge(&mut self, other: Self) {
+        fn add_missing<T: PartialEq>(known: &mut Vec<T>, mut new: Vec<T>) {
+            new.retain(|item| !known.contains(item));
+            known.extend(new);
+        }
+        add_missing(&mut self.users, other.users);
+        add_missing(&mut self.unreachable_users, other.unreachable_users);
+        add_missing(&mut self.team_channels, other.team_channels);
+    }
+
     /// Keeps only the users whose ID matches the predicate. Team channels are always kept.
     #[must_use]
     pub fn only(mut self, predicate: impl Fn(&str) -> bool) -> Self {

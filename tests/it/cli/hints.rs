@@ -8,10 +8,10 @@ urgency 1 low => would set low urgency on #1 disk full
 priority 1 p2 => would set priority P2 on #1 disk full
 priority 1 none => #1 disk full: has no priority; nothing changed
 assign 1 dan => would assign #1 disk full to dan
-assign 1 --policy ops => would assign #1 disk full to escalation policy ops
+assign 1 --policy ops => #1 disk full: already uses escalation policy ops; nothing changed
 urgency 1 high => #1 disk full: already high urgency; nothing changed
 bridge 1 meet.example.org/a => would set the bridge of #1 disk full to https://meet.example.org/a
-bridge 1 --clear => would remove the bridge of #1 disk full
+bridge 1 --clear => no need to remove the bridge of #1 disk full; nothing changed
 escalate 1 --level 2 => would escalate #1 disk full to level 2
 snooze 1 --until '2027-01-05 09:00' => would snooze #1 disk full until Tue 5 Jan 2027 09:00 Europe/Berlin";
 

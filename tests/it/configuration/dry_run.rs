@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use pd_kit::office::office;
+use pd_kit::office::{assert_contains_all, office};
 use pd_kit::rig::http::Connection;
 use pd_kit::rig::{Rig, event};
 use serde_json::json;
@@ -52,6 +52,7 @@ fn dry_run_describes_changes_without_making_them() {
     // test.
     pd(&rig, "ack 1 2");
     pd(&rig, "responder add 2 me");
+    pd(&rig, "subscribe 2 --user bob");
     rig.wait_until_idle();
     let note = pd(&rig, "note 1 hello -q");
     let note = note.trim();
@@ -78,7 +79,7 @@ fn dry_run_describes_changes_without_making_them() {
     would("link 1 https://wiki.example.org", "would add link https://wiki.example.org to #1 ");
     would("update 1 'we look at it'", "would post a status update on #1 ");
     would("subscribe 1 --user bob", "would subscribe bob to #1 ");
-    would("subscribe 1 --user bob --remove", "would unsubscribe bob from #1 ");
+    would("subscribe 2 --user bob --remove", "would unsubscribe bob from #2 ");
     would("responder add 1 --user bob", "would ask bob to help with #1 ");
     would("responder join 2", "would accept the responder request for #2 ");
     would("responder decline 2", "would decline the responder request for #2 ");
@@ -156,13 +157,70 @@ fn dry_run_fails_with_the_real_error() {
 }
 
 #[test]
+fn dry_run_says_when_nothing_would_change() {
+    let office = office();
+    office.trigger("shop", "disk full");
+    office.trigger("shop", "disk slow");
+    for command in [
+        "assign 1 carol",
+        "urgency low 1",
+        "priority P1 1",
+        "rename 1 storage",
+        "lead 1 dan",
+        "bridge 1 https://meet.example.org/a",
+        "responder add 1 bob",
+        "subscribe 1 --user dan",
+        "subscribe 1 --user dan --remove",
+        "subscribe --service shop --user bob",
+        "user set bob --zone Asia/Tokyo --shift-notices no",
+        "user set bob --email robert@example.org",
+        "user set bob --phone +491511234567",
+    ] {
+        let before = office.run(&format!("pd {command} --dry-run"));
+        assert!(before.contains("would ") && !before.contains("nothing"), "{command}: {before}");
+        office.run(&format!("pd {command}"));
+        let after = office.run(&format!("pd {command} --dry-run"));
+        assert!(after.contains("nothing changed") && !after.contains("would "), "{command}: {after}");
+    }
+    assert_eq!(
+        office.run("pd assign 1 2 carol --dry-run"),
+        "#1 storage: already assigned to carol; nothing changed\n\
+         would assign #2 disk slow to carol\n  would page carol (email carol@example.org)\n"
+    );
+}
+
+#[test]
+fn dry_run_names_paged_and_unreachable_users() {
+    let office = office();
+    office.trigger("shop", "disk full");
+    let commands = ["assign 1 dan", "escalate 1", "page dan help", "responder add 1 dan", "lead 1 dan"];
+    for command in commands {
+        let output = office.run(&format!("pd {command} --dry-run"));
+        assert!(output.ends_with("\n  would page dan (email dan@example.org)\n"), "{command}: {output}");
+    }
+    office.run("pd user contact remove dan email");
+    for command in commands.into_iter().chain(["subscribe 1 --user dan"]) {
+        let output = office.run(&format!("pd {command} --dry-run"));
+        assert!(
+            output.contains("cannot notify dan") && !output.contains("would page dan"),
+            "{command}: {output}"
+        );
+    }
+    assert_contains_all(&office.run("pd ack 1; pd unack 1 --dry-run"), &["\n  would page "]);
+    office.run("pd subscribe 1 --user dan; pd service disable shop");
+    assert_contains_all(&office.run("pd update 1 fixed --dry-run"), &["cannot notify dan"]);
+    assert_contains_all(&office.run("pd trigger down --service shop --dry-run"), &["no incident would open"]);
+}
+
+#[test]
 fn dry_run_of_an_api_request_returns_no_secret_and_stores_nothing() {
     let rig = Rig::start();
     let dry_run = |path: &str, body: serde_json::Value| {
         rig.request("POST", &format!("/dry_run{path}"), Some(body.to_string().as_bytes())).unwrap()
     };
     let token = dry_run("/tokens", json!({"token": {"label": "ci"}}));
-    assert_eq!((token.status, token.body.len()), (204, 0), "{token}");
+    let nobody = json!({"users": [], "unreachable_users": [], "team_channels": []});
+    assert_eq!(token.json(), json!({"dry_run": {"unchanged": false, "paged": nobody}}));
     assert_eq!(dry_run("/v2/enqueue", event(&rig.context().routing_key, "trigger", "disk")).status, 204);
     assert_eq!(dry_run("/no_such_path", json!({})).status, 404);
     let anonymous =

@@ -5,6 +5,7 @@ use pd_client::{Client, Typed};
 use pd_domain::user::channel::Channel;
 use pd_wire::endpoints;
 use pd_wire::rest::contact_method::{ContactMethod, ContactMethodUpdate};
+use pd_wire::rest::dry_run::DryRunOutcome;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::incident::Urgency;
 use pd_wire::rest::notification_rule::NotificationRuleUpdate;
@@ -67,19 +68,22 @@ impl NewPhone {
     }
 
     /// Has the server check the contact methods that [`Self::save`] would change or add.
-    pub(super) async fn dry_run(&self, client: &Client) -> anyhow::Result<()> {
+    pub(super) async fn dry_run(&self, client: &Client) -> anyhow::Result<Vec<DryRunOutcome>> {
+        let mut outcomes = Vec::new();
         let update = ContactMethodUpdate::replacing_address(self.number.clone());
         for (channel, _) in CHANNELS {
             if let Some(old) = self.methods_of(channel).next() {
                 let ids = (&self.user_id, &old.head.id);
-                client.dry_run(&endpoints::UPDATE_CONTACT_METHOD.send_to(ids, One(update.clone()))).await?;
+                let call = endpoints::UPDATE_CONTACT_METHOD.send_to(ids, One(update.clone()));
+                outcomes.push(client.dry_run(&call).await?);
             } else if !self.has_number() {
                 let kind = Some(channel.spec().contact_type.to_owned());
                 let new = ContactMethodUpdate { kind, ..update.clone() };
-                client.dry_run(&endpoints::CREATE_CONTACT_METHOD.send_to(&self.user_id, One(new))).await?;
+                let call = endpoints::CREATE_CONTACT_METHOD.send_to(&self.user_id, One(new));
+                outcomes.push(client.dry_run(&call).await?);
             }
         }
-        Ok(())
+        Ok(outcomes)
     }
 
     async fn add(

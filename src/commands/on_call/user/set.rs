@@ -8,7 +8,7 @@ use pd_wire::rest::preferences::Preferences;
 use pd_wire::rest::user::{User, UserUpdate};
 
 use super::phone::NewPhone;
-use crate::dry_run::DryRun;
+use crate::dry_run::{DryRun, Preview};
 use crate::error::Exit;
 use crate::output::escape;
 use crate::session::Session;
@@ -81,20 +81,21 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         job_title: args.title.map(|title| Some(title).filter(|title| !title.is_empty())),
         ..UserUpdate::default()
     };
-    if let Some(preview) = args.dry.without_check() {
+    if args.dry.is_set() {
         let id = &user.head.id;
+        let mut outcomes = Vec::new();
         if update != UserUpdate::default() {
-            client.dry_run(&endpoints::UPDATE_USER.send_to(id, One(update.clone()))).await?;
+            outcomes.push(client.dry_run(&endpoints::UPDATE_USER.send_to(id, One(update.clone()))).await?);
         }
         if let Some(is_notified) = args.shift_notices {
             let old = client.one(&endpoints::GET_PREFERENCES.call_at(id)).await?.into_inner();
             let new = Preferences { mute_shift_notices: !is_notified, ..old };
-            client.dry_run(&endpoints::SET_PREFERENCES.send_to(id, One(new))).await?;
+            outcomes.push(client.dry_run(&endpoints::SET_PREFERENCES.send_to(id, One(new))).await?);
         }
         if let Some(phone) = &phone {
-            phone.dry_run(&client).await?;
+            outcomes.extend(phone.dry_run(&client).await?);
         }
-        return preview.report(session, "user", &update, &description);
+        return Preview::of_steps(outcomes).report(session, "user", &update, &description);
     }
 
     let before = user.clone();
