@@ -42,8 +42,8 @@ pub struct Health {
 pub struct Process {
     #[serde(flatten)]
     pub health: Health,
-    /// Whether the server is storing events, even if only other servers can page for them. Reported since
-    /// version 0.4.0.
+    /// Whether the server is storing events, even if only other servers can page for them. Older servers
+    /// omit it.
     pub accepts_events: bool,
     /// The start of the current uninterrupted period of accepting events, in ISO 8601 format.
     pub accepting_since: Option<String>,
@@ -79,7 +79,7 @@ pub struct Safeguards {
     pub has_heartbeat: bool,
     /// Whether the server checks its clock against an external source.
     pub compares_clock: bool,
-    /// Whether backups are scheduled. Null on Cassandra before version 0.4.0.
+    /// Whether backups are scheduled. Null if the server does not report it.
     pub makes_backups: Option<bool>,
     /// When the most recent backup was made, in ISO 8601 format.
     pub last_backup_at: Option<String>,

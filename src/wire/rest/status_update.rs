@@ -17,7 +17,7 @@ pub struct StatusUpdate {
     pub message: String,
     pub created_at: String,
     pub sender: Reference,
-    /// A `pd` extension. Who the update was sent to. Omitted within an incident, and for updates from before 0.4.0.
+    /// A `pd` extension. Who the update was sent to. Omitted within an incident, and if they were not recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipients: Option<Recipients>,
 }

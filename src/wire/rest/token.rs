@@ -38,8 +38,8 @@ pub struct Token {
     /// When the token was last used. Null if it has never been used, or not since `pd` began recording token
     /// use.
     pub last_used_at: Option<String>,
-    /// The user who created the token. Omitted if it was created with an account token, directly on the
-    /// server, or before version 0.4.0.
+    /// The user who created the token. Omitted if it was created with an account token or directly on the
+    /// server, or if its creator was not recorded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created_by: Option<Reference>,
     /// The secret token value. Returned only when the token is created.
