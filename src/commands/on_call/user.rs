@@ -221,7 +221,7 @@ fn describe_contact_method(method: &ContactMethod) -> String {
     let address = if method.address.is_empty() { method.head.name() } else { &method.address };
     // PagerDuty stores the country code separately from the number.
     let code = method.country_code.filter(|_| !address.starts_with('+'));
-    let address = code.map_or_else(|| address.to_owned(), |code| format!("+{code} {address}"));
+    let address = code.map_or_else(|| without_query(address), |code| format!("+{code} {address}"));
     let kind = kind.replace('_', " ");
     let is_redundant = |text: &str| text.is_empty() || text.eq_ignore_ascii_case(&kind);
     let address = if is_redundant(&address) { String::new() } else { format!(" {}", escape(&address)) };
@@ -229,4 +229,12 @@ fn describe_contact_method(method: &ContactMethod) -> String {
         if is_redundant(&method.label) { String::new() } else { format!(" ({})", escape(&method.label)) };
     let disabled = if method.enabled == Some(false) { " (no provider configured)" } else { "" };
     format!("{}{address}{label}{disabled}", escape(&kind))
+}
+
+/// Omits the query of a URL, because it may hold a secret such as the signature of a Teams workflow.
+fn without_query(address: &str) -> String {
+    match address.split_once('?') {
+        Some((url, _)) if url.contains("://") => format!("{url}?…"),
+        _ => address.to_owned(),
+    }
 }

@@ -271,6 +271,10 @@ fn test_page_result_omits_the_secret_in_a_url() {
     office.run(&format!("pd user contact add bob teams '{}'", office.url("/invoke?sig=secret")));
     let output = office.run("pd user test bob");
     assert!(output.contains("/invoke?…") && !output.contains("sig=secret"), "{output}");
+    let shown = office.run("pd user show bob");
+    assert!(shown.contains("/invoke?…") && !shown.contains("sig=secret"), "{shown}");
+    let changed = office.run(&format!("pd user contact set bob teams '{}'", office.url("/invoke?sig=new")));
+    assert!(changed.starts_with("changed teams"), "{changed}");
 }
 
 #[test]

@@ -203,19 +203,9 @@ fn report(session: &mut Session, tested: TestResult) -> anyhow::Result<TestResul
         let TestResult { method, result, reason } = &tested;
         let reason = if reason.is_empty() { String::new() } else { format!(": {}", escape(reason)) };
         let result = tone(result).paint(&format!("{:<12}", escape(result)));
-        let method =
-            ContactMethod { address: without_query(&method.address), ..ContactMethod::clone(method) };
-        session.out.text(&format!("{result}{}{reason}", describe_contact_method(&method)))?;
+        session.out.text(&format!("{result}{}{reason}", describe_contact_method(method)))?;
     }
     Ok(tested)
-}
-
-/// Omits the query of a URL, because it may hold a secret such as the signature of a Teams workflow.
-fn without_query(address: &str) -> String {
-    match address.split_once('?') {
-        Some((url, _)) if url.contains("://") => format!("{url}?…"),
-        _ => address.to_owned(),
-    }
 }
 
 pub(super) async fn verify(session: &mut Session, args: Verify) -> anyhow::Result<Exit> {

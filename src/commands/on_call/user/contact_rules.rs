@@ -321,7 +321,8 @@ impl Edit {
         }
         let new = self.client.submit(call).await?;
         let after = describe_contact_method(&new);
-        let text = if after == before {
+        // The descriptions omit the query of a URL, so compare the addresses as well.
+        let text = if after == before && new.address == old.address {
             format!("{before}: nothing changed")
         } else {
             let rules = count_of(self.rules_using(old).len(), "notification rule");
