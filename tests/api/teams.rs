@@ -147,3 +147,18 @@ async fn every_spelling_of_dry_run_previews_an_offboarding() {
         assert_eq!(fixture.get(&path).await["user"]["name"], "bob", "{query}");
     }
 }
+
+#[tokio::test]
+async fn dry_run_field_in_the_body_never_makes_a_change() {
+    let fixture = Fixture::new();
+    for body in [
+        json!({"team": {"name": "web"}, "dry_run": true}),
+        json!({"team": {"name": "web"}, "dryRun": "true"}),
+        json!({"team": {"name": "web", "dry_run": 1}}),
+    ] {
+        fixture.call("POST", "/teams", Some(body)).await.expect(200);
+    }
+    assert_eq!(fixture.get("/teams").await["teams"], json!([]));
+    let real = json!({"team": {"name": "dry_run"}, "dry_run": false});
+    fixture.call("POST", "/teams", Some(real)).await.expect(201);
+}

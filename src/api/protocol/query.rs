@@ -123,10 +123,14 @@ impl Query {
     }
 }
 
+pub(crate) fn means_dry_run(name: &str) -> bool {
+    ["dry_run", "dry-run", "dryrun"].iter().any(|spelling| name.eq_ignore_ascii_case(spelling))
+}
+
 /// Reads `dry-run`, `dryRun` and a missing value as `dry_run=true`. Ignoring them, like other unknown or empty
 /// parameters, would make the change that the caller only wanted to preview.
 fn normalize_dry_run((name, value): (String, String)) -> (String, String) {
-    if !["dry_run", "dry-run", "dryrun"].iter().any(|spelling| name.eq_ignore_ascii_case(spelling)) {
+    if !means_dry_run(&name) {
         return (name, value);
     }
     (DRY_RUN.name.to_owned(), if value.is_empty() { "true".to_owned() } else { value })

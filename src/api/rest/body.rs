@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use axum::body::{Body, to_bytes};
+use axum::body::{Body, Bytes, to_bytes};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::error::Category;
 use serde_json::value::RawValue;
@@ -13,8 +13,7 @@ use pd_wire::endpoint::BodyLimit;
 /// Parses a request body that `body_limit` has already buffered. If `envelope` is set, the object is accepted with
 /// or without that wrapping key.
 pub async fn read<T: DeserializeOwned>(body: Body, envelope: Option<&str>) -> Result<T, Error> {
-    let bytes = to_bytes(body, BodyLimit::File.bytes()).await;
-    let bytes = bytes.map_err(|error| Error::internal(error.to_string()))?;
+    let bytes = buffered(body).await?;
     // If the endpoint takes no body, ignore whatever was sent. If the body is optional, accept an empty one.
     if (size_of::<T>() == 0 || bytes.is_empty())
         && let Ok(nothing) = parse(b"null")
@@ -27,6 +26,11 @@ pub async fn read<T: DeserializeOwned>(body: Body, envelope: Option<&str>) -> Re
         }
         _ => parse(&bytes),
     }
+}
+
+/// Returns the bytes of a body that `body_limit` has already buffered.
+pub(super) async fn buffered(body: Body) -> Result<Bytes, Error> {
+    to_bytes(body, BodyLimit::File.bytes()).await.map_err(|error| Error::internal(error.to_string()))
 }
 
 /// Whether the body has an envelope. An object under the wrong key also counts as an envelope, so parsing then

@@ -5,18 +5,23 @@
 //! [`RequestContext::submit`](super::context::RequestContext::submit) takes care of this. A handler that changes
 //! anything in another way must check [`RequestContext::is_dry_run`](super::context::RequestContext::is_dry_run).
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::extract::Request;
 use axum::middleware::Next;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::Response;
 use http::StatusCode;
 use pd_wire::endpoint::Route;
+use pd_wire::endpoints::{APPLY, APPLY_ON_CALL, APPLY_WITHOUT_USERS, SEND_SERVICE_EVENT};
 use pd_wire::param::DRY_RUN;
 use pd_wire::rest::dry_run::DryRunOutcome;
 use pd_wire::rest::envelope::One;
+use serde_json::value::RawValue;
 
-use super::query::Query;
+use super::body;
+use super::error::ApiResult;
+use super::query::{Query, means_dry_run};
 use crate::protocol::response::json;
 
 /// The request extension that marks a dry run, and collects the outcome of each of its commands.
@@ -46,16 +51,43 @@ pub(crate) async fn mark(mut request: Request, next: Next) -> Response {
     if response.status().is_success() { json(StatusCode::OK, &One(dry_run.finish())) } else { response }
 }
 
-/// Middleware that honors `?dry_run=true` on write endpoints that do not declare the parameter. Ignoring it, like
-/// other unknown parameters, would make the change that the caller only wanted to preview.
-pub(crate) async fn mark_if_requested(request: Request, next: Next) -> Response {
-    let is_declared = request.extensions().get::<Route>().is_some_and(|route| route.accepts(DRY_RUN.name));
-    if is_declared || request.method().is_safe() {
-        return next.run(request).await;
+/// Middleware that honors `dry_run` in the query or the body of a write request, unless the endpoint does so itself.
+/// Ignoring it, like other unknown input, would make the change that the caller only wanted to preview.
+pub(crate) async fn mark_if_requested(request: Request, next: Next) -> ApiResult {
+    let route = request.extensions().get::<Route>().copied();
+    let Some(route) = route.filter(|_| !request.method().is_safe()) else {
+        return Ok(next.run(request).await);
+    };
+    if Query::parse(request.uri().query().unwrap_or("")).flag(DRY_RUN.name)? {
+        return Ok(if route.accepts(DRY_RUN.name) {
+            next.run(request).await
+        } else {
+            mark(request, next).await
+        });
     }
-    match Query::parse(request.uri().query().unwrap_or("")).flag(DRY_RUN.name) {
-        Ok(true) => mark(request, next).await,
-        Ok(false) => next.run(request).await,
-        Err(error) => error.into_response(),
+    // A configuration has its own `dry_run` field. The fields of an event come from monitoring, and must not stop a page.
+    let exempt = [APPLY.route, APPLY_ON_CALL.route, APPLY_WITHOUT_USERS.route, SEND_SERVICE_EVENT.route];
+    if exempt.iter().any(|exempt| exempt.path == route.path) {
+        return Ok(next.run(request).await);
     }
+    let (head, body) = request.into_parts();
+    let bytes = body::buffered(body).await?;
+    let is_requested = has_dry_run_field(&bytes);
+    let request = Request::from_parts(head, bytes.into());
+    Ok(if is_requested { mark(request, next).await } else { next.run(request).await })
+}
+
+/// Whether a JSON body sets `dry_run`, either at the top level or directly inside its envelope.
+fn has_dry_run_field(body: &[u8]) -> bool {
+    fn fields(json: &[u8]) -> BTreeMap<String, &RawValue> {
+        serde_json::from_slice(json).unwrap_or_default()
+    }
+    let is_set = |(name, value): (&String, &&RawValue)| {
+        let value = value.get().trim_matches('"');
+        means_dry_run(name) && !["false", "0", "null"].iter().any(|unset| value.eq_ignore_ascii_case(unset))
+    };
+    let top = fields(body);
+    let is_envelope = top.len() == 1;
+    top.iter().any(is_set)
+        || (is_envelope && top.values().any(|inner| fields(inner.get().as_bytes()).iter().any(is_set)))
 }
