@@ -48,16 +48,16 @@ async fn undo(mut cx: RequestContext) -> ApiResult<One<Undo>> {
     };
     let incidents = undone.restored.iter().map(|number| reference(&cx, *number));
     let incidents = incidents.collect::<Result<_, _>>()?;
-    let left = undone.left.iter().map(|left| {
-        Ok::<_, Error>(NotUndone {
-            incident: reference(&cx, left.number)?,
-            reason: reason_text(&cx, left.why)?,
-        })
-    });
+    let mut left = Vec::new();
+    for skipped in &undone.left {
+        let reason = reason_text(&cx, skipped.why)?;
+        cx.note_partial_failure(format!("#{} would be left unchanged: {reason}", skipped.number));
+        left.push(NotUndone { incident: reference(&cx, skipped.number)?, reason });
+    }
     Ok(One(Undo {
         action: undone.what.as_str().to_owned(),
         at: undone.at.to_iso(),
-        left: left.collect::<Result<_, _>>()?,
+        left,
         cover: undone.cover.as_ref().map(|(id, entry)| override_change(&cx, *id, entry)).transpose()?,
         incidents,
     }))

@@ -110,7 +110,13 @@ async fn create_many(
         outcomes.push(match create_one(&mut cx, schedule, &format!("overrides[{index}]"), new).await {
             Ok(created) => OverrideOutcome { status: 201, made: Some(created), errors: None },
             Err(error) if error.is_invalid() => {
-                OverrideOutcome { status: 400, made: None, errors: Some(error.into_errors()) }
+                let errors = error.into_errors();
+                cx.note_partial_failure(format!(
+                    "override {} would be rejected: {}",
+                    index + 1,
+                    errors.join("; ")
+                ));
+                OverrideOutcome { status: 400, made: None, errors: Some(errors) }
             }
             Err(error) => return Err(error),
         });

@@ -18,6 +18,7 @@ use pd_domain::query::privacy::Viewer;
 use pd_domain::state::State;
 use pd_domain::state::tables::InState;
 use pd_wire::endpoint::Route;
+use pd_wire::rest::dry_run::DryRunOutcome;
 
 use super::auth::{self, RateLimit};
 use super::body_limit::LargeBodies;
@@ -195,6 +196,17 @@ impl RequestContext {
     /// Whether the request must change nothing. See [`super::dry_run`].
     pub(crate) fn is_dry_run(&self) -> bool {
         self.dry_run.is_some()
+    }
+
+    /// Reports that a part of the request failed. A dry run discards the handler's response, which would say so.
+    pub(crate) fn note_partial_failure(&self, error: String) {
+        if let Some(dry_run) = &self.dry_run {
+            dry_run.record(DryRunOutcome {
+                unchanged: true,
+                errors: vec![error],
+                ..DryRunOutcome::default()
+            });
+        }
     }
 
     /// Rejects a dry run of a request whose outcome cannot be known without performing it.

@@ -35,6 +35,6 @@ impl View<'_> {
         }
         // Every command stores its result, even if it changes nothing else.
         let unchanged = facts.iter().all(|fact| matches!(fact, Fact::CommandJudged { .. }));
-        DryRunOutcome { unchanged, paged }
+        DryRunOutcome { unchanged, paged, errors: Vec::new() }
     }
 }

@@ -208,9 +208,10 @@ impl BulkResult {
 
     /// Warns that the note was not added to the incidents that needed no change.
     pub(crate) fn warn_of_unused_note(&self, session: &mut Session) {
-        if self.note.is_some() && !self.unchanged.is_empty() && !self.dry_run {
+        if self.note.is_some() && !self.unchanged.is_empty() {
+            let verb = if self.dry_run { "would not be" } else { "was not" };
             let numbers = view::numbers(&self.unchanged);
-            session.out.warn(&format!("the note was not added to {numbers}; add it with `pd note`"));
+            session.out.warn(&format!("the note {verb} added to {numbers}; add it with `pd note`"));
         }
     }
 

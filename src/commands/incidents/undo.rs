@@ -1,8 +1,10 @@
 //! `pd undo`: undoes the user's last action.
 
 use pd_wire::endpoints;
+use pd_wire::rest::dry_run::DryRunOutcome;
 use pd_wire::rest::undo::{LastAction, ScheduleOverride, Undo, action_noun};
 
+use super::notified;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
 use crate::output::{TimeFormat, escape};
@@ -35,11 +37,20 @@ pub struct Args {
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let now = session.now();
-    let is_dry_run = args.dry.check(&client, &endpoints::UNDO.call()).await?.is_some();
-    if args.show || is_dry_run {
+    if args.show || args.dry.is_set() {
+        let outcome = if args.dry.is_set() {
+            client.dry_run(&endpoints::UNDO.call()).await?
+        } else {
+            DryRunOutcome::default()
+        };
         let last = client.one(&endpoints::GET_LAST_ACTION.call()).await?;
-        session.out.object("last_action", &last, |time_format| describe_last(&last, time_format), now)?;
-        return Ok(Exit::Ok);
+        let pages = notified::planned_pages(session, &outcome.paged);
+        let text = |time_format: &TimeFormat| format!("{}\n{pages}", describe_last(&last, time_format));
+        session.out.object("last_action", &last, text, now)?;
+        for error in &outcome.errors {
+            session.out.warn(&escape(error));
+        }
+        return Ok(if outcome.errors.is_empty() { Exit::Ok } else { Exit::PartlyDone });
     }
     let undone = client.submit(endpoints::UNDO.call()).await?;
     session.out.object("undo", &undone, |_| describe(&undone), now)?;

@@ -13,6 +13,9 @@ pub struct DryRunOutcome {
     pub unchanged: bool,
     /// The users who would be paged, and those whom the request needs but cannot reach.
     pub paged: Recipients,
+    /// The parts of the request that would fail without failing the rest.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub errors: Vec<String>,
 }
 
 named! { DryRunOutcome: "dry_run", "dry_runs"; }
@@ -23,6 +26,7 @@ impl DryRunOutcome {
         let combined = steps.into_iter().reduce(|mut all, step| {
             all.unchanged &= step.unchanged;
             all.paged.merge(step.paged);
+            all.errors.extend(step.errors);
             all
         });
         combined.unwrap_or_default()

@@ -229,3 +229,28 @@ fn dry_run_of_an_api_request_returns_no_secret_and_stores_nothing() {
     rig.wait_until_idle();
     assert_eq!((rig.list("/tokens", "tokens").len(), rig.list("/incidents", "incidents").len()), (1, 0));
 }
+
+#[test]
+fn dry_run_reports_the_parts_that_would_fail() {
+    let office = office();
+    office.add_signed_in_user("carol", "");
+    office.trigger("shop", "disk full");
+    office.trigger("shop", "disk slow");
+    office.run("pd ack 1 2; as carol pd resolve 2");
+    assert_contains_all(&office.run("pd ack 1 -m again --dry-run"), &["the note would not be added to #1"]);
+    assert_contains_all(
+        &office.run_with_exit_code(7, "pd undo --dry-run"),
+        &["#2 would be left unchanged: carol"],
+    );
+    office.run_with_exit_code(7, "pd undo");
+
+    let schedule = office.run("pd schedule show primary --jq .id");
+    let unknown =
+        json!({"user": {"id": "P000000"}, "start": "2090-01-01T00:00:00Z", "end": "2090-01-02T00:00:00Z"});
+    let path = format!("/dry_run/schedules/{}/overrides", schedule.trim());
+    let outcome = office.rig.rest("POST", &path, Some(&json!({"overrides": [unknown]})));
+    assert_contains_all(
+        &outcome["dry_run"]["errors"].to_string(),
+        &["override 1 would be rejected", "P000000"],
+    );
+}
