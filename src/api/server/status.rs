@@ -48,7 +48,7 @@ pub(crate) fn report(deps: &Deps, state: &State) -> Status {
     let mut process = deps.process.borrow().as_ref().clone();
     // Compute this hint here instead of taking it from the cached process status. It must agree with the incident
     // counts, so both come from the same state.
-    process.hints.extend(unreached::hint(state));
+    process.hints.extend(unreached::hint(state, &deps.settings.channels));
     Status {
         process,
         now: deps.clock.now().to_iso_millis(),

@@ -55,13 +55,20 @@ impl View<'_> {
         methods: &[ContactMethodId],
         delays_for: Option<Urgency>,
     ) -> Vec<Destination> {
-        let steps = delays_for.map(|urgency| page_steps(user, urgency, Timestamp::EPOCH)).unwrap_or_default();
+        let mut steps =
+            delays_for.map(|urgency| page_steps(user, urgency, Timestamp::EPOCH)).unwrap_or_default();
+        // A step without a provider fails immediately, which starts the next step without its delay.
+        if let Some(first_sent) = steps.iter().position(|step| self.channels.contains(&step.contact.channel))
+        {
+            steps[first_sent].due = steps[0].due;
+        }
         let mut destinations = Vec::new();
         for method in methods.iter().filter_map(|id| user.contact_method(*id)) {
             let first_step = steps.iter().find(|step| step.contact.id == method.id);
             let delay = first_step.map(|step| step.due.since(Timestamp::EPOCH).as_secs());
             let after_seconds = delay.filter(|seconds| *seconds > 0);
-            let destination = Destination { after_seconds, ..self.destination(user, method) };
+            let failing = delays_for.is_some() && method.health.has_failed();
+            let destination = Destination { after_seconds, failing, ..self.destination(user, method) };
             if self.channels.contains(&method.channel) && !destinations.contains(&destination) {
                 destinations.push(destination);
             }
@@ -76,6 +83,6 @@ impl View<'_> {
             let country_code = method.country_code.map(|code| format!("+{code} ")).unwrap_or_default();
             country_code + &self.contact_method(user, method).address
         });
-        Destination { channel: channel_name(method.channel).to_owned(), address, after_seconds: None }
+        Destination { channel: channel_name(method.channel).to_owned(), address, ..Destination::default() }
     }
 }

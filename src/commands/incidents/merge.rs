@@ -67,6 +67,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         if into.status != merged.status {
             text += "\n  triggered again, because nobody had acknowledged a more important incident in the merge\n";
             text += &notified::pages(session, &client, &merged).await;
+        } else if into.urgency != merged.urgency && merged.status == IncidentStatus::Triggered {
+            text += &format!("\n{}", notified::pages(session, &client, &merged).await);
         }
         text
     };

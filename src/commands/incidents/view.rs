@@ -148,7 +148,9 @@ pub(crate) fn section(heading: &str, lines: &[String]) -> String {
 pub(crate) fn warn_unreachable(session: &mut Session, recipients: &Recipients) {
     if !recipients.unreachable_users.is_empty() {
         let names = escape(&names(&recipients.unreachable_users));
-        session.out.warn(&format!("cannot notify {names}: no contact method that this server can send to"));
+        session.out.warn(&format!(
+            "cannot notify {names}: no usable contact method for this urgency; run `pd check` to see why"
+        ));
     }
 }
 

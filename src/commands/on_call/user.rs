@@ -227,7 +227,7 @@ fn describe_contact_method(method: &ContactMethod) -> String {
     let address = if is_redundant(&address) { String::new() } else { format!(" {}", escape(&address)) };
     let label =
         if is_redundant(&method.label) { String::new() } else { format!(" ({})", escape(&method.label)) };
-    let disabled = if method.enabled == Some(false) { " (no provider configured)" } else { "" };
+    let disabled = if has_provider(method) { "" } else { " (no provider configured)" };
     format!("{}{address}{label}{disabled}", escape(&kind))
 }
 
@@ -237,4 +237,9 @@ fn without_query(address: &str) -> String {
         Some((url, _)) if url.contains("://") => format!("{url}?…"),
         _ => address.to_owned(),
     }
+}
+
+/// Whether the server has a provider for this contact method.
+fn has_provider(method: &ContactMethod) -> bool {
+    method.enabled != Some(false)
 }

@@ -51,6 +51,9 @@ pub struct Destination {
     /// no delay, for archived incidents, and for other kinds of messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after_seconds: Option<u64>,
+    /// True if the latest message to this destination failed. Omitted otherwise.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub failing: bool,
 }
 
 impl fmt::Display for Destination {
@@ -61,6 +64,9 @@ impl fmt::Display for Destination {
         }
         if let Some(seconds) = self.after_seconds {
             write!(f, " after {}", exact_duration(Duration::from_secs(seconds)))?;
+        }
+        if self.failing {
+            f.write_str(" [failing]")?;
         }
         Ok(())
     }

@@ -30,4 +30,5 @@ mod results;
 mod spool;
 mod streaming;
 mod times;
+mod warnings;
 mod wording;

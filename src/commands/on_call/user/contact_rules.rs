@@ -174,6 +174,11 @@ pub(super) async fn contact(session: &mut Session, command: Contact) -> anyhow::
                     escape(&rules.join("; "))
                 );
             }
+            let mut methods = edit.user.contact_methods.iter().filter_map(|linked| linked.object());
+            if !methods.any(|other| other.head.id != method.head.id && super::has_provider(other)) {
+                let name = escape(&edit.user.name);
+                session.out.warn(&format!("{name} has no other contact method that can be paged"));
+            }
             edit.confirm_removal(session, confirmation, &description)?;
             edit.submit(session, call, method, &description).await.map(|_| Exit::Ok)
         }

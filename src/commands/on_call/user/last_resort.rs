@@ -34,18 +34,18 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         None => current(&client).await?,
         Some(name) => {
             let user = lookup::find_as::<User>(&client, Kind::User, name).await?;
+            let methods = client.many(&endpoints::LIST_CONTACT_METHODS.call_at(&user.head.id)).await?;
+            if !methods.iter().any(|method| super::has_provider(method)) {
+                session.out.warn(&format!(
+                    "{} has no contact methods that can be paged; add one with `pd user contact add`",
+                    escape(user.head.name())
+                ));
+            }
             let description = format!("make {} the last resort", escape(user.head.name()));
             if let Some(preview) = args.dry.check(&client, &request(user.head.id.clone())).await? {
                 return preview.report(session, KIND, &json!({"user": &user}), &description);
             }
-            let chosen = choose(&client, user.head.id.clone()).await?;
-            if user.contact_methods.is_empty() {
-                session.out.warn(&format!(
-                    "{} has no contact methods and cannot be paged; add one with `pd user contact add`",
-                    escape(user.head.name())
-                ));
-            }
-            chosen
+            choose(&client, user.head.id.clone()).await?
         }
     };
     let message = format!("the last resort is {}", escape(last_resort.user.name()));
