@@ -64,6 +64,12 @@ impl Reader<'_> {
         let targets =
             each(&format!("{path}.targets"), &level.targets, |path, target| self.target(path, target));
         let delay = self.duration(path, "delay", Some(&level.delay))?;
+        // PagerDuty counts this delay in minutes.
+        if let file::DurationValue::Seconds(number @ 2..60) = level.delay {
+            let note =
+                format!("{path}.delay: {number} means {number} seconds; for minutes, write \"{number}m\"");
+            self.config.notes.push(note);
+        }
         let strategy = if level.round_robin { Strategy::RoundRobin } else { Strategy::AssignToEveryone };
         Some(DesiredLevel { delay, targets, strategy, channels: names(&level.channels) })
     }

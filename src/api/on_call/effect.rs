@@ -46,7 +46,11 @@ impl RequestContext {
                 ));
             }
         }
-        effect.warnings.extend(self.ineffective_time_off(&after)?);
+        for warning in self.ineffective_time_off(&after)? {
+            if !effect.warnings.contains(&warning) {
+                effect.warnings.push(warning);
+            }
+        }
         Ok((effect, after))
     }
 }

@@ -64,6 +64,11 @@ async fn offboard(
         };
         shown.successor = successor.map(|user| view.reference(user));
         shown.otherwise.take_if(|_| needs_successor);
+        if let Some(otherwise) = &mut shown.otherwise
+            && let Some(skipped) = default_successor.filter(|candidate| duty.has(&cx.state, *candidate))
+        {
+            *otherwise += &format!("; {} already shares this duty", view.name(skipped));
+        }
         successors.push((duty, successor));
     }
     let credentials = revocation::describe(&view, &Revocation::for_offboarding(&cx.state, &user, now));

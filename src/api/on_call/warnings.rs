@@ -39,22 +39,31 @@ impl RequestContext {
                     if budget == 0 {
                         return Ok(Vec::from_iter(warnings));
                     }
-                    let shifts = after.resolve_schedule(schedule).shifts(span);
-                    let Some(shift) = shifts.iter().find(|shift| shift.on_call.although_absent) else {
-                        continue;
-                    };
-                    let zone = self.reader_zone(schedule)?;
-                    warnings.insert(format!(
-                        "schedule {}: everyone is on time off, so {} is on call anyway from {} to {}; create an override",
-                        schedule.name,
-                        self.view()?.name(shift.on_call.user),
-                        zone.format(shift.span.start),
-                        zone.format_with_zone(shift.span.end),
-                    ));
+                    warnings.extend(self.uncovered_time_off(after, schedule, &[span])?);
                 }
             }
         }
         Ok(Vec::from_iter(warnings))
+    }
+
+    /// Describes the first shift in `ranges` during which everyone in the rotation is on time off.
+    fn uncovered_time_off(
+        &self,
+        state: &State,
+        schedule: &Schedule,
+        ranges: &[Span],
+    ) -> Result<Option<String>, Error> {
+        let resolved = state.resolve_schedule(schedule);
+        let mut shifts = ranges.iter().flat_map(|range| resolved.shifts(*range));
+        let Some(shift) = shifts.find(|shift| shift.on_call.although_absent) else { return Ok(None) };
+        let zone = self.reader_zone(schedule)?;
+        Ok(Some(format!(
+            "schedule {}: everyone is on time off, so {} is on call anyway from {} to {}; create an override",
+            schedule.name,
+            View { state, ..self.view()? }.name(shift.on_call.user),
+            zone.format(shift.span.start),
+            zone.format_with_zone(shift.span.end),
+        )))
     }
 
     /// Returns the caller's time zone, or the schedule's if the caller uses an account token.
@@ -70,7 +79,9 @@ impl RequestContext {
         schedule: &Schedule,
         ranges: &[Span],
     ) -> Result<Vec<String>, Error> {
-        self.describe_conflicts(state, schedule, ranges, |_| true)
+        let mut warnings = self.describe_conflicts(state, schedule, ranges, |_| true)?;
+        warnings.extend(self.uncovered_time_off(state, schedule, ranges)?);
+        Ok(warnings)
     }
 
     /// Returns warnings about the policies whose levels or teams have changed in `after`.

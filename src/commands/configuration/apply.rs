@@ -22,6 +22,7 @@ use crate::incidents::still_paging;
 use crate::lookup;
 use crate::object::created_line;
 use crate::output::{escape, pretty};
+use crate::services::condition;
 use crate::session::Session;
 
 pub use files::Files;
@@ -103,6 +104,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             "skipped {file}: not recognized as pd configuration; to apply it, name it with -f"
         ));
     }
+    condition::warn_about_files(session, &files.configuration);
     let options = ApplyOptions { dry_run: args.dry_run, prune: args.prune, can_prune: true, yes: args.yes };
     let client = session.client().await?;
     let plan = plan_and_apply(session, &client, &files, options).await?;

@@ -1,6 +1,7 @@
 //! Checks the conditions of event rules and maintenance windows.
 
 use pd_domain::event::expression::Condition;
+use pd_wire::configuration::Configuration;
 
 use crate::output::escape;
 use crate::session::Session;
@@ -10,6 +11,14 @@ use crate::session::Session;
 pub(crate) fn warn(session: &mut Session, owner: &str, source: Option<&str>) {
     if let Some(warning) = compile(source).and_then(|condition| condition.warning()) {
         session.out.warn(&escape(&format!("check the condition of {owner}: {warning}")));
+    }
+}
+
+/// Calls [`warn`] for the rules in configuration files.
+pub(crate) fn warn_about_files(session: &mut Session, configuration: &Configuration) {
+    let service_rules = configuration.services.iter().flatten().flat_map(|service| &service.event_rules);
+    for rule in configuration.event_rules.iter().chain(service_rules).flatten() {
+        warn(session, &format!("the rule {}", rule.name), rule.when.as_deref());
     }
 }
 

@@ -117,7 +117,7 @@ pub(super) async fn create(session: &mut Session, args: Create) -> anyhow::Resul
         time_zone: clock.zone_name()?.to_owned(),
         teams: Some(lookup::file_names(&client, Kind::Team, &args.team).await?)
             .filter(|teams| !teams.is_empty()),
-        layers: vec![args.rotation.layer(&client, &clock).await?],
+        layers: vec![args.rotation.layer(session, &client, &clock).await?],
     };
     let configuration = Configuration { schedules: Some(vec![schedule]), ..Configuration::default() };
     apply::create_object(session, &client, Kind::Schedule, &args.name, configuration, args.dry.is_set()).await
@@ -143,7 +143,7 @@ pub(super) async fn layer(session: &mut Session, command: LayerCommand) -> anyho
         (LayerCommand::Add { rotation, zone, .. }, None) => {
             let clock = WallClock::new(zone.as_deref(), Some(&schedule.time_zone), session.now())?;
             let time_zone = Some(clock.zone_name()?.to_owned()).filter(|name| *name != schedule.time_zone);
-            let layer = rotation.layer(&client, &clock).await?;
+            let layer = rotation.layer(session, &client, &clock).await?;
             schedule.layers.push(Layer { name: named.name.clone(), time_zone, ..layer });
         }
         (LayerCommand::Remove { confirmation, .. }, Some(_)) => {
@@ -184,11 +184,16 @@ impl Rotation {
     }
 
     /// Builds the layer, with the first user on call at the clock's current time.
-    pub(super) async fn layer(&self, client: &Client, clock: &WallClock) -> anyhow::Result<Layer> {
+    pub(super) async fn layer(
+        &self,
+        session: &mut Session,
+        client: &Client,
+        clock: &WallClock,
+    ) -> anyhow::Result<Layer> {
         let units = [(&self.daily, DAY), (&self.working_days, DAY), (&self.hourly, HOUR)];
         let (names, unit) =
             units.into_iter().find(|(names, _)| !names.is_empty()).unwrap_or((&self.weekly, WEEK));
-        let restrictions = self.restrictions()?;
+        let restrictions = self.restrictions(session)?;
         let day = if unit == WEEK {
             restrictions.first().and_then(|restriction| restriction.day.as_deref()).unwrap_or("monday")
         } else {
@@ -202,9 +207,17 @@ impl Rotation {
         Ok(Layer { restrictions, working_days: !self.working_days.is_empty(), ..layer })
     }
 
-    fn restrictions(&self) -> anyhow::Result<Vec<Restriction>> {
+    fn restrictions(&self, session: &mut Session) -> anyhow::Result<Vec<Restriction>> {
         let [start, end] = time_args::hours(self.hours.as_deref().unwrap_or("0-24"))?
             .map(|time| u64::from(parse_time_of_day(&time).unwrap_or_default()));
+        // A shift that runs from one morning into the next is usually a 12-hour time, as in `9-5`.
+        if (HOUR..start).contains(&end) && start <= 12 * HOUR {
+            session.out.warn(&format!(
+                "--hours uses the 24-hour clock, so each shift ends the next morning; for {} p.m., write {}",
+                end / HOUR,
+                end / HOUR % 12 + 12
+            ));
+        }
         let restriction_for = |day| restriction(day, start, (end + DAY - start - 1) % DAY + 1);
         let Some(days) = &self.days else {
             return Ok(self.hours.iter().map(|_| restriction_for(None)).collect());

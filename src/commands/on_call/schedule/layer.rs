@@ -151,7 +151,7 @@ async fn replace(session: &mut Session, client: &Client, args: &Set) -> anyhow::
     let time_zone = Some(clock.zone_name()?.to_owned()).filter(|zone| zone != schedule_zone);
     let name = layers[index].name.clone();
     let start = Some(from.to_iso());
-    let new = Layer { name, start, time_zone, ..args.rotation.layer(client, &clock).await? };
+    let new = Layer { name, start, time_zone, ..args.rotation.layer(session, client, &clock).await? };
     let time = |text: &Option<String>| text.as_deref().and_then(Timestamp::parse);
     for old in layers
         .iter_mut()

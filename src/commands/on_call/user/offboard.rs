@@ -32,7 +32,7 @@ pub(super) struct Args {
     /// User to offboard
     #[arg(value_name = "USER")]
     user: String,
-    /// User who takes over all duties [default: the remaining users, if any]
+    /// User who takes over the duties that they do not already share [default: the remaining users, if any]
     #[arg(long, value_name = "USER")]
     to: Option<String>,
     /// Assign one duty to a user, using the duty ID from the plan (repeatable)

@@ -84,6 +84,26 @@ pub(super) fn unknown_severity(source: &str) -> Option<&str> {
     None
 }
 
+/// Returns the first string literal that stands in for a whole comparison, as in `source == 'a' or 'b'`.
+pub(super) fn bare_text(source: &str) -> Option<&str> {
+    let is_boundary = |token: Option<&Token<'_>>| matches!(token, None | Some(Token::Word("and" | "or")));
+    let mut tokens = Tokens { source, at: 0 };
+    let mut previous = None;
+    while let Some((at, token)) = tokens.next() {
+        if matches!(token, Token::Text) && is_boundary(previous.as_ref()) {
+            let text = &source[at..tokens.at];
+            let rest = source[tokens.at..].trim_start_matches([')', ' ']);
+            let next = Tokens { source: rest, at: 0 }.next().map(|(_, next)| next);
+            // An empty string is a default value, as in `'db' in (group or '')`.
+            if text.len() > 2 && is_boundary(next.as_ref()) {
+                return Some(text);
+            }
+        }
+        previous = Some(token);
+    }
+    None
+}
+
 /// Returns the byte ranges between each `{{` and its `}}`.
 pub(super) fn placeholders(source: &str) -> impl Iterator<Item = Range<usize>> {
     let mut rest = 0;
