@@ -432,9 +432,9 @@ fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let original = error.render().to_string();
-    let text = hide_passwords(&original);
+    let text = hide_passwords(&suggestions::range_in_words(&original));
     if !global::wants_json(args) {
-        // clap's message quotes the rejected value, which may contain a password. If nothing had to be redacted,
+        // clap's message quotes the rejected value, which may contain a password. If nothing had to be changed,
         // let clap print the message, because only clap can print it in color.
         let _ = if text == original { error.print() } else { std::io::stderr().write_all(text.as_bytes()) };
         return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(Exit::Usage.code()));

@@ -77,6 +77,17 @@ fn remove_escape_tip(error: &mut Error) {
     }
 }
 
+/// Rewrites clap's `0 is not in 1..=20`, which uses Rust's syntax.
+pub(super) fn range_in_words(message: &str) -> String {
+    if let Some((start, range)) = message.rsplit_once(" is not in ")
+        && let Some((min, rest)) = range.split_once("..=")
+        && min.parse::<i64>().is_ok()
+    {
+        return format!("{start} is not between {min} and {rest}");
+    }
+    message.to_owned()
+}
+
 /// Returns the suggestion as a hint for JSON error output.
 pub(super) fn hint(error: &Error) -> Option<String> {
     let near = match (error.get(ContextKind::SuggestedSubcommand), error.get(ContextKind::SuggestedArg)) {

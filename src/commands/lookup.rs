@@ -36,7 +36,7 @@ pub(super) fn list_hint(path: &str, is_unknown_path: bool) -> Option<String> {
         ("overrides", "run `pd override list SCHEDULE` to list overrides"),
         ("notes", "run `pd api GET /incidents/INCIDENT/notes` to list notes"),
         ("links", "run `pd show INCIDENT -o json` to see the incident's links"),
-        ("drills", "run `pd drill list` to list drills"),
+        ("drills", "run `pd drill report` to list past drills"),
         (
             "undo",
             "you can undo an action for 10 minutes, unless someone else has acted on the incident since",

@@ -152,6 +152,17 @@ pub(super) fn time_of_day(input: &str) -> anyhow::Result<String> {
     Ok(time.strftime("%H:%M").to_string())
 }
 
+/// Rejects a reversed `--since` and `--until`, which would otherwise look like an empty result.
+pub(crate) fn check_order(since: Option<Timestamp>, until: Option<Timestamp>) -> Result<(), CliError> {
+    if since.zip(until).is_some_and(|(since, until)| until < since) {
+        return Err(CliError::usage(
+            "--until is before --since",
+            "swap them, or add a day such as `yesterday 22:00`",
+        ));
+    }
+    Ok(())
+}
+
 /// Parses a range of hours, such as `9-17` or `22:00-06:00`.
 pub(super) fn hours(input: &str) -> anyhow::Result<[String; 2]> {
     let bounds = input.split_once(['-', '–']).or_else(|| input.split_once(" to "));

@@ -35,7 +35,8 @@ const COMMAND_BYTES: usize = 160 << 10;
 const OBJECT_BYTES_MAX: usize = 320 << 10;
 const ERRORS_MAX: usize = 200;
 /// Maps the field names in validation errors to the names used in files.
-const FIELD_NAMES: [(&str, &str); 5] = [
+const FIELD_NAMES: [(&str, &str); 6] = [
+    ("start_delay", "delay"),
     (".duration_seconds", ".duration"),
     ("schedule_layers[", "layers["),
     ("rotation_turn_length_seconds", "turn"),

@@ -16,11 +16,11 @@ pub(crate) const COST_MAX: u64 = 2_000_000;
 
 pub(crate) fn check_length(range: Span) -> Result<(), Error> {
     if range.end < range.start {
-        return Err(Error::invalid("until: must not be before `since`"));
+        return Err(Error::invalid("until: the range must not end before it starts"));
     }
     if range.end.since(range.start) > RANGE_MAX {
         let days = RANGE_MAX.as_secs() / 86_400;
-        return Err(Error::invalid(format!("until: must be at most {days} days after `since`")));
+        return Err(Error::invalid(format!("until: the range must be at most {days} days long")));
     }
     Ok(())
 }

@@ -69,7 +69,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "RULE", value_parser = PossibleValuesParser::new(["included", "excluded"]).map(end_date))]
     end_date: Option<EndDate>,
     /// Year of the first date, if dates have no year or start far from today
-    #[arg(long, value_parser = clap::value_parser!(i16).range(2000..2100))]
+    #[arg(long, value_parser = clap::value_parser!(i16).range(2000..=2099))]
     year: Option<i16>,
     /// Daily hours of a named shift, or of all rows without times (repeatable)
     #[arg(long, value_name = "[SHIFT=]HOURS", value_delimiter = ',', value_parser = parse_hours)]

@@ -114,9 +114,16 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     for action in args.actions {
         request = request.with(param::ACTIONS, action);
     }
-    for (name, input) in [(param::SINCE, args.since), (param::UNTIL, args.until)] {
-        if let Some(input) = input {
-            request = request.with(name, clock.parse(&input, Direction::Back)?.to_iso());
+    let time = |input: Option<String>| input.map(|input| clock.parse(&input, Direction::Back)).transpose();
+    let since = time(args.since)?;
+    let until = time(args.until)?;
+    // Earlier releases accepted a reversed range here, so it is only a warning.
+    if let Err(error) = crate::time_args::check_order(since, until) {
+        session.out.warn(&error.to_string());
+    }
+    for (name, bound) in [(param::SINCE, since), (param::UNTIL, until)] {
+        if let Some(bound) = bound {
+            request = request.with(name, bound.to_iso());
         }
     }
     let client = session.client().await?;

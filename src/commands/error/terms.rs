@@ -15,7 +15,8 @@ pub(super) struct Terms {
 const COMMON_FIELDS: [(&str, &str); 2] = [("time_zone", "--zone"), ("teams", "--team")];
 
 /// Prefixes that only repeat the rest of the message. The first is there for PagerDuty's clients.
-const COMMON_PHRASES: [(&str, &str); 2] = [("Name has already been taken: ", ""), ("name: name ", "name ")];
+const COMMON_PHRASES: [(&str, &str); 3] =
+    [("Name has already been taken: ", ""), ("name: name ", "name "), ("until: the range", "the time range")];
 
 /// The Events API rejects a malformed key in PagerDuty's words.
 const ROUTING_KEY_LENGTH: (&str, &str) = (
@@ -54,7 +55,7 @@ const COMMANDS: &[Terms] = &[
             ("datacenter", "--datacenter"),
             ("channel", "--channel"),
         ],
-        phrases: &[],
+        phrases: &[("--datacenter: the store", "the store")],
     },
     Terms {
         command: "escalate",
@@ -101,6 +102,7 @@ const COMMANDS: &[Terms] = &[
         phrases: &[],
     },
     Terms { command: "note", fields: &[("content", "the note")], phrases: &[] },
+    Terms { command: "oncall", fields: &[], phrases: &[] },
     Terms {
         command: "override",
         fields: &[("override.start", "the start time"), ("override.end", "the end time")],
@@ -112,6 +114,7 @@ const COMMANDS: &[Terms] = &[
         fields: &[("num_loops", "--repeat")],
         phrases: &[("the delay for level", "--wait for level"), ("escalation rules", "levels")],
     },
+    Terms { command: "report", fields: &[], phrases: &[] },
     Terms { command: "resolve", fields: &[("resolution", "the note")], phrases: &[ROUTING_KEY_LENGTH] },
     Terms {
         command: "rule",
@@ -154,6 +157,7 @@ const COMMANDS: &[Terms] = &[
         ],
         phrases: &[],
     },
+    Terms { command: "shifts", fields: &[], phrases: &[] },
     Terms { command: "team", fields: &[("test_before_shift", "--test-before-shift")], phrases: &[] },
     Terms { command: "trigger", fields: &[], phrases: &[ROUTING_KEY_LENGTH] },
     Terms {

@@ -130,12 +130,7 @@ async fn list(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
     };
     let since = time(&args.since)?;
     let until = time(&args.until)?;
-    if since.zip(until).is_some_and(|(since, until)| until < since) {
-        anyhow::bail!(CliError::usage(
-            "--until is before --since",
-            "swap them, or add a day such as `yesterday 22:00`"
-        ));
-    }
+    crate::time_args::check_order(since, until)?;
     let client = session.client().await?;
     let mut request = endpoints::LIST_INCIDENTS.call().with(param::SORT_INCIDENTS, "incident_number:desc");
     let mut live = live::ListFilter::from_args(&args, since);

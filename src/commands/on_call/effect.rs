@@ -56,7 +56,8 @@ impl Consent {
         let text = match previewed.filter(|preview| *preview == result) {
             Some(_) if effect.unchanged => "nothing changed".to_owned(),
             Some(_) => "applied the changes above".to_owned(),
-            None => format!("{heading}\n{result}"),
+            None if effect.unchanged => format!("{heading}\n{result}"),
+            None => format!("{heading}\n{result}\napplied the changes above"),
         };
         session.out.object("effect", &effect, |_| text, now)?;
         Ok(Exit::Ok)

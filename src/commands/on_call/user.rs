@@ -191,7 +191,8 @@ pub(crate) fn describe_health(health: &ContactHealth, times: &TimeFormat) -> Str
     let unconfirmed = health.last_result.as_deref() == Some("unconfirmed");
     let failed = if unconfirmed { "last unconfirmed" } else { "last failed" };
     let failed = health.last_failed_at.as_ref().map(|at| format!("{failed} {}{why}", times.show(at)));
-    let unverified = health.unverified.then(|| "not verified (run `pd user test` to send a code)".to_owned());
+    let unverified =
+        health.unverified.then(|| "not verified (run `pd user test USER` to send a code)".to_owned());
     let acknowledged =
         health.test_answered_at.as_ref().map(|at| format!("test page acknowledged {}", times.show(at)));
     let opted_out = health

@@ -60,13 +60,17 @@ pub struct Args {
 fn parse_key(text: &str) -> Result<String, String> {
     let is_valid = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_alphanumeric());
     if is_valid {
-        Ok(text.to_owned())
-    } else {
-        Err(format!(
-            "expected a heartbeat key (32 letters and digits); run `pd heartbeat show {}` to see the key",
-            pd_base::encoding::shell_quote(&escape(text))
-        ))
+        return Ok(text.to_owned());
     }
+    // Anything other than a damaged key is probably the heartbeat's name.
+    let lookup = if text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        "list -o wide".to_owned()
+    } else {
+        format!("show {}", pd_base::encoding::shell_quote(&escape(text)))
+    };
+    Err(format!(
+        "expected a heartbeat key (32 letters and digits); run `pd heartbeat {lookup}` to see the key"
+    ))
 }
 
 /// Runs the child command. This uses its own runtime instead of the session's, so that Ctrl-C is handled by the

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use pd_base::config::exact_duration;
 use pd_base::kind::Kind;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::heartbeat::{Heartbeat, HeartbeatUpdate};
@@ -139,7 +140,7 @@ fn last_ping(heartbeat: &Heartbeat, times: &TimeFormat) -> Cell {
 }
 
 fn seconds(value: Option<u64>) -> Cell {
-    value.map(|value| Cell::new(format!("{value}s"))).unwrap_or_default()
+    value.map(|value| Cell::new(exact_duration(Duration::from_secs(value)))).unwrap_or_default()
 }
 
 fn status(heartbeat: &Heartbeat) -> Cell {

@@ -190,10 +190,12 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             let service = lookup::id(&client, Kind::Service, &service).await?;
             let mut new =
                 IntegrationUpdate { kind: Some(kind.type_name().to_owned()), key, ..fields.read()? };
-            new.name.get_or_insert_with(|| kind.name().to_owned());
+            let name = new.name.get_or_insert_with(|| kind.name().to_owned());
+            let action = format!("add the integration {}", escape(name));
             save(
                 session,
                 &client,
+                &action,
                 |new| endpoints::CREATE_INTEGRATION.send_to(&service, new),
                 new,
                 fields.dry,
@@ -204,7 +206,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             let client = session.client().await?;
             let old = find(&client, &named).await?;
             let call = |update| endpoints::UPDATE_INTEGRATION.send_to(ids_of(&old), update);
-            save(session, &client, call, fields.read()?, fields.dry).await
+            let action = format!("change the integration {}", escape(&old.name));
+            save(session, &client, &action, call, fields.read()?, fields.dry).await
         }
         Command::List { service } => {
             let found = list_all(&session.client().await?, service.as_deref()).await?;
@@ -292,6 +295,7 @@ async fn find(client: &Client, named: &Named) -> anyhow::Result<Typed<Integratio
 async fn save(
     session: &mut Session,
     client: &Client,
+    action: &str,
     call: impl FnOnce(One<IntegrationUpdate>) -> Call<One<Integration>>,
     update: IntegrationUpdate,
     dry: DryRun,
@@ -299,12 +303,7 @@ async fn save(
     let redacted = json!(IntegrationUpdate { secret: None, ..update.clone() });
     let call = call(One(update));
     if let Some(preview) = dry.check(client, &call).await? {
-        return preview.report(
-            session,
-            KIND,
-            &redacted,
-            &format!("save the integration with {}", escape(&redacted.to_string())),
-        );
+        return preview.report(session, KIND, &redacted, action);
     }
     let saved = client.submit(call).await?;
     show(session, client, saved).await

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use pd_base::config::exact_duration;
 use pd_base::encoding::shell_quote;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
@@ -120,8 +121,10 @@ enum Command {
     Delete(Removal),
 }
 
+const WEEKDAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
+
 pub(crate) fn parse_weekday(text: &str) -> Result<u8, String> {
-    let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
+    let days = WEEKDAYS.map(str::to_ascii_lowercase);
     let found = days.iter().position(|day| text.to_ascii_lowercase().starts_with(day));
     found
         .and_then(|index| u8::try_from(index + 1).ok())
@@ -180,7 +183,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 }
 
 fn describe_action(verb: &str, window: &MaintenanceWindow) -> String {
-    format!("{verb} the maintenance window {}", escape(&window.head.id))
+    format!("{verb} the {}", object_label(Kind::Window, &window.description, &window.head.id))
 }
 
 async fn end_window(session: &mut Session, args: Ending) -> anyhow::Result<Exit> {
@@ -277,9 +280,9 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
     let client = session.client().await?;
     let now = session.now();
     let clock = args.clock.clock(now)?;
-    let service_names =
-        if args.service.is_empty() { "all services".to_owned() } else { args.service.join(", ") };
     let services = lookup::references(&client, Kind::Service, &args.service).await?;
+    let service_names = if services.is_empty() { "all services".to_owned() } else { names(&services) };
+    let condition = args.condition.as_ref().map(|condition| format!(" if {condition}")).unwrap_or_default();
     let mut window = WindowUpdate {
         kind: Some("maintenance_window".to_owned()),
         description: Some(args.description.join(" ")),
@@ -289,7 +292,7 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
         condition: args.condition.map(Some),
         ..WindowUpdate::default()
     };
-    let mut when = String::new();
+    let when;
     if args.weekly.is_empty() {
         let start = args.start.as_deref().map_or(Ok(now), |input| clock.parse_start(input))?;
         let end = match (&args.end, args.length) {
@@ -298,7 +301,7 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
         };
         window.start_time = Some(start.to_iso());
         window.end_time = Some(end.to_iso());
-        when = format!(" {}", clock.format_span(start, end));
+        when = clock.format_span(start, end);
     } else {
         let zone = clock.zone.iana_name().ok_or_else(|| {
             CliError::usage(
@@ -306,17 +309,22 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
                 "pass --zone, such as Europe/Berlin",
             )
         })?;
+        let start_time_of_day = time_args::time_of_day(&args.at.unwrap_or_default())?;
+        let days: Vec<_> = args.weekly.iter().map(|day| WEEKDAYS[usize::from(day - 1)]).collect();
+        let length = args.length.unwrap_or_default();
+        when =
+            format!("every {} at {start_time_of_day} {zone} for {}", days.join(", "), exact_duration(length));
         window.recurrence = Some(Some(Recurrence {
             kind: "weekly".to_owned(),
             time_zone: zone.to_owned(),
             days_of_week: args.weekly,
-            start_time_of_day: time_args::time_of_day(&args.at.unwrap_or_default())?,
-            duration_seconds: args.length.map_or(0, |length| length.as_secs()),
+            start_time_of_day,
+            duration_seconds: length.as_secs(),
             until: None,
         }));
     }
 
-    let description = format!("create a maintenance window for {}{when}", escape(&service_names));
+    let description = escape(&format!("create a maintenance window for {service_names} {when}{condition}"));
     let call = endpoints::CREATE_WINDOW.send(One(window.clone()));
     if let Some(preview) = args.dry.check(&client, &call).await? {
         let exit = preview.report(session, "maintenance_window", &window, &description)?;

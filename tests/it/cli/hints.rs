@@ -12,6 +12,8 @@ assign 1 --policy ops => #1 disk full: already uses escalation policy ops; nothi
 urgency 1 high => #1 disk full: already high urgency; nothing changed
 bridge 1 meet.example.org/a => would set the bridge of #1 disk full to https://meet.example.org/a
 bridge 1 --clear => no need to remove the bridge of #1 disk full; nothing changed
+integration add shop grafana => would add the integration grafana
+maintenance create --service sho --weekly fri --at 6:00 --for 2h --if true => would create a maintenance window for shop every Fri at 06:00 Europe/Berlin for 2h if true
 escalate 1 --level 2 => would escalate #1 disk full to level 2
 snooze 1 --until '2027-01-05 09:00' => would snooze #1 disk full until Tue 5 Jan 2027 09:00 Europe/Berlin";
 
@@ -25,6 +27,11 @@ const HINTS: &str = "\
 5 policy create late stoer => did you mean `store`?
 2 user offboard kenji --yes => use the full name or the email address
 2 exec --heartbeat nightly -- true => `pd heartbeat show nightly`
+2 exec --heartbeat 0123456789abcdef0123456789abcde -- true => `pd heartbeat list -o wide`
+2 escalate 1 --level 0 => 0 is not between 1 and 20
+0 audit --since tomorrow --until yesterday => --until is before --since
+1 report services --since 4000d => the time range must be at most 400 days
+5 drill report 99 => `pd drill report`
 2 silence shop => 'pd maintenance create'
 2 mute shop => 'pd maintenance create'
 2 service downtime shop => 'pd maintenance create'
@@ -201,7 +208,7 @@ fn heartbeat_show_has_the_key_and_the_schedule() {
         &[
             "cron         0 3 * * *",
             "time zone    Europe/Berlin",
-            "grace        300s",
+            "grace        5m",
             &format!("key          {key}"),
         ],
     );

@@ -96,8 +96,14 @@ fn dry_run_describes_changes_without_making_them() {
         "maintenance create move --service default --for 1h",
         "would create a maintenance window for default",
     );
-    would(&format!("maintenance end {window}"), &format!("would end the maintenance window {window}"));
-    would(&format!("maintenance delete {window}"), &format!("would delete the maintenance window {window}"));
+    would(
+        &format!("maintenance end {window}"),
+        &format!("would end the maintenance window upgrade ({window})"),
+    );
+    would(
+        &format!("maintenance delete {window}"),
+        &format!("would delete the maintenance window upgrade ({window})"),
+    );
     would("heartbeat create collector --service default --period 1m", "would create the heartbeat collector");
     would("heartbeat delete backup", "would delete the heartbeat backup");
     would("calendar import away.ics --name away --user bob", "would create the calendar away");

@@ -58,7 +58,7 @@ fn user_test_command_prints_outcome_for_each_contact_method() {
     let code: String = title.chars().filter(char::is_ascii_digit).take(6).collect();
     let text = ntfy.published()[0]["message"].as_str().unwrap().to_owned();
     assert!(text.contains("/a/") && text.ends_with(&format!("pd user verify {code}")), "{title}: {text}");
-    assert!(rig.ok(&["user", "show", "me"]).contains("not verified (run `pd user test`"));
+    assert!(rig.ok(&["user", "show", "me"]).contains("not verified (run `pd user test USER`"));
     assert!(findings(&rig, "contact_method_unverified")[0].contains("ntfy"));
     let wrong = if code == "000000" { "000001" } else { "000000" };
     let (_, error, exit) = split_output(&rig.pd(&["user", "verify", wrong]));

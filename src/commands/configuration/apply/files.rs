@@ -231,7 +231,13 @@ fn parse_as(text: &str, format: FileFormat) -> Result<Configuration, String> {
 pub(crate) fn from_json(value: &Value) -> Result<Configuration, String> {
     serde_path_to_error::deserialize(value).map_err(|error| {
         let path = object_path(value, &error.path().to_string());
-        format!("{path}: {}", error.into_inner())
+        let error = error.into_inner().to_string();
+        // YAML reads an unquoted phone number as a number.
+        let is_number =
+            ["invalid type: integer", "invalid type: floating"].iter().any(|start| error.starts_with(start));
+        let hint =
+            if is_number && error.ends_with("expected a string") { "; put the value in quotes" } else { "" };
+        format!("{path}: {error}{hint}")
     })
 }
 

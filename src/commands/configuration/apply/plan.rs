@@ -94,7 +94,9 @@ fn change(change: &Change) -> Vec<String> {
 
 fn field(field: &Field) -> String {
     let path = escape(&field.path);
-    match (field.before.as_deref().map(escape), field.after.as_deref().map(escape)) {
+    let show =
+        |value: &str| escape(if field.path == "role" { crate::arguments::role_label(value) } else { value });
+    match (field.before.as_deref().map(show), field.after.as_deref().map(show)) {
         (None, Some(after)) => format!("    {path}: {}", Tone::Good.paint(&after)),
         (Some(before), None) => format!("    {path}: {} removed", Tone::Bad.paint(&before)),
         (Some(before), Some(after)) => {
