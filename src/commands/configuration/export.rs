@@ -54,7 +54,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let configuration = only(current(&client).await?, &args.only)?;
     let value = serde_json::to_value(&configuration)?;
     session.out.restrict_file();
-    if !session.out.is_unchanged() {
+    if !session.out.is_unchanged() || session.out.format() == Format::Yaml {
         let now = session.now();
         session.out.object("configuration", &value, |_| String::new(), now)?;
         return Ok(Exit::Ok);
@@ -65,8 +65,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Format::Table | Format::Wide => toml_of(&configuration)?,
         Format::Yaml | Format::Csv | Format::Name => {
             return Err(CliError::usage(
-                "the configuration can only be exported as TOML or JSON",
-                "omit -o for TOML, or use -o json",
+                "the configuration can only be exported as TOML, YAML or JSON",
+                "omit -o for TOML, or use -o yaml or -o json",
             )
             .into());
         }

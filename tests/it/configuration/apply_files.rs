@@ -85,3 +85,13 @@ fn files_accept_durations_with_several_units() {
     let exported = run(&rig, "pd apply -f oncall && pd export --only heartbeats", 0);
     assert_contains_all(&exported, &["period = \"7d\"", "grace = \"630m\""]);
 }
+
+#[test]
+fn yaml_export_applies_without_changes() {
+    let office = pd_kit::office::office();
+    office.run(
+        "pd user set bob --phone +491511234567 --title no; pd schedule create 007 --weekly bob --hours 9-17",
+    );
+    let output = office.run("pd export -o yaml > all.yaml; pd apply -f all.yaml");
+    assert!(output.contains("nothing to do"), "{output}");
+}
