@@ -17,6 +17,7 @@ use std::time::Duration;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
+use super::cover;
 use super::operations::{Changes, effect, may_reply};
 use crate::access::actor::Agent;
 use crate::command::Operation;
@@ -227,6 +228,7 @@ impl<'a> Context<'a> {
             .iter()
             .find(|candidate| reply_to.is_some() && candidate.message.receipt() == reply_to)
         {
+            self.check_not_about_cover(&[*named], &words.choice)?;
             if !named.message.accepts_replies() {
                 return Err(ReplyRejection::OnlyInforms);
             }
@@ -317,6 +319,7 @@ impl<'a> Context<'a> {
 
     fn latest_message(&self, sent: Vec<Sent<'_>>, choice: &Choice) -> Result<ReplyTarget, ReplyRejection> {
         let sent = self.definitely_before(sent);
+        self.check_not_about_cover(&sent, choice)?;
         // A test page is acknowledged with the same reply as a real page. If the latest message is a test, apply
         // the reply to the test, so that it does not stop the escalation of an earlier real page.
         if let Some(test) =
@@ -354,6 +357,17 @@ impl<'a> Context<'a> {
             return Err(self.ambiguous(&sent));
         }
         Ok(sent[at].target())
+    }
+
+    /// Rejects a `yes` or `no` if the latest question in `sent` may have been a cover request.
+    fn check_not_about_cover(&self, sent: &[Sent<'_>], choice: &Choice) -> Result<(), ReplyRejection> {
+        let latest = sent.iter().find(|candidate| candidate.message.accepts_replies());
+        if cover::is_yes_or_no(&self.reply.said, choice)
+            && latest.is_some_and(|latest| cover::may_be_request(self.state, latest.user, latest.message))
+        {
+            return Err(ReplyRejection::Rejected(cover::USE_LINK.into()));
+        }
+        Ok(())
     }
 
     fn is_open(&self, number: IncidentNumber) -> bool {

@@ -209,3 +209,18 @@ fn sms_note_applies_to_incident_paged_by_phone_if_sms_was_undelivered() {
         ("page a; undelivered 1; ann: note rebooting", "NothingSent = t"),
     ]);
 }
+
+#[test]
+fn reply_to_a_cover_request_does_not_act_on_an_earlier_page() {
+    for reply in ["yes", "no", "ok", "Yes, happy to", "👍"] {
+        let result = Scenario::run(&format!("page a; cover ann; ann: {reply}")).result();
+        assert!(result.contains("open its link") && result.ends_with("= t"), "{reply}: {result}");
+    }
+    check(&[
+        ("page a; cover ann; ann: ack", "[Acknowledged] [#1] = a"),
+        ("page a; cover ann; ann: 4", "[Acknowledged] [#1] = a"),
+        ("page a; cover ann; ann: ok 1", "[Acknowledged] [#1] = a"),
+        ("page a; cover cid; ann: yes", "[Acknowledged] [#1] = a"),
+        ("cover ann; page a; ann: yes", "[Acknowledged] [#1] = a"),
+    ]);
+}

@@ -9,7 +9,7 @@ use crate::command::{
     CommandOutput, CommandResult, NewContactMethod, NotificationRuleFields, Operation, UserChange,
 };
 use crate::decide::input::Input;
-use crate::decide::tests::world::{World, sealed};
+use crate::decide::tests::world::{World, layer, sealed};
 use crate::event::EventAction;
 use crate::evolve::snapshot;
 use crate::id::{ContactMethodId, IncidentNumber};
@@ -21,6 +21,7 @@ use crate::notify;
 use crate::notify::decide::decide;
 use crate::notify::input::{AttemptOutcome, Input as NotifyInput};
 use crate::notify::state::State;
+use crate::on_call::cover::Offer;
 use crate::span::Span;
 use crate::system::activity::{Activity, Disruption, DisruptionKind};
 use crate::user::consent::Address;
@@ -126,6 +127,20 @@ impl Scenario {
         });
     }
 
+    /// Has Bob ask a user to cover his shift.
+    fn ask_for_cover(&mut self, name: &str) {
+        let world = &mut self.world;
+        let schedule = world.schedule("ops", vec![layer(&[world.user("bob")], Duration::from_hours(24))]);
+        let offer = Offer {
+            schedule,
+            user: world.user("bob"),
+            shifts: vec![Span { start: world.now, end: world.now.plus(Duration::from_hours(8)) }],
+            asked: vec![world.user(name)],
+            note: "".into(),
+        };
+        world.accepts(Some("bob"), Operation::AskForCover(Box::new(offer)));
+    }
+
     fn read_all(&mut self) {
         for reply in std::mem::take(&mut self.unread) {
             let command = Operation::ReceiveAnswer(Box::new(reply.clone()));
@@ -173,6 +188,10 @@ impl Scenario {
             "observer" => {
                 let change = Box::new(UserChange { role: Some(Role::Observer), ..UserChange::default() });
                 self.world.submit(None, Operation::UpdateUser { id: self.world.user(rest), change });
+            }
+            "cover" => {
+                self.ask_for_cover(rest);
+                self.wait(60);
             }
             "calls" => add_phone_call(&mut self.world, rest),
             "shared" => add_sms(&mut self.world, "bob", "ann"),
