@@ -162,7 +162,9 @@ pub(crate) fn execute_for(
             })
         }
         Operation::RequestResponders { incident, message, users, policies } => {
-            responders::request(draft, by, *incident, message, users, policies)
+            undo::act(draft, user, ActionKind::Change, Vec::new(), |draft| {
+                responders::request(draft, by, *incident, message, users, policies)
+            })
         }
         Operation::CancelResponders { incident, users } => responders::cancel(draft, by, *incident, users),
         Operation::ReplyToRequest { incident, joined } => responders::reply(draft, by, *incident, *joined),
@@ -170,7 +172,9 @@ pub(crate) fn execute_for(
             status_update::change_subscribers(draft, by, *incident, add, remove)
         }
         Operation::UpdateStatus { incident, subject, message } => {
-            status_update::send(draft, by, *incident, subject, message)
+            undo::act(draft, user, ActionKind::Change, Vec::new(), |draft| {
+                status_update::send(draft, by, *incident, subject, message)
+            })
         }
         Operation::Undo => undo::undo(draft, by),
         Operation::ResolveAlerts { incident, alerts } => {

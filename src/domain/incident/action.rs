@@ -32,7 +32,7 @@ pub enum ActionKind {
     Unacknowledge,
     /// Incidents, or some of their alerts, were resolved.
     Resolve,
-    /// A change to the title, urgency or priority.
+    /// A status update, a responder request, or a change to a field such as the title.
     Change,
     CreateOverride,
     DeleteOverride,
@@ -50,6 +50,7 @@ impl ActionKind {
     /// Returns a verb phrase for use in a sentence.
     pub fn phrase(self) -> &'static str {
         match self {
+            Self::Change => "update an incident",
             Self::CreateOverride => "create an override",
             Self::DeleteOverride => "delete an override",
             Self::Swap => "swap shifts",

@@ -333,3 +333,13 @@ fn orchestrations_appear_in_plans_and_rule_list() {
         &["the whole orchestration is removed", "rule 2: always suppress removed"],
     );
 }
+
+#[test]
+fn undo_after_a_status_update_or_responder_request_keeps_the_acknowledgment() {
+    let office = office_with_incidents(2);
+    for commands in ["pd ack 1; pd update 1 oops", "pd ack 2; pd responder add 2 carol"] {
+        let output = office.run_with_exit_code(1, &format!("{commands}; pd undo"));
+        assert_contains_all(&output, &["your last action was to update an incident, which cannot be undone"]);
+    }
+    assert!(!office.run("pd list").contains("triggered"));
+}
