@@ -77,17 +77,23 @@ pub(crate) async fn mark_if_requested(request: Request, next: Next) -> ApiResult
     Ok(if is_requested { mark(request, next).await } else { next.run(request).await })
 }
 
-/// Whether a JSON body sets `dry_run`, either at the top level or directly inside its envelope.
+type Fields<'a> = BTreeMap<String, &'a RawValue>;
+
+/// Whether a JSON body sets `dry_run` at the top level, in its envelope's object, or in any item of a batch.
 fn has_dry_run_field(body: &[u8]) -> bool {
-    fn fields(json: &[u8]) -> BTreeMap<String, &RawValue> {
-        serde_json::from_slice(json).unwrap_or_default()
-    }
-    let is_set = |(name, value): (&String, &&RawValue)| {
+    let top: Fields<'_> = serde_json::from_slice(body).unwrap_or_default();
+    let is_set_in =
+        |object: &RawValue| serde_json::from_str(object.get()).is_ok_and(|fields| sets_dry_run(&fields));
+    let is_set_inside = |content: &&RawValue| match serde_json::from_str::<Vec<&RawValue>>(content.get()) {
+        Ok(items) => items.into_iter().any(is_set_in),
+        Err(_) => is_set_in(content),
+    };
+    sets_dry_run(&top) || top.values().any(is_set_inside)
+}
+
+fn sets_dry_run(fields: &Fields<'_>) -> bool {
+    fields.iter().any(|(name, value)| {
         let value = value.get().trim_matches('"');
         means_dry_run(name) && !["false", "0", "null"].iter().any(|unset| value.eq_ignore_ascii_case(unset))
-    };
-    let top = fields(body);
-    let is_envelope = top.len() == 1;
-    top.iter().any(is_set)
-        || (is_envelope && top.values().any(|inner| fields(inner.get().as_bytes()).iter().any(is_set)))
+    })
 }

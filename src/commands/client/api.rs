@@ -4,9 +4,11 @@ use std::path::PathBuf;
 
 use http::Method;
 use pd_client::{Client, Request, Typed};
+use pd_wire::rest::envelope::One;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 
+use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::input::file_or_stdin;
 use crate::output::{Format, pretty};
@@ -47,6 +49,8 @@ pub struct Args {
     /// Fetch all pages of a list and print its items
     #[arg(long)]
     paginate: bool,
+    #[command(flatten)]
+    dry: DryRun,
 }
 
 #[derive(Clone, Debug)]
@@ -85,6 +89,16 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
     if let Some(input) = &args.input {
         request.body = Some(read(input)?);
+    }
+    if args.dry.is_set() {
+        let outcome = client.dry_run(request).await?;
+        // An event is only validated, so its outcome would wrongly suggest that nobody is paged.
+        if path.contains("/enqueue") {
+            session.out.note("the event was not sent; `pd simulate` shows who an event would page");
+        } else {
+            print(session, &serde_json::to_value(One(outcome))?, Format::Json)?;
+        }
+        return Ok(Exit::Ok);
     }
     if args.paginate {
         return paginate(session, &client, &request).await;

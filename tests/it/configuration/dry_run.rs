@@ -260,3 +260,12 @@ fn dry_run_reports_the_parts_that_would_fail() {
         &["override 1 would be rejected", "P000000"],
     );
 }
+
+#[test]
+fn dry_run_field_in_a_batch_item_previews_the_whole_batch() {
+    let office = office();
+    office.trigger("shop", "disk full");
+    let batch = json!({"incidents": [{"id": "1", "status": "resolved", "dry_run": true}]});
+    assert_eq!(office.rig.rest("PUT", "/incidents", Some(&batch))["dry_run"]["unchanged"], false);
+    assert_contains_all(&office.run("pd list"), &["triggered"]);
+}

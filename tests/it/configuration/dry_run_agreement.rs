@@ -130,6 +130,7 @@ import people people.csv --yes
 import rota rota.csv --schedule spare --yes
 drill run {node --for 9000h|slow-store --by 9000h}
 store upgrade
+api POST {/teams|/nonsense} -f 'team[name]={raw|store}'
 logout
 change add deployed {--service shop|--routing-key 00000000000000000000000000000000}
 trigger down {--service shop|--routing-key 00000000000000000000000000000000|--routing-key short}
