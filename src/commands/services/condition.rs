@@ -14,11 +14,24 @@ pub(crate) fn warn(session: &mut Session, owner: &str, source: Option<&str>) {
     }
 }
 
-/// Calls [`warn`] for the rules in configuration files.
+/// Like [`warn`], but also warns about a rule that silences every alert. `silences` says whether the rule is in effect
+/// and drops or suppresses what it matches.
+pub(crate) fn warn_about_rule(session: &mut Session, name: &str, source: Option<&str>, silences: bool) {
+    let owner = format!("the rule {name}");
+    if silences && compile(source).is_none() {
+        session
+            .out
+            .warn(&escape(&format!("{owner} has no condition, so it silences every alert that reaches it")));
+    }
+    warn(session, &owner, source);
+}
+
+/// Calls [`warn_about_rule`] for the rules in configuration files.
 pub(crate) fn warn_about_files(session: &mut Session, configuration: &Configuration) {
     let service_rules = configuration.services.iter().flatten().flat_map(|service| &service.event_rules);
     for rule in configuration.event_rules.iter().chain(service_rules).flatten() {
-        warn(session, &format!("the rule {}", rule.name), rule.when.as_deref());
+        let silences = (rule.drop || rule.suppress) && !rule.disabled && !rule.shadow;
+        warn_about_rule(session, &rule.name, rule.when.as_deref(), silences);
     }
 }
 

@@ -393,8 +393,8 @@ async fn save_rules(
 ) -> anyhow::Result<Vec<Typed<EventRule>>> {
     let service = scope.service_id(client).await?;
     for rule in &rules {
-        let owner = format!("the rule {}", rule.name);
-        condition::warn(session, &owner, rule.condition.as_deref());
+        let silences = (rule.actions.drop || rule.actions.suppress) && !rule.disabled && !rule.shadow;
+        condition::warn_about_rule(session, &rule.name, rule.condition.as_deref(), silences);
     }
     let call = match service {
         Some(service) => endpoints::SET_SERVICE_RULES.forward_to(&service, Many(rules.clone())),

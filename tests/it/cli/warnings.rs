@@ -50,6 +50,8 @@ fn likely_mistakes_get_a_warning() {
             "'db2' on its own is true for every alert",
         ),
         ("schedule create desk --weekly bob --hours 9-5", "for 5 p.m., write 17"),
+        ("rule add all --drop", "the rule all has no condition, so it silences every alert"),
+        ("apply -f mistakes.toml --dry-run", "1 to remove"),
         ("apply -f mistakes.toml --dry-run", "10 means 10 seconds"),
         ("apply -f mistakes.toml", "'Noisy' on its own is true for every alert"),
     ] {

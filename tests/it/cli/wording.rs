@@ -24,7 +24,7 @@ maintenance create m --service shop --for 400d => the end time is more than a ye
 maintenance create m --service shop --weekly tue --at 22:00 --zone UTC --for 8d => --for must be between 1 minute and 1 day (got 8 days)
 maintenance create m --if 'sorce == 1' --for 1h => --if: unknown name `sorce` at character 1: did you mean `source`?
 rule add r => the rule has no effect; add --drop, --suppress, --pause, --route, --severity, --priority, --set, --note or --stop
-rule create 'a b' --drop --suppress => --drop cannot be combined with other actions
+rule create 'a b' --if true --drop --suppress => --drop cannot be combined with other actions
 rule add r --pause 3d => --pause must be between 1 second and 1 day (got 3 days)
 integration add shop email --address nope => --address: `nope` is not a valid address: expected one such as db@pd.example.com
 webhook create nope => URL: `nope` is not a valid URL: the hostname is missing; use the form https://example.com/hook
@@ -136,9 +136,12 @@ fn create_commands_report_in_one_form() {
         let created = office.run(&command);
         assert_eq!(created, format!("created {label} {name} ({})\n", id(kind, name)));
     }
-    assert_eq!(office.run("pd rule add noise --drop"), "created rule noise (1 of 1 in the global rules)\n");
+    assert_eq!(
+        office.run("pd rule add noise --if true --drop"),
+        "created rule noise (1 of 1 in the global rules)\n"
+    );
 
-    assert_eq!(office.run("pd rule add more --drop --first --jq '.[].name'"), "more\nnoise\n");
+    assert_eq!(office.run("pd rule add more --if true --drop --first --jq '.[].name'"), "more\nnoise\n");
     assert_eq!(office.run("pd team create idle --jq '.changes[].action'"), "create\n");
 }
 

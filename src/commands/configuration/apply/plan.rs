@@ -72,12 +72,19 @@ pub fn summary(plan: &Plan, dry_run: bool) -> String {
     let count = |action: &str| plan.changes.iter().filter(|change| change.action == action).count();
     let created = count("create");
     let changed = count("update");
-    let removed = count("remove");
+    let removed = count("remove") + plan.changes.iter().map(removed_rules).sum::<usize>();
     if dry_run {
         format!("{created} to create, {changed} to change, {removed} to remove (dry run)")
     } else {
         Tone::Good.paint(&format!("{created} created, {changed} changed, {removed} removed"))
     }
+}
+
+/// Counts the event rules that a change removes. A list of rules is replaced as a whole, so the plan shows each removed
+/// rule as a field, such as `event_rules["noise"]` of a service or `["noise"]` of the global list.
+fn removed_rules(change: &Change) -> usize {
+    let is_rule = |path: &str| path.trim_start_matches("event_rules").starts_with('[') && path.ends_with(']');
+    change.fields.iter().filter(|field| field.after.is_none() && is_rule(&field.path)).count()
 }
 
 fn change(change: &Change) -> Vec<String> {

@@ -3,11 +3,8 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use strum::VariantArray as _;
-
 use super::language::{FILTERS, TESTS, environment};
 use super::{CHARS_MAX, FIELD_NAMES, InvalidExpression};
-use crate::event::Severity;
 
 /// Reserved words, which are neither field names nor function calls.
 const KEYWORDS: &[&str] =
@@ -60,48 +57,6 @@ pub(super) fn template(source: &str) -> Result<(), InvalidExpression> {
     }
     let compiled = environment().template_names(source).map_err(|error| syntax_error(&error, source, 0))?;
     check_names(&compiled, source)
-}
-
-/// Returns the first string literal that is compared with `severity` but is not a valid severity.
-pub(super) fn unknown_severity(source: &str) -> Option<&str> {
-    let mut tokens = Tokens { source, at: 0 };
-    let mut is_compared = false;
-    let mut is_nested = false;
-    while let Some((at, token)) = tokens.next() {
-        match token {
-            Token::Word("severity") => is_compared = !is_nested,
-            Token::Text if is_compared => {
-                let text = source[at..tokens.at].trim_matches(['\'', '"']);
-                if !Severity::VARIANTS.iter().any(|severity| severity.as_str() == text) {
-                    return Some(text);
-                }
-            }
-            Token::Word("not" | "in") | Token::Other('=' | '!' | '[' | '(' | ',') | Token::Text => {}
-            Token::Word(_) | Token::Other(_) => is_compared = false,
-        }
-        is_nested = matches!(token, Token::Other('.'));
-    }
-    None
-}
-
-/// Returns the first string literal that stands in for a whole comparison, as in `source == 'a' or 'b'`.
-pub(super) fn bare_text(source: &str) -> Option<&str> {
-    let is_boundary = |token: Option<&Token<'_>>| matches!(token, None | Some(Token::Word("and" | "or")));
-    let mut tokens = Tokens { source, at: 0 };
-    let mut previous = None;
-    while let Some((at, token)) = tokens.next() {
-        if matches!(token, Token::Text) && is_boundary(previous.as_ref()) {
-            let text = &source[at..tokens.at];
-            let rest = source[tokens.at..].trim_start_matches([')', ' ']);
-            let next = Tokens { source: rest, at: 0 }.next().map(|(_, next)| next);
-            // An empty string is a default value, as in `'db' in (group or '')`.
-            if text.len() > 2 && is_boundary(next.as_ref()) {
-                return Some(text);
-            }
-        }
-        previous = Some(token);
-    }
-    None
 }
 
 /// Returns the byte ranges between each `{{` and its `}}`.

@@ -13,6 +13,7 @@
 mod check;
 mod fields;
 mod language;
+mod lint;
 mod pattern;
 pub mod pcl;
 mod work;
@@ -79,13 +80,7 @@ impl Condition {
     /// Returns a warning if a valid condition contains a likely mistake. Such a mistake is not treated as an error,
     /// because earlier releases accepted these conditions.
     pub fn warning(&self) -> Option<String> {
-        if let Some(text) = check::bare_text(&self.source) {
-            return Some(format!(
-                "{text} on its own is true for every alert; compare it with a field, as in `source == {text}`"
-            ));
-        }
-        let text = check::unknown_severity(&self.source)?;
-        Some(format!("no alert has the severity '{text}'; use critical, error, warning or info"))
+        lint::warning(&self.source)
     }
 
     /// Whether the condition is true for these fields.
@@ -306,36 +301,6 @@ mod tests {
         assert!(Condition::new(&"(".repeat(500)).error().is_some());
         assert_eq!(Condition::new("'*' in summary").error(), None);
         assert_eq!(Condition::new("source == \"a(\\\"b|c(\"").error(), None);
-    }
-
-    #[test]
-    fn text_without_a_comparison_produces_warning() {
-        for (source, bare) in [
-            ("source == 'db1' or 'db2'", Some("'db2'")),
-            ("(source == 'db1' or 'db2') and class == 'disk'", Some("'db2'")),
-            ("'disk' or 'cpu' in summary", Some("'disk'")),
-            ("'Noisy'", Some("'Noisy'")),
-            ("'disk' in summary or 'cpu' in summary", None),
-            ("source in ['db1', 'db2']", None),
-            ("(custom_details.env or 'prod') == 'prod'", None),
-            ("'db' in (group or '')", None),
-        ] {
-            assert_eq!(check::bare_text(source), bare, "{source}");
-        }
-    }
-
-    #[test]
-    fn misspelled_severity_produces_warning() {
-        for (source, misspelled) in [
-            ("severity != 'critcal'", Some("critcal")),
-            ("source == 'db' and severity not in ['info', \"Warning\"]", Some("Warning")),
-            ("severity == 'critical' and source == 'db'", None),
-            ("custom_details.severity == 'P1'", None),
-            ("severity|upper == 'INFO'", None),
-            ("severity is startingwith('crit')", None),
-        ] {
-            assert_eq!(check::unknown_severity(source), misspelled, "{source}");
-        }
     }
 
     #[test]
