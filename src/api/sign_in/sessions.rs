@@ -143,7 +143,7 @@ pub(crate) fn not_joined(view: &View<'_>) -> Vec<Finding> {
         let has_signed_in = view.state.tokens.referrers(*id).any(|token| token.session.is_some())
             || sign_ins.codes.iter().any(|code| code.used_at.is_some());
         let problem = if has_signed_in {
-            "has signed in but not acknowledged a test page; run `pd user test` to send one"
+            "has signed in but not acknowledged a test page; run `pd user test USER` to send one"
         } else {
             "has not signed in; run `pd user invite` to resend the invitation"
         };
