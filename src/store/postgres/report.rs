@@ -8,8 +8,9 @@ use super::statement::{Statement, column};
 use crate::journal::Error;
 
 const VERSION_MIN: i32 = 150_000;
-/// The first safe 15.x version. In earlier ones, commits just after startup could skip waiting for the standby.
-const VERSION_15_SAFE: i32 = 150_013;
+/// The first safe release of each affected major version. In earlier ones, commits just after startup could skip
+/// waiting for the standby.
+const FIRST_SAFE_RELEASES: [(i32, i32); 3] = [(15, 13), (16, 9), (17, 5)];
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Report {
@@ -94,11 +95,13 @@ impl Report {
                     .to_owned(),
             );
         }
-        if (VERSION_MIN..VERSION_15_SAFE).contains(&self.version) {
-            warnings.push(
-                "before 15.13, commits right after startup may not wait for the standby: upgrade PostgreSQL"
-                    .to_owned(),
-            );
+        for (major, minor) in FIRST_SAFE_RELEASES {
+            if self.version / 10_000 == major && self.version % 10_000 < minor {
+                warnings.push(format!(
+                    "before {major}.{minor}, commits right after startup may not wait for the standby: upgrade \
+                     PostgreSQL"
+                ));
+            }
         }
         warnings
     }
@@ -132,6 +135,21 @@ impl Report {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn releases_with_the_standby_race_get_a_warning() {
+        let warnings = |version| {
+            Report { version, fsync: true, full_page_writes: true, ..Report::default() }.warnings().concat()
+        };
+        for (version, fixed_in) in
+            [(150_012, "15.13"), (160_000, "16.9"), (160_008, "16.9"), (170_000, "17.5"), (170_004, "17.5")]
+        {
+            assert!(warnings(version).starts_with(&format!("before {fixed_in},")), "{version}");
+        }
+        for version in [150_013, 160_009, 170_005, 180_000] {
+            assert_eq!(warnings(version), "", "{version}");
+        }
+    }
 
     #[test]
     fn durability_risk_depends_on_declared_replication_mode() {
