@@ -161,6 +161,16 @@ fn server_connects_through_unix_socket_with_libpq_parameters() {
 }
 
 #[test]
+fn documented_setup_sql_works_without_a_superuser() {
+    let guide = include_str!("../../docs/operations/postgres.md");
+    let (setup, _) = guide.split_once("```sql").unwrap().1.split_once("```").unwrap();
+    let server = Server::start();
+    server.sql("DROP ROLE pd; CREATE ROLE operator CREATEROLE; ALTER DATABASE pd OWNER TO operator");
+    server.sql(&format!("SET SESSION AUTHORIZATION operator; {}", setup.replace('…', "s3cret")));
+    Rig::prepare("").ok(&["store", "init", &url(&[server.address], "pd")]);
+}
+
+#[test]
 fn unsafe_database_setup_is_rejected_with_suggested_fix() {
     let server = Server::start();
     let no_schema = url(&[server.address], "missing");

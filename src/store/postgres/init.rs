@@ -45,7 +45,8 @@ pub fn init(access: Access, clock: SharedClock) -> BoxFuture<'static, Result<Vec
             if failure.cause == Cause::Rejected {
                 let user = &connector.access.url.user;
                 failure.reason += &format!(
-                    "; it needs a schema of its own: CREATE SCHEMA {schema} AUTHORIZATION \"{user}\""
+                    "; it needs a schema of its own: GRANT \"{user}\" TO CURRENT_USER; \
+                     CREATE SCHEMA {schema} AUTHORIZATION \"{user}\""
                 );
             }
             failure.while_opening(store)
