@@ -127,10 +127,14 @@ fn server_connects_with_verified_tls_and_password_file() {
     };
     assert_connects(&settings.replace(&url, &format!("{url}&channel_binding=require")));
     serve_certificate(&renewed, "other.example");
-    assert_rejected(&settings.replace(&url, &format!("{url}&sslmode=verify-ca")), "tls_verify");
+    let verify_ca = settings.replace(&url, &format!("{url}&sslmode=verify-ca"));
+    assert_connects(&verify_ca);
+    assert_rejected(&format!("{verify_ca}tls_verify = 'full'"), "not valid for name");
+    assert_rejected(&settings.replace(&url, &format!("{url}&sslmode=require")), "tls_verify");
     assert_connects(&format!("{settings}tls_verify = 'ca'"));
     serve_certificate(&authority, "other.example");
     assert_rejected(&format!("{settings}tls_verify = 'ca'"), "invalid peer certificate");
+    assert_rejected(&verify_ca, "invalid peer certificate");
     assert_connects(&format!("{settings}tls_verify = 'none'"));
 }
 

@@ -48,8 +48,6 @@ pub enum ChannelBinding {
 }
 
 /// How strictly the database's TLS certificate is verified.
-///
-/// This is independent of `sslmode`, because `pd` treats `require` and `verify-ca` as full verification.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, strum::EnumString)]
 #[strum(serialize_all = "lowercase", ascii_case_insensitive)]
 pub enum TlsVerify {
@@ -66,6 +64,7 @@ pub enum TlsVerify {
 #[strum(serialize_all = "kebab-case")]
 pub enum SslMode {
     Disable,
+    VerifyCa,
     VerifyFull,
 }
 
@@ -76,7 +75,8 @@ pub struct Postgres {
     pub password_file: Option<PathBuf>,
     /// The TLS files. If `ca` is not set, the system's CAs are trusted.
     pub tls: TlsFiles,
-    pub tls_verify: TlsVerify,
+    /// Overrides the verification that the URL's `sslmode` selects.
+    pub tls_verify: Option<TlsVerify>,
     pub replication: Replication,
     /// Whether to create the tables. Set by `pd serve --init`, not by the configuration file.
     pub creates_tables: bool,
@@ -118,7 +118,7 @@ pub(super) fn postgres(section: &mut Section<'_, '_>) -> Postgres {
     Postgres {
         password_file,
         tls,
-        tls_verify: tls_verify.unwrap_or_default(),
+        tls_verify,
         replication: replication.unwrap_or_default(),
         creates_tables: false,
     }
@@ -179,7 +179,8 @@ impl PostgresUrl {
                 );
             }
             ("sslmode", "disable") => self.ssl_mode = Some(SslMode::Disable),
-            ("sslmode", "require" | "verify-ca" | "verify-full") => self.ssl_mode = Some(SslMode::VerifyFull),
+            ("sslmode", "verify-ca") => self.ssl_mode = Some(SslMode::VerifyCa),
+            ("sslmode", "require" | "verify-full") => self.ssl_mode = Some(SslMode::VerifyFull),
             ("sslmode", _) => {
                 return Err("expected `sslmode=verify-full` or `disable`: pd never falls back to plaintext");
             }
@@ -224,9 +225,16 @@ impl PostgresUrl {
                 || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
         };
         match self.ssl_mode {
-            Some(mode) => mode == SslMode::VerifyFull,
+            Some(mode) => mode != SslMode::Disable,
             None => *files != TlsFiles::default() || !self.hosts.iter().all(is_local),
         }
+    }
+
+    /// How strictly to verify the certificate. `verify-ca` skips the host name only if `ca` is set, because anyone
+    /// can get a certificate from one of the system's CAs.
+    pub fn tls_verify(&self, settings: &Postgres) -> TlsVerify {
+        let skips_name = self.ssl_mode == Some(SslMode::VerifyCa) && settings.tls.ca.is_some();
+        settings.tls_verify.unwrap_or(if skips_name { TlsVerify::Ca } else { TlsVerify::Full })
     }
 
     /// Formats the host at index `host` as it appears in the URL.

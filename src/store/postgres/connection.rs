@@ -69,7 +69,7 @@ impl Connector {
         let tls = if access.url.uses_system_roots {
             credentials::tls(&TlsFiles { ca: None, ..access.settings.tls.clone() }, TlsVerify::Full)?
         } else if access.url.uses_tls(&access.settings.tls) {
-            credentials::tls(&access.settings.tls, access.settings.tls_verify)?
+            credentials::tls(&access.settings.tls, access.url.tls_verify(&access.settings))?
         } else {
             rustls::ClientConfig::builder()
                 .with_root_certificates(rustls::RootCertStore::empty())

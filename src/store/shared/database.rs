@@ -76,7 +76,7 @@ pub fn check_files(stores: &Stores) -> Result<(), FileError> {
                 (
                     settings.password_file.as_ref(),
                     url.uses_tls(&settings.tls).then_some(&settings.tls),
-                    settings.tls_verify,
+                    url.tls_verify(settings),
                 )
             }
         };

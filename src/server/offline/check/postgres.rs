@@ -45,7 +45,7 @@ pub(super) async fn check(results: &mut StoreChecks, url: &PostgresUrl, settings
             replication on the primary";
         results.add("margin", CheckStatus::Warning, result, json!({}));
     }
-    if settings.tls_verify == TlsVerify::None {
+    if settings.tls_verify == Some(TlsVerify::None) {
         results.add(
             "tls",
             CheckStatus::Warning,
