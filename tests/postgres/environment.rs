@@ -139,6 +139,29 @@ fn server_connects_with_verified_tls_and_password_file() {
 }
 
 #[test]
+fn x509_v1_certificate_is_rejected_with_a_fix_that_works() {
+    let server = Server::start();
+    let url = format!("{}&sslmode=require", server.new_url());
+    let rig = Rig::prepare("");
+    server.sql("ALTER SYSTEM SET ssl = on");
+    let init_with_certificate = |options: &str| {
+        server.machine.run(&format!(
+            "openssl req -config /dev/null -newkey rsa:2048 -nodes -subj /CN=db {options} \
+             -keyout primary/server.key -out primary/server.crt"
+        ));
+        server.crash();
+        server.up();
+        with_configuration(&rig, &format!("{}tls_verify = 'none'", configuration(&url)), &["store", "init"])
+    };
+    // Before OpenSSL had this option, every certificate without extensions was version 1.
+    let has_option = rig.shell("openssl req -help 2>&1 | grep x509v1").status.success();
+    let (code, output) = init_with_certificate(if has_option { "-x509v1" } else { "-x509" });
+    assert!(code == 1 && output.contains("subjectAltName") && !output.contains("relax"), "{output}");
+    let (code, output) = init_with_certificate("-x509 -addext subjectAltName=DNS:db");
+    assert_eq!(code, 0, "{output}");
+}
+
+#[test]
 fn server_connects_through_unix_socket_with_libpq_parameters() {
     let server = Server::start();
     fs::write(

@@ -50,7 +50,11 @@ impl Failure {
         let Some(db_error) = error.as_db_error() else {
             let mut reason =
                 error.source().map_or_else(|| error.to_string(), |source| format!("{error}: {source}"));
-            if reason.contains("invalid peer certificate") {
+            // rustls parses the certificate to check the handshake's signature, even if it trusts any issuer.
+            if reason.contains("UnsupportedCertVersion") {
+                reason += " (pd requires an X.509 v3 certificate, even without verification: reissue the \
+                           database's certificate with a subjectAltName extension)";
+            } else if reason.contains("invalid peer certificate") {
                 reason += " (check `ca` in [store.postgres], or relax the check with `tls_verify`)";
             }
             return Self::new(reason, kind, Cause::Disconnected);
