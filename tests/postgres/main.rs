@@ -15,6 +15,7 @@ mod move_helpers;
 mod outages;
 mod retention;
 mod servers;
+mod startup;
 mod unreplicated;
 mod upgrade;
 

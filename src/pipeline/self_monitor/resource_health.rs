@@ -2,6 +2,7 @@
 //! operator acts.
 
 use std::collections::VecDeque;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
@@ -33,6 +34,14 @@ pub struct ResourceHealth {
     pub backups: Option<Backups>,
     /// Lower bound on the clock's offset from another machine's, or `None` if it has not been measured.
     pub clock_error: Option<Duration>,
+    pub damaged_buffer: Option<DamagedBuffer>,
+}
+
+/// An outage buffer that could not be read at startup.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct DamagedBuffer {
+    pub path: PathBuf,
+    pub set_aside_at: Timestamp,
 }
 
 /// Disk space, in bytes.
@@ -77,7 +86,7 @@ pub enum Condition {
 
 impl ResourceHealth {
     /// Returns the condition of each resource, along with the name used for it in dedup keys.
-    pub fn conditions(&self, node: &str, now: Timestamp) -> [(&'static str, Condition); 3] {
+    pub fn conditions(&self, node: &str, now: Timestamp) -> [(&'static str, Condition); 4] {
         let certificates = self.certificates.iter().filter_map(|certificate| certificate.problem(now));
         let certificate =
             certificates.min().map_or(Condition::Good, |(severity, text)| Condition::Problem(severity, text));
@@ -85,7 +94,25 @@ impl ResourceHealth {
             ("disk", self.disk.map_or(Condition::Good, |disk| disk.condition(node))),
             ("certificate", certificate),
             ("backup", self.backups.as_ref().map_or(Condition::Good, |backups| backups.condition(node, now))),
+            (
+                "buffer",
+                self.damaged_buffer.as_ref().map_or(Condition::Good, |buffer| buffer.condition(node, now)),
+            ),
         ]
+    }
+}
+
+impl DamagedBuffer {
+    fn condition(&self, node: &str, now: Timestamp) -> Condition {
+        // The report expires, because the container image has no shell with which to remove the file.
+        if now.since(self.set_aside_at) >= DAY {
+            return Condition::Good;
+        }
+        let summary = format!(
+            "the outage buffer on {node} was damaged, so events may be lost: check your alert sources, then remove {}",
+            self.path.display()
+        );
+        Condition::Problem(Severity::Critical, summary)
     }
 }
 

@@ -2,7 +2,7 @@
 //! the stages.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use pd_store::sqlite::journal::{Space, SqliteStore};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::{StoreKind, clusters};
+use super::{StoreKind, clusters, outage_buffer};
 use crate::config::Config;
 
 /// How often free space is checked. If the disk fills at one gigabyte per second, the 256 MiB reserve can be used
@@ -44,7 +44,8 @@ pub(crate) fn watch_intake(
     }
 }
 
-/// Keeps `resource_health` updated with the usage of the fullest disk that holds a store.
+/// Keeps `resource_health` updated with the usage of the fullest disk that holds a store, and with any damaged
+/// outage buffer.
 pub(crate) fn watch_resource_health(
     config: &Config,
     data: &Path,
@@ -55,6 +56,8 @@ pub(crate) fn watch_resource_health(
         config.store.all().iter().filter_map(|(_, url)| super::journal_path(url, data).ok()).collect();
     let reserve = config.limits.free_disk_bytes;
     let clock = Arc::clone(&env.clock);
+    let damaged = watch_damaged_buffer(data.to_owned(), Arc::clone(&clock), resource_health.clone());
+    tokio::spawn(env.shutdown.clone().run_until_cancelled_owned(damaged));
     tokio::spawn(env.shutdown.clone().run_until_cancelled_owned(async move {
         let mut trend = DiskTrend::default();
         while !files.is_empty() {
@@ -72,6 +75,19 @@ pub(crate) fn watch_resource_health(
             clock.sleep(RESOURCE_HEALTH_INTERVAL).await;
         }
     }));
+}
+
+/// Publishes the damaged outage buffer until it is removed. Buffers are set aside only at startup.
+async fn watch_damaged_buffer(
+    data: PathBuf,
+    clock: SharedClock,
+    resource_health: watch::Sender<ResourceHealth>,
+) {
+    while let Some(damaged) = outage_buffer::find_damaged(&data) {
+        resource_health.send_modify(|health| health.damaged_buffer = Some(damaged));
+        clock.sleep(RESOURCE_HEALTH_INTERVAL).await;
+    }
+    resource_health.send_modify(|health| health.damaged_buffer = None);
 }
 
 /// Publishes the reason that events are not being accepted, if any: either fewer than `reserve` bytes are free, or

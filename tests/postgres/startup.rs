@@ -1,0 +1,49 @@
+//! Starting a server: for the first time, during an outage, and with files or settings that it cannot use.
+
+use std::fs;
+
+use pd_kit::postgres::shared;
+use pd_kit::rig::Rig;
+
+use super::{TIMEOUT, configuration, open_incident, triggered};
+
+fn with_buffer(url: &str) -> String {
+    format!("node = 'one'\n{}[buffer]\nenabled = true\n", configuration(url))
+}
+
+fn start(config: &str) -> Rig {
+    let mut rig = Rig::prepare(config);
+    rig.add_arguments(&["--init"]);
+    rig.up();
+    rig.keep_address();
+    wait_for_status(&rig, "/health", 200);
+    rig
+}
+
+#[track_caller]
+fn wait_for_status(rig: &Rig, path: &str, status: u16) {
+    rig.wait_until(&format!("{path} returns {status}"), TIMEOUT, || rig.get(path).status == status);
+}
+
+#[test]
+fn truncated_buffer_is_set_aside_and_opens_an_incident() {
+    let mut rig = start(&format!("{}[watch]\nresolve_after = '3s'", with_buffer(&shared().new_url())));
+    let is_reported = |rig: &Rig| triggered(rig).contains("the outage buffer on one was damaged");
+    for length in [20_000, 10, 0] {
+        assert_eq!(rig.term(), Some(0));
+        let path = rig.data().join("buffer.db");
+        fs::File::options().write(true).open(&path).unwrap().set_len(length).unwrap();
+        // SQLite could otherwise rebuild the file from its log.
+        rig.shell("rm -f data/buffer.db-wal");
+        let damaged = fs::read(&path).unwrap();
+        rig.up();
+        // The report must survive a crash before the incident opens.
+        rig.restart();
+        rig.wait_until("an incident reports the damage", TIMEOUT, || is_reported(&rig));
+        assert_eq!(rig.shell("cat data/buffer.db.damaged-*[0-9]").stdout, damaged);
+        open_incident(&rig, &format!("host-{length}"));
+
+        rig.shell("rm data/buffer.db.damaged-*");
+        rig.wait_until("the incident resolves", TIMEOUT, || !is_reported(&rig));
+    }
+}
