@@ -2,10 +2,14 @@
 
 use std::fs;
 
+use pd_domain::format::NEWEST;
+use pd_kit::conformance::stores::entry;
 use pd_kit::postgres::shared;
 use pd_kit::rig::Rig;
+use pd_store::journal::{AppendResult, Entry, JournalName};
+use serde_json::json;
 
-use super::{TIMEOUT, configuration, open_incident, triggered};
+use super::{TIMEOUT, configuration, journals, open, open_incident, triggered};
 
 fn with_buffer(url: &str) -> String {
     format!("node = 'one'\n{}[buffer]\nenabled = true\n", configuration(url))
@@ -45,5 +49,38 @@ fn truncated_buffer_is_set_aside_and_opens_an_incident() {
 
         rig.shell("rm data/buffer.db.damaged-*");
         rig.wait_until("the incident resolves", TIMEOUT, || !is_reported(&rig));
+    }
+}
+
+/// Waits until the buffer has the copy of the configuration that it needs after a restart.
+fn wait_until_saved(rig: &Rig) {
+    rig.wait_until("the configuration is saved", TIMEOUT, || {
+        rig.shell("grep -q Self-monitoring data/buffer.db*").status.success()
+    });
+}
+
+#[test]
+fn server_started_on_a_newer_storage_format_fails_every_health_check() {
+    let enabled = json!({"FormatEnabled": {"format": NEWEST + 1, "at": 1_798_660_000_000_u64}});
+    for facts in [json!([enabled]), json!([enabled, {"RequiresFutureFormat": {}}])] {
+        let url = shared().new_url();
+        let mut rig = start(&with_buffer(&url));
+        wait_until_saved(&rig);
+        assert_eq!(rig.term(), Some(0));
+        tokio::runtime::Runtime::new().unwrap().block_on(async {
+            let store = journals(&open(&url).await).await;
+            let journal = JournalName::incidents();
+            let end = store.extent(&journal).await.unwrap().next;
+            let body = json!({"cursors": [], "facts": facts}).to_string().into();
+            let upgrade = Entry { body, format: 1, ..entry(1, 0) };
+            assert_eq!(store.append(&journal, end, upgrade).await, Ok(AppendResult::Appended));
+        });
+        rig.listen().unwrap();
+        rig.wait_until("the cause is reported", TIMEOUT, || {
+            rig.get("/health").to_string().contains("newer release")
+        });
+        for path in ["/health", "/health?check=intake"] {
+            assert_eq!(rig.get(path).status, 503, "{path}");
+        }
     }
 }

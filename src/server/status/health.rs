@@ -80,10 +80,21 @@ impl StatusSources {
     /// Returns why events cannot be stored, if they cannot. This is separate from readiness, because a server that
     /// cannot page may still store events for the other servers to process.
     pub(super) fn intake_outage(&self) -> Option<String> {
+        if let Some(reason) = self.unsupported_data() {
+            return Some(reason);
+        }
         if self.can_buffer() && !self.shutdown.is_cancelled() {
             return None;
         }
         self.store_intake_outage()
+    }
+
+    /// Why this server cannot start on the store's data, typically because a newer release upgraded it. Such a
+    /// server rejects every API request and reply, so it must leave the load balancer even if it can buffer.
+    pub(super) fn unsupported_data(&self) -> Option<String> {
+        let status = self.incidents.status.borrow();
+        let unreadable = status.blocked.clone().filter(|_| status.loading && status.stopped);
+        status.start_blocker.clone().or(unreadable)
     }
 
     /// Whether events would go to the outage buffer if the store failed.
