@@ -4,7 +4,8 @@ use std::fs;
 
 use pd_domain::format::NEWEST;
 use pd_kit::conformance::stores::entry;
-use pd_kit::postgres::shared;
+use pd_kit::mocks::http;
+use pd_kit::postgres::{Server, shared};
 use pd_kit::rig::Rig;
 use pd_store::journal::{AppendResult, Entry, JournalName};
 use serde_json::json;
@@ -83,4 +84,21 @@ fn server_started_on_a_newer_storage_format_fails_every_health_check() {
             assert_eq!(rig.get(path).status, 503, "{path}");
         }
     }
+}
+
+#[test]
+fn all_clear_is_sent_after_a_restart() {
+    let database = Server::start();
+    let contact = http::Server::start();
+    let watch = format!("[watch]\ncontact_webhook = {:?}\nblind_after = '1s'", contact.url());
+    let mut rig = start(&(configuration(&database.new_url()) + &watch));
+    database.crash();
+    assert_eq!(contact.wait_for(1, TIMEOUT)[0].json()["event"], "pd.blind");
+    let marker = rig.data().join("outage-reported");
+    rig.wait_until("the outage is recorded", TIMEOUT, || marker.exists());
+    rig.kill9();
+    database.up();
+    rig.up();
+    assert_eq!(contact.wait_for(2, TIMEOUT)[1].json()["event"], "pd.recovered");
+    rig.wait_until("no further all-clear is due", TIMEOUT, || !marker.exists());
 }

@@ -18,6 +18,7 @@ mod peer_check;
 pub mod resource_health;
 pub mod rules;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,6 +26,7 @@ use futures_util::future::BoxFuture;
 use futures_util::future::join;
 use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
+use pd_base::disk;
 use pd_base::ids::SharedIds;
 use pd_base::time::Timestamp;
 use tokio_util::sync::CancellationToken;
@@ -90,6 +92,9 @@ pub struct SelfMonitor {
     pub clock: SharedClock,
     pub ids: SharedIds,
     pub settings: Settings,
+    /// A file that exists from an outage alert until its all-clear, so that the all-clear is still sent after a
+    /// restart or a reload.
+    pub outage_marker: PathBuf,
     /// Publishes the heartbeat's status.
     pub reporter: Reporter,
     pub shutdown: CancellationToken,
@@ -127,11 +132,15 @@ impl SelfMonitor {
     async fn detect_outages(&self) {
         let Some(after) = self.settings.outage_after else { return };
         let mut detector = OutageDetector::new(after, self.ids.random());
+        if self.outage_marker.exists() {
+            detector.resume_reported_outage();
+        }
         loop {
             let sample = self.host.health();
             if let Some(loss) = &sample.lost {
                 // Data loss does not resolve itself, so alert immediately and stop monitoring for outages.
                 let alert = outage_detector::loss_alert(&self.settings.node, loss, self.clock.now());
+                self.remember_outage();
                 return self.send_outage_alert(&alert).await;
             }
             let problem = sample
@@ -141,6 +150,7 @@ impl SelfMonitor {
                 .or(sample.delivery_problem.as_deref());
             if let Some(lasted) = detector.update(self.clock.monotonic(), problem.is_some()) {
                 let reason = problem.unwrap_or_default();
+                self.remember_outage();
                 self.send_outage_alert(&outage_detector::outage_alert(
                     &self.settings.node,
                     reason,
@@ -157,9 +167,21 @@ impl SelfMonitor {
                     self.clock.now(),
                 ))
                 .await;
+                // At worst, a leftover marker repeats the all-clear.
+                let _ = std::fs::remove_file(&self.outage_marker);
             }
             self.clock.sleep(CHECK_INTERVAL).await;
         }
+    }
+
+    /// Writes the marker in the background, because the outage may be a hung disk, which must not delay the alert.
+    fn remember_outage(&self) {
+        let marker = self.outage_marker.clone();
+        tokio::task::spawn_blocking(move || {
+            if let Err(error) = disk::replace(&marker, b"") {
+                tracing::warn!(%error, "cannot record the outage; no all-clear will be sent after a restart");
+            }
+        });
     }
 
     async fn send_outage_alert(&self, alert: &OutageAlert) {

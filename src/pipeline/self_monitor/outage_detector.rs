@@ -48,6 +48,11 @@ impl OutageDetector {
         }
     }
 
+    /// Schedules the all-clear for an outage that was reported before a restart.
+    pub(crate) fn resume_reported_outage(&mut self) {
+        self.all_clear_pending = true;
+    }
+
     /// Records whether writes are currently failing. Returns the duration of the outage if it should be reported
     /// now.
     pub(crate) fn update(&mut self, now: Duration, failing: bool) -> Option<Duration> {

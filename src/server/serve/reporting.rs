@@ -80,6 +80,7 @@ impl Server {
             clock: Arc::clone(&self.env.clock),
             ids: Arc::clone(&self.env.ids),
             settings: local_monitor_host::settings(&config.watch, &self.data_dir.node),
+            outage_marker: self.data_dir.at("outage-reported"),
             reporter: self.heartbeat.clone(),
             shutdown: stop.clone(),
         };
