@@ -12,6 +12,8 @@ use serde_json::json;
 
 use super::{TIMEOUT, configuration, journals, open, open_incident, triggered};
 
+const ROLLOUT: &str = "/health?check=rollout";
+
 fn with_buffer(url: &str) -> String {
     format!("node = 'one'\n{}[buffer]\nenabled = true\n", configuration(url))
 }
@@ -66,6 +68,7 @@ fn server_started_on_a_newer_storage_format_fails_every_health_check() {
     for facts in [json!([enabled]), json!([enabled, {"RequiresFutureFormat": {}}])] {
         let url = shared().new_url();
         let mut rig = start(&with_buffer(&url));
+        wait_for_status(&rig, ROLLOUT, 200);
         wait_until_saved(&rig);
         assert_eq!(rig.term(), Some(0));
         tokio::runtime::Runtime::new().unwrap().block_on(async {
@@ -80,7 +83,7 @@ fn server_started_on_a_newer_storage_format_fails_every_health_check() {
         rig.wait_until("the cause is reported", TIMEOUT, || {
             rig.get("/health").to_string().contains("newer release")
         });
-        for path in ["/health", "/health?check=intake"] {
+        for path in ["/health", "/health?check=intake", ROLLOUT] {
             assert_eq!(rig.get(path).status, 503, "{path}");
         }
     }
@@ -101,4 +104,38 @@ fn all_clear_is_sent_after_a_restart() {
     rig.up();
     assert_eq!(contact.wait_for(2, TIMEOUT)[1].json()["event"], "pd.recovered");
     rig.wait_until("no further all-clear is due", TIMEOUT, || !marker.exists());
+}
+
+/// This test starts the server with the same arguments as the Helm chart and `compose-postgres.yaml`.
+#[test]
+fn rollout_check_fails_for_a_wrong_role_but_passes_during_an_outage() {
+    let database = Server::start();
+    let config = with_buffer(&database.new_url());
+    let mut rig = Rig::prepare(&config);
+    rig.add_arguments(&["--init", "--key-file", &rig.secret_file("key", &"A".repeat(43))]);
+    rig.set_env("PD_REVISION", "1");
+    rig.up();
+    wait_for_status(&rig, ROLLOUT, 200);
+    wait_until_saved(&rig);
+    database.crash();
+    wait_for_status(&rig, "/health", 503);
+    assert_eq!(rig.get(ROLLOUT).status, 200);
+
+    database.up();
+    rig.set_env("PD_REVISION", "2");
+    rig.configure(&config.replace("pd@", "typo@"));
+    rig.restart_without_database();
+    rig.wait_until("the cause is reported", TIMEOUT, || {
+        let response = rig.get(ROLLOUT);
+        assert_eq!(response.status, 503);
+        response.to_string().contains("does not exist")
+    });
+
+    database.crash();
+    rig.set_env("PD_REVISION", "1");
+    rig.configure(&config);
+    rig.restart_without_database();
+    wait_for_status(&rig, ROLLOUT, 200);
+    let response = rig.trigger("buffered");
+    assert_eq!((response.status, response.header("pd-buffered")), (202, "true"));
 }

@@ -4,6 +4,7 @@ pub(crate) mod acme;
 pub(crate) mod email_listener;
 pub(crate) mod ports;
 pub(crate) mod request_limits;
+pub(crate) mod rollout_check;
 pub(crate) mod start_gate;
 pub(crate) mod state_gate;
 pub(crate) mod tls;

@@ -123,6 +123,7 @@ impl Server {
         let rest = gate.wrap(pd_app::router(deps, streams, oidc));
         let ids = Arc::clone(&self.env.ids);
         let rest = request_limits::requests(rest, config.limits.requests, self.sources.load.clone(), ids);
+        let rest = crate::listen::rollout_check::wrap(rest, &self.sources, &self.data_dir);
         Ok(pd_api::normalize_paths(event_routes.fallback_service(rest)))
     }
 

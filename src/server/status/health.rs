@@ -151,8 +151,18 @@ impl StatusSources {
         self.stage_problem(|status| Some(format!("cannot make progress: {}", status.stuck.as_ref()?)))
     }
 
+    /// Whether this process has loaded its state from the store and has the right key.
+    pub(crate) fn has_started(&self) -> bool {
+        self.epoch.borrow().is_some() && !self.notify.status.borrow().loading
+    }
+
+    /// Whether the server can buffer events, and needs only its database to finish starting.
+    pub(crate) fn can_serve_from_buffer(&self) -> bool {
+        self.can_buffer() && self.unsupported_data().is_none() && self.permanent_problem().is_none()
+    }
+
     fn startup_blocker(&self) -> Option<String> {
-        if self.epoch.borrow().is_some() && !self.notify.status.borrow().loading {
+        if self.has_started() {
             return None;
         }
         let blocker = self.incidents.status.borrow().start_blocker.clone();
