@@ -139,3 +139,28 @@ fn rollout_check_fails_for_a_wrong_role_but_passes_during_an_outage() {
     let response = rig.trigger("buffered");
     assert_eq!((response.status, response.header("pd-buffered")), (202, "true"));
 }
+
+#[test]
+fn setup_enables_the_buffer_only_for_a_new_installation() {
+    let store = configuration(&shared().new_url());
+    let rig = start(&store);
+    let setup = |name: &str, config: &str, option: &str| {
+        let answers = format!("{name}\nUTC\neve@example.org\n\n\n\n\n\n{name}\nalertmanager");
+        let file = rig.secret_file("setup.toml", &format!("listen = {:?}\n{config}", rig.context().address));
+        let output = rig.shell(&format!("echo '{answers}' | pd setup --config {file} {option} 2>&1"));
+        let output = String::from_utf8(output.stdout).unwrap();
+        assert!(output.contains("server: http"), "{output}");
+        (output, fs::read_to_string(file).unwrap())
+    };
+    for config in ["", &format!("{store}[buffer]\nenabled = false")] {
+        let (output, _) = setup("ops", config, "--dry-run");
+        assert!(!output.contains("[buffer]"), "{output}");
+    }
+    let (output, file) = setup("ops", &store, "");
+    assert!(
+        output.contains("[buffer] enabled = true") && file.contains("[buffer]\nenabled = true"),
+        "{output}"
+    );
+    let (output, _) = setup("web", &store, "--dry-run");
+    assert!(!output.contains("[buffer]"), "{output}");
+}

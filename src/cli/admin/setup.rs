@@ -75,9 +75,15 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let client = session.client().await?;
     let existing = export::current(&client).await?;
     let Answers { plan, person, service } = ask_questions(session, &existing)?;
-    let file = machine::config_file(&args.place, &client).filter(|_| ask::has_more_answers());
-    let settings = file.map(|file| ServerSettings::ask(session, file, &person)).transpose()?;
+    let file = machine::config_file(&args.place, &client);
+    let mut settings = file.map(|file| ServerSettings::ask(session, file, &person)).transpose()?;
     let first_user = FirstUser::find(&client, &existing, &person).await?;
+    // Only a new installation still has its initial user.
+    if first_user.is_some()
+        && let Some(settings) = &mut settings
+    {
+        settings.enable_buffer()?;
+    }
     if args.dry.is_set() {
         apply::apply_configuration(session, &client, plan.clone(), true).await?;
     } else {

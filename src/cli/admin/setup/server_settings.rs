@@ -1,5 +1,5 @@
-//! The settings that `pd setup` asks for and writes when run on the server host: the public URL and the
-//! notification providers.
+//! The settings that `pd setup` asks for and writes when run on the server host: the public URL, the
+//! notification providers and the outage buffer.
 
 use std::fs::{self, Permissions};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -17,7 +17,7 @@ use pd_wire::configuration::User;
 use toml_edit::{Array, DocumentMut, Item, Table, Value};
 use url::Url;
 
-use super::ask::{ask, ask_secret};
+use super::ask::{ask, ask_secret, has_more_answers};
 
 const NONE: &str = "none";
 
@@ -38,6 +38,9 @@ impl ServerSettings {
         let before = encoding::read_file(&file)?;
         let mut settings =
             Self { document: before.parse()?, file, before, changes: Vec::new(), secrets: Vec::new() };
+        if !has_more_answers() {
+            return Ok(settings);
+        }
         let address_of = |kind: &str| {
             person
                 .contact_methods
@@ -64,6 +67,17 @@ impl ServerSettings {
         }
         settings.config()?;
         Ok(settings)
+    }
+
+    /// Enables the outage buffer on PostgreSQL or Cassandra, unless the file already configures it.
+    pub(super) fn enable_buffer(&mut self) -> anyhow::Result<()> {
+        if self.config()?.store.are_shared() && !self.document.contains_key("buffer") {
+            self.set(&["buffer"], "enabled", true);
+            self.changes.push(
+                "(keeps paging during a database outage; set it on your other servers as well)".to_owned(),
+            );
+        }
+        Ok(())
     }
 
     pub(super) fn config(&self) -> Result<Config, pd_base::config::Error> {
