@@ -16,6 +16,9 @@ secret: ""
 # PostgreSQL tables are created automatically. For Cassandra, run `pd store init` first.
 replicas: 1
 
+# Defaults to the existing StatefulSet's policy, which cannot be changed, or to Parallel for a new one.
+podManagementPolicy: ""
+
 # Every replica gets a persistent volume. With `[buffer] enabled = true`, it can hold accepted events that exist nowhere
 # else: choose a storage class that outlives the node, and check `pd status` before you scale down.
 storage:
@@ -32,16 +35,15 @@ resources:
     cpu: 100m
     memory: 128Mi
 
-# The probes do not use /health. A restart does not fix a database outage, and users must still be able to
-# acknowledge incidents while events are being rejected because the disk is full.
+# The liveness probe checks only the port, because a restart does not fix a database outage.
 startupProbe: {}
 livenessProbe:
   tcpSocket:
     port: http
   failureThreshold: 6
+# Unless you add a check, several replicas use /health?check=rollout, and a single replica checks its port.
 readinessProbe:
-  tcpSocket:
-    port: http
+  timeoutSeconds: 5
 
 env: []
 envFrom: []

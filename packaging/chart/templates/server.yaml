@@ -8,6 +8,7 @@
 {{- fail "the outage buffer must be on the chart's persistent volume: remove the mount in /data from `extraVolumeMounts`" }}
 {{- end }}
 {{- end }}
+{{- $existing := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -15,6 +16,8 @@ metadata:
   labels: {{- include "pd.labels" . | nindent 4 }}
 spec:
   replicas: {{ .Values.replicas }}
+  {{- /* Kubernetes rejects a change to this field, so an existing StatefulSet keeps its policy. */}}
+  podManagementPolicy: {{ .Values.podManagementPolicy | default (dig "spec" "podManagementPolicy" "Parallel" $existing) }}
   serviceName: {{ .Release.Name }}
   selector:
     matchLabels: {{- include "pd.labels" . | nindent 6 }}
@@ -29,7 +32,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 100
+      terminationGracePeriodSeconds: 110
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -61,7 +64,26 @@ spec:
           {{- if $shared }}
           args: [serve, --init{{ if .Values.secret }}, --key-file, /etc/pd/secrets/key{{ end }}]
           {{- end }}
-          {{- range $key := list "env" "envFrom" "resources" "startupProbe" "livenessProbe" "readinessProbe" }}
+          env:
+            # Changes with each rollout, but not when a pod restarts.
+            - name: PD_REVISION
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['controller-revision-hash']
+            {{- with .Values.env }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          {{- if kindIs "map" .Values.readinessProbe }}
+          readinessProbe: {{- include "pd.readinessProbe" . | nindent 12 }}
+          {{- end }}
+          {{- if and (gt (int .Values.replicas) 1) (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}
+          lifecycle:
+            # Keep serving until the load balancers have removed this pod.
+            preStop:
+              sleep:
+                seconds: 10
+          {{- end }}
+          {{- range $key := list "envFrom" "resources" "startupProbe" "livenessProbe" }}
           {{- with index $.Values $key }}
           {{ $key }}: {{- toYaml . | nindent 12 }}
           {{- end }}
