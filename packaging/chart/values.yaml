@@ -5,7 +5,8 @@ image:
   tag: ""
   pullSecrets: []
 
-# Contents of pd.toml. Omit `listen` and `data`, which the chart sets.
+# Contents of pd.toml. Omit `listen` and `data`, which the chart sets. For a new release on PostgreSQL or Cassandra,
+# the chart also enables the outage buffer, unless you include a [buffer] section.
 config: ""
 
 # Name of a Secret whose keys are mounted as files in /etc/pd/secrets, for `token_file` and similar settings.
@@ -19,7 +20,7 @@ replicas: 1
 # Defaults to the existing StatefulSet's policy, which cannot be changed, or to Parallel for a new one.
 podManagementPolicy: ""
 
-# Every replica gets a persistent volume. With `[buffer] enabled = true`, it can hold accepted events that exist nowhere
+# Every replica gets a persistent volume. With the outage buffer, it can hold accepted events that exist nowhere
 # else: choose a storage class that outlives the node, and check `pd status` before you scale down.
 storage:
   size: 10Gi

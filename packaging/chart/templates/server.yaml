@@ -1,12 +1,9 @@
-{{- $shared := regexMatch "(?m)^[^#]*(postgres|postgresql|cassandra)://" .Values.config }}
+{{- $shared := include "pd.hasSharedStore" . }}
 {{- if and (gt (int .Values.replicas) 1) (not (and $shared .Values.secret)) }}
 {{- fail "SQLite supports only one replica: to run more, configure PostgreSQL or Cassandra in `config` and set `secret` to a Secret that contains the key file" }}
 {{- end }}
-{{- $hasBuffer := regexMatch "(?m)^[ \\t]*(\\[buffer\\]|buffer[ \\t]*[.=])" .Values.config }}
-{{- range .Values.extraVolumeMounts }}
-{{- if and $hasBuffer (hasPrefix "/data/" (printf "%s/" (clean .mountPath))) }}
+{{- if and (include "pd.configuresBuffer" .) (include "pd.replacesDataVolume" .) }}
 {{- fail "the outage buffer must be on the chart's persistent volume: remove the mount in /data from `extraVolumeMounts`" }}
-{{- end }}
 {{- end }}
 {{- $existing := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
 apiVersion: apps/v1
